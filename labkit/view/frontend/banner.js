@@ -1,61 +1,99 @@
-/* The violation: a line above the picture that leads to it, and what it is about. */
+/* The banner that announces a violation, and the nodes and messages that are highlighted for it. */
 import { html, setChildren } from "./dom.js";
 import { formatSeconds } from "./words.js";
 
-/** The nodes and clients that a sentence names. @param {import("./trace.js").Trace} trace @param {string} sentence */
-function namedIn(trace, sentence) {
+/** @import { Trace } from "./trace.js" */
+/** @import { Emphasis, Mark, Scene } from "./types.d.ts" */
+
+/**
+ * Find the nodes and messages that the scene's violation, or else its outcome, is about.
+ * @param {Trace} trace
+ * @param {Scene} scene
+ * @returns {Emphasis["marked"]}
+ */
+export function findMarked(trace, scene) {
+  if (!scene.mark) return { nodes: new Set(nodesInOutcome(trace, scene.time)), flights: new Set() };
+
+  const nodes = new Set(nodesInMark(trace, scene.mark));
+  /** @type {Set<number>} */
+  const flights = new Set();
+  for (let seq = scene.step[0]; seq < scene.count; seq += 1) {
+    if (!nodes.has(trace.node[seq])) continue;
+    if (trace.kind[seq] === "send") flights.add(seq);
+    else if (trace.match[seq] >= 0) flights.add(trace.match[seq]);
+  }
+  return { nodes, flights };
+}
+
+/**
+ * @param {Trace} trace
+ * @param {number} time
+ */
+function nodesInOutcome(trace, time) {
+  const outcome = trace.film.outcomeAt(time);
+  const [template, headline] = outcome?.phrases[0] ?? [];
+  // A headline that the animation's author wrote arrives as the only value of the template "{}".
+  return template === "{}" ? idsMentionedIn(trace, headline) : [];
+}
+
+/**
+ * Return the nodes that a mark's label mentions, or else those that it lists, or else the two
+ * parties of its event.
+ * @param {Trace} trace
+ * @param {Mark} mark
+ */
+function nodesInMark(trace, { seq, label, nodes = [] }) {
+  const mentioned = idsMentionedIn(trace, label);
+  if (mentioned.length) return mentioned;
+  if (nodes.length) return nodes;
+  return [trace.node[seq], trace.peer[seq]];
+}
+
+/**
+ * Return the nodes and clients whose ids occur as words in a sentence.
+ * @param {Trace} trace
+ * @param {string} sentence
+ */
+function idsMentionedIn(trace, sentence) {
   const words = new Set(sentence.toLowerCase().match(/\w+(?:[.-]\w+)*/g));
   return [...trace.nodes, ...trace.clients].filter((id) => words.has(id.toLowerCase()));
 }
 
-/** The nodes and messages that the violation or the outcome of this moment is about.
- * @param {import("./trace.js").Trace} trace
- * @param {import("./types.d.ts").Scene} shown */
-export function findMarked(trace, shown) {
-  /** @type {{nodes: Set<string>, flights: Set<number>}} */
-  const about = { nodes: new Set(), flights: new Set() };
-  const [template, headline] = trace.film.outcomeAt(shown.time)?.phrases[0] ?? [];
-  if (template === "{}") about.nodes = new Set(namedIn(trace, headline));
-  if (!shown.mark) return about;
-  const { seq, label, nodes = [] } = shown.mark;
-  about.nodes = new Set(
-    [namedIn(trace, label), nodes, [trace.node[seq], trace.peer[seq]]].find((ids) => ids.length),
-  );
-  for (let i = shown.step[0]; i < shown.count; i += 1) {
-    if (!about.nodes.has(trace.node[i])) continue;
-    if (trace.kind[i] === "send") about.flights.add(i);
-    else if (trace.match[i] >= 0) about.flights.add(trace.match[i]);
-  }
-  return about;
-}
-
 export class Banner {
-  /** @param {import("./trace.js").Trace} trace @param {(seq: number) => void} onshow */
-  constructor(trace, onshow) {
+  /**
+   * @param {Trace} trace
+   * @param {(seq: number) => void} goTo Moves the cursor to an event.
+   */
+  constructor(trace, goTo) {
     this.trace = trace;
-    this.onshow = onshow;
+    this.goTo = goTo;
     this.element = html("div", { class: "lk-banner", role: "status", hidden: true });
+    this.drawnKey = "";
   }
 
-  /** @param {import("./types.d.ts").Scene} shown */
-  draw(shown) {
-    const mark = [shown.mark, ...this.trace.marks].find((one) => one?.kind === "violation");
-    this.element.hidden = !mark;
-    if (!mark) return;
-    const here = mark === shown.mark;
-    const key = `${mark.seq} ${here}`;
-    if (key === this.key) return;
-    this.key = key;
-    this.element.classList.toggle("lk-here", here);
+  /**
+   * Show the violation at the cursor, or else the run's first one.
+   * @param {Scene} scene
+   */
+  draw(scene) {
+    const violation = [scene.mark, ...this.trace.marks].find((mark) => mark?.kind === "violation");
+    this.element.hidden = !violation;
+    if (!violation) return;
+
+    const isAtCursor = violation === scene.mark;
+    const key = `${violation.seq} ${isAtCursor}`;
+    if (key === this.drawnKey) return;
+    this.drawnKey = key;
+
+    const heading = isAtCursor ? "Violated here" : `Violated at ${formatSeconds(violation.time)}`;
+    const onclick = () => this.goTo(violation.seq);
+    this.element.classList.toggle("lk-here", isAtCursor);
     setChildren(
       this.element,
-      html("b", {}, here ? "Violated here" : `Violated at ${formatSeconds(mark.time)}`),
-      html("span", {}, mark.label),
-      here ? null : html("button", {
-        type: "button",
-        class: "lk-button lk-tiny",
-        onclick: () => this.onshow(mark.seq),
-      }, "Show"),
+      html("b", {}, heading),
+      html("span", {}, violation.label),
+      !isAtCursor &&
+        html("button", { type: "button", class: "lk-button lk-tiny", onclick }, "Show"),
     );
   }
 }

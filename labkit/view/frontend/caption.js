@@ -1,54 +1,148 @@
-/* The sentence beside the picture: what happens, one line why, and what one would ask now. */
-import { causesOf, eventOf, TOGETHER } from "./causes.js";
+/* The caption beside the picture: what happens, why, and buttons for the reader's questions. */
 import { lightUp, relation } from "./causality.js";
-import { isGap } from "./film.js";
+import { causesOf, eventOfCaption, SAME_INSTANT } from "./causes.js";
 import { button, html, setChildren, setText } from "./dom.js";
-import { formatPhrase } from "./words.js";
-import { formatSeconds } from "./words.js";
+import { eventTime, isGap } from "./film.js";
+import { formatPhrase, formatSeconds } from "./words.js";
 
-const LONG = 70; /* letters of a sentence that is set in smaller type */
+/** @import { Player } from "./player.js" */
+/** @import { Caption, Cause } from "./types.d.ts" */
+
+/** A headline with more characters than this is set in smaller type. */
+const LONG_HEADLINE = 70;
+const MAX_CONSEQUENCES = 4;
 
 export class CaptionPanel {
-  /** @param {import("./player.js").Player} player */
+  /** @type {Caption | undefined} */
+  _drawnCaption;
+  /** Identifies everything else that the last drawing depended on. */
+  _drawnKey = "";
+  /** @type {Caption | undefined} Kept, because `draw` compares captions by identity. */
+  _violationCaption;
+
+  /** @param {Player} player */
   constructor(player) {
     this.player = player;
-    this.when = html("div", { class: "lk-when" });
-    this.words = html("p", { class: "lk-words" });
-    this.why = html("p", { class: "lk-why" });
-    this.because = button({
+    /** The small line above the headline. */
+    this.overline = html("div", { class: "lk-when" });
+    this.headline = html("p", { class: "lk-words" });
+    this.explanation = html("p", { class: "lk-why" });
+    this.whyButton = button({
       text: "Why now?",
       title: "Highlight the causes of this event",
       kind: "lk-ask",
-      onclick: () => player.explain(),
+      onclick: () => player.toggleCauses(),
     });
-    this.lost = button({
+    this.whatIfButton = button({
       text: "…",
       title: "Drop this message and see what happens",
       kind: "lk-ask",
-      onclick: () => player.lose(this._message()),
+      onclick: () => player.whatIfLost(this._keyMessage()),
     });
-    this.more = html("ol", { class: "lk-causes-list", hidden: true });
+    /** The answer to either button. */
+    this.answerList = html("ol", { class: "lk-causes-list", hidden: true });
     this.problems = html("p", { class: "lk-problems", role: "alert", hidden: true });
     this.element = html(
       "div",
       { class: "lk-caption" },
-      this.when,
-      this.words,
-      this.why,
-      html("div", { class: "lk-asks" }, this.because, this.lost),
-      this.more,
+      this.overline,
+      this.headline,
+      this.explanation,
+      html("div", { class: "lk-asks" }, this.whyButton, this.whatIfButton),
+      this.answerList,
       this.problems,
     );
   }
 
-  /** What is told at the cursor: a violation there, or else the latest caption. @returns
-   * {import("./types.d.ts").Caption | undefined} */
-  get caption() {
+  draw() {
+    const { film, time, trace, isLagging } = this.player;
+    const caption = this._shownCaption();
+    const isViolation = caption?.kind === "violation";
+    const outcome = isViolation ? null : film.outcomeAt(time);
+    const keyMessage = isViolation || outcome ? -1 : this._keyMessage();
+
+    const key = [film.version, film.indexAt(time), keyMessage, isLagging, Boolean(outcome)].join();
+    if (key === this._drawnKey && caption === this._drawnCaption) return;
+    this._drawnKey = key;
+
+    this.element.classList.toggle("lk-violated", isViolation);
+    this.element.classList.toggle("lk-outcome", Boolean(outcome));
+    if (outcome) this._drawText("Outcome", outcome.phrases.map(formatPhrase));
+    else this._drawText(this._overlineText(caption), this._sentences(caption));
+
+    this.whyButton.hidden = !caption || Boolean(outcome) || eventOfCaption(trace, caption) < 0;
+    this.whatIfButton.hidden = keyMessage < 0;
+    if (keyMessage >= 0) {
+      const sender = trace.node[keyMessage];
+      const label = film.labels.get(trace.id[keyMessage]);
+      setText(this.whatIfButton.lastChild, `What if ${sender}'s “${label}” is lost?`);
+    }
+    this.problems.hidden = !film.problems.length;
+    setText(this.problems, film.problems.join("\n"));
+
+    if (caption !== this._drawnCaption) {
+      this._drawnCaption = caption;
+      this.player.causes = [];
+      this.listCauses([]);
+    }
+  }
+
+  /** Return the steps that led to the shown caption, latest first. */
+  findCauses() {
+    const { trace } = this.player;
+    const caption = this._shownCaption();
+    const seq = caption ? eventOfCaption(trace, caption) : -1;
+    return seq < 0 ? [] : causesOf(trace, seq);
+  }
+
+  /** @param {Cause[]} causes The latest first. An empty list hides the answer. */
+  listCauses(causes) {
+    if (!causes.length && this.answerList.hidden) return;
+    const items = [...causes].reverse().map(({ seq, words }) => {
+      const link = button({
+        text: words,
+        kind: "lk-plain",
+        title: "Go to this moment",
+        onclick: () => this.player.goTo(seq),
+      });
+      return html("li", {}, link, html("small", {}, formatSeconds(this.player.trace.time[seq])));
+    });
+    this.answerList.hidden = !causes.length;
+    setChildren(this.answerList, items);
+  }
+
+  /**
+   * List the first captions in the causal future of a message.
+   * @param {number} send
+   */
+  listConsequences(send) {
+    const { trace, film } = this.player;
+    const lightCone = lightUp(trace, send);
+    const consequences = film.captions.filter((caption) => {
+      if (caption.kind !== "step") return false;
+      const seq = eventOfCaption(trace, caption);
+      return seq > send && relation(trace, lightCone, seq) === "future";
+    });
+
+    const note = "A recording cannot be changed. These later events may depend on this message:";
+    const items = consequences
+      .slice(0, MAX_CONSEQUENCES)
+      .map((caption) => html("li", {}, formatPhrase(caption.words)));
+    this.answerList.hidden = false;
+    setChildren(this.answerList, html("li", { class: "lk-note" }, note), items);
+  }
+
+  /**
+   * Return the violation at the cursor as a caption, or else the latest caption of the film.
+   * @returns {Caption | undefined}
+   */
+  _shownCaption() {
     const { film, time, scene } = this.player;
-    if (scene?.mark?.kind !== "violation") return film.toldAt(time);
+    if (scene?.mark?.kind !== "violation") return film.shownCaptionAt(time);
+
     const { label, nodes } = scene.mark;
-    if (this.violation?.words[1] !== label || this.violation.from !== time) {
-      this.violation = {
+    if (this._violationCaption?.words[1] !== label || this._violationCaption.from !== time) {
+      this._violationCaption = {
         kind: "violation",
         words: ["{}", label],
         nodes,
@@ -58,136 +152,81 @@ export class CaptionPanel {
         weight: 3,
       };
     }
-    return /** @type {import("./types.d.ts").Caption} */ (this.violation);
+    return this._violationCaption;
   }
 
-  /** The message that brings about what is told next, or else the first to arrive of those that the story is about;
-   * -1 if none is
-   * on its way. */
-  _message() {
-    const { trace, count, film } = this.player;
-    const told = [...trace.world(count).flying].filter((seq) => film.labels.has(trace.id[seq]));
-    const arrives = (
-      seq,
-    ) => (trace.match[seq] >= 0 ? trace.time[trace.match[seq]] : trace.due[seq] ?? Infinity);
-    const next = film.captions.slice(film.indexAt(this.player.time) + 1).find((caption) =>
-      !isGap(caption)
-    );
-    const brings = told.find((seq) =>
-      next && Math.abs(arrives(seq) - (next.at ?? next.from)) < TOGETHER
-    );
-    return brings ??
-      told.reduce((first, seq) => (first < 0 || arrives(seq) < arrives(first) ? seq : first), -1);
-  }
+  /**
+   * Choose the message that the "What if" button offers to drop, among the labelled ones in flight:
+   * the one that triggers the next caption, or else the first to arrive.
+   * @returns {number} Its send, or -1 if there is none.
+   */
+  _keyMessage() {
+    const { trace, film, time, count } = this.player;
+    const sends = [...trace.world(count).flying].filter((seq) => film.labels.has(trace.id[seq]));
+    if (!sends.length) return -1;
 
-  draw() {
-    const { film, time, trace, waiting } = this.player;
-    const here = film.captions[film.indexAt(time)];
-    const { caption } = this;
-    const violated = caption?.kind === "violation";
-    const outcome = violated ? null : film.outcomeAt(time);
-    const message = violated || outcome ? -1 : this._message();
-    const key = [film.version, film.indexAt(time), message, waiting, Boolean(outcome)].join();
-    if (key === this.key && caption === this.told) return;
-    this.key = key;
-    setText(this.when, outcome ? "Outcome" : violated ? "" : this._when(here));
-    this.element.classList.toggle("lk-violated", violated);
-    this.element.classList.toggle("lk-outcome", Boolean(outcome));
-    const [words, ...details] = outcome?.phrases.map(formatPhrase) ??
-      this._sentences(caption, here);
-    const why = details.join(" ");
-    this.words.classList.toggle("lk-long", words.length > LONG);
-    setText(
-      this.words,
-      words.replaceAll(" = ", "\u00a0=\u00a0"),
-    ); /* no line breaks within "x = 7" */
-    setText(this.why, waiting ? "The animation is waiting for the simulation to catch up." : why);
-    this.because.hidden = !caption || Boolean(outcome) || eventOf(trace, caption) < 0;
-    this.problems.hidden = !film.problems.length;
-    setText(this.problems, film.problems.join("\n"));
-    this.lost.hidden = message < 0;
-    if (message >= 0) {
-      setText(
-        this.lost.lastChild,
-        `What if ${trace.node[message]}'s “${film.labels.get(trace.id[message])}” is lost?`,
-      );
+    /** @param {number} send */
+    const arrivalTime = (send) => trace.time[trace.match[send]] ?? trace.due[send] ?? Infinity;
+
+    const laterCaptions = film.captions.slice(film.indexAt(time) + 1);
+    const nextCaption = laterCaptions.find((caption) => !isGap(caption));
+    if (nextCaption) {
+      const nextTime = eventTime(nextCaption);
+      const trigger = sends.find((send) => Math.abs(arrivalTime(send) - nextTime) < SAME_INSTANT);
+      if (trigger !== undefined) return trigger;
     }
-    if (this.told !== caption) {
-      this.player.causes = [];
-      this.explain([]);
-    }
-    this.told = caption;
+    return sends.reduce((first, send) => (arrivalTime(send) < arrivalTime(first) ? send : first));
   }
 
-  /** The headline and its reason. @param {import("./types.d.ts").Caption | undefined} caption
-   * @param {import("./types.d.ts").Caption | undefined} here */
-  _sentences(caption, here) {
+  /**
+   * @param {string} overline
+   * @param {string[]} sentences The headline, followed by its explanation.
+   */
+  _drawText(overline, [headline, ...explanation]) {
+    setText(this.overline, overline);
+    this.headline.classList.toggle("lk-long", headline.length > LONG_HEADLINE);
+    // No-break spaces keep "x = 7" on one line.
+    setText(this.headline, headline.replaceAll(" = ", "\u00a0=\u00a0"));
+    if (this.player.isLagging) {
+      setText(this.explanation, "The animation is waiting for the simulation to catch up.");
+    } else {
+      setText(this.explanation, explanation.join(" "));
+    }
+  }
+
+  /**
+   * Return the headline and its explanation.
+   * @param {Caption | undefined} caption The shown caption. There is none before the first event.
+   */
+  _sentences(caption) {
     const { film, port, trace } = this.player;
     if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
-    if (here && trace.title.endsWith("?")) return [trace.title];
-    if (here) return [film.start ? trace.title : formatPhrase(["The run begins."])];
-    const hint = port ? "Press play to run the cluster." : "This trace is empty.";
-    return ["Nothing has happened yet", hint];
+    if (!film.captions.length) {
+      const hint = port ? "Press play to run the cluster." : "This trace is empty.";
+      return ["Nothing has happened yet", hint];
+    }
+    // The title sets the scene if it asks a question, or if the film skips the run's beginning.
+    return [trace.title.endsWith("?") || film.start ? trace.title : "The run begins."];
   }
 
-  /** The line above the sentence: that nothing new happens, or the chapter.
-   * @param {import("./types.d.ts").Caption | undefined} here */
-  _when(here) {
+  /**
+   * Return the line above the headline. During a gap it says that nothing new happens, and otherwise
+   * it names the chapter. It never repeats the headline.
+   * @param {Caption | undefined} shownCaption
+   */
+  _overlineText(shownCaption) {
     const { film, time } = this.player;
-    if (!here || (!this.caption && time <= film.start)) return "";
-    if (isGap(here)) return here === this.caption ? "" : formatPhrase(here.words);
-    if (here !== this.caption) return "";
-    const name = formatPhrase(
-      film.chapters(time).findLast(({ from }) => from <= time)?.name ?? [""],
-    );
-    return [name, `${name}.`].includes(formatPhrase(here.words)) ? "" : name;
-  }
+    const captionAtCursor = film.captions[film.indexAt(time)];
+    if (!captionAtCursor || shownCaption?.kind === "violation") return "";
+    if (!shownCaption && time <= film.start) return "";
 
-  /** Lists what led to this. @param {import("./types.d.ts").Cause[]} causes  the latest first; none: not any more */
-  explain(causes) {
-    if (!causes.length && this.more.hidden) return;
-    this.more.hidden = !causes.length;
-    setChildren(
-      this.more,
-      [...causes].reverse().map(({ seq, words }) =>
-        html(
-          "li",
-          {},
-          button({
-            text: words,
-            kind: "lk-plain",
-            title: "Go to this moment",
-            onclick: () => this.player.goTo(seq),
-          }),
-          html("small", {}, formatSeconds(this.player.trace.time[seq])),
-        )
-      ),
-    );
-  }
+    const isShown = captionAtCursor === shownCaption;
+    const sentence = formatPhrase(captionAtCursor.words);
+    if (isGap(captionAtCursor)) return isShown ? "" : sentence;
+    if (!isShown) return "";
 
-  /** What a recording knows of a message that might have been lost: what came of it. @param {number} seq of its send */
-  without(seq) {
-    const { trace, film } = this.player;
-    const light = lightUp(trace, seq);
-    const came = film.captions.filter((caption) => {
-      const event = caption.kind === "step" ? eventOf(trace, caption) : -1;
-      return event > seq && relation(trace, light, event) === "future";
-    });
-    this.more.hidden = false;
-    setChildren(
-      this.more,
-      html(
-        "li",
-        { class: "lk-note" },
-        "A recording cannot be changed. These later events may depend on this message:",
-      ),
-      came.slice(0, 4).map((caption) => html("li", {}, formatPhrase(caption.words))),
-    );
-  }
-
-  /** What led to this caption. */
-  causes() {
-    const seq = this.caption ? eventOf(this.player.trace, this.caption) : -1;
-    return seq < 0 ? [] : causesOf(this.player.trace, seq);
+    const chapter = film.chapters(time).findLast(({ from }) => from <= time);
+    const chapterName = formatPhrase(chapter?.name ?? []);
+    return sentence === chapterName || sentence === `${chapterName}.` ? "" : chapterName;
   }
 }

@@ -1,177 +1,263 @@
-/* What a node carries, drawn under it: the entries of a log, a queue, registers. Which variable it is, the director
-   says. */
+/*
+ * The blocks below a node, which show one of its attributes: log entries, a queue or registers.
+ * The director chooses the attribute; see Carry in types.d.ts.
+ */
 import { setAttribute, svg } from "./dom.js";
 import { commandOf, entriesOf, NOTHING } from "./entries.js";
 import { brief, clip, textWidth } from "./words.js";
 
-const HIGH = 21; /* pixels of a block */
-const LETTER = 6.1; /* pixels of a letter in it */
-const GAP = 3;
-const SMALL = 12; /* pixels of a block without words */
+/** @import { Carry, SceneNode, Value, Values } from "./types.d.ts" */
 
-/** @typedef {{text: string, kind: string}} Block */
+// Blocks with text, in pixels.
+const BLOCK_HEIGHT = 21;
+const MIN_BLOCK_WIDTH = 16;
+const BLOCK_PADDING = 10;
+const BLOCK_GAP = 3;
+const LETTER_WIDTH = 6.1;
+/** The room kept free for a block such as "+12", which counts the omitted ones. */
+const OVERFLOW_BLOCK_WIDTH = 28;
 
-/** How many a value stands for. @param {any} value */
-function amount(value) {
+// Blocks without text, in pixels.
+const SQUARE_SIZE = 12;
+const SQUARE_PITCH = 14;
+/** The width of the number that follows the squares if not all of them fit. */
+const COUNT_WIDTH = 16;
+
+/** That number has room for two digits. */
+const MAX_QUEUE_LENGTH = 99;
+
+// The CSS classes of blocks.
+const SETTLED = "lk-block-sure";
+const TENTATIVE = "lk-block-open";
+const JUST_CHANGED = "lk-block-new";
+const OVERFLOW = "lk-block-more";
+
+/** @typedef {{text: string, style: string}} Block `style` is one of the classes above. */
+
+/**
+ * Return whether a node is drawn filled: its attribute equals or contains `carry.has`, or, if there
+ * is no such value, is not empty.
+ * @param {Values} attributes
+ * @param {Carry} carry Of the kind "fill".
+ */
+export function isFilled(attributes, { of, has }) {
+  const value = attributes[String(of)];
+  if (has === undefined) return sizeOf(value) > 0;
+  if (Array.isArray(value)) {
+    return value.some((item) => JSON.stringify(item) === JSON.stringify(has));
+  }
+  if (value !== null && typeof value === "object") return has in value;
+  return value === has;
+}
+
+/**
+ * Return how many items a value stands for.
+ * @param {Value} value
+ */
+function sizeOf(value) {
   if (typeof value === "number") return value;
-  return value && typeof value === "object" ? Object.keys(value).length : Number(Boolean(value));
+  if (!value) return 0;
+  return typeof value === "object" ? Object.keys(value).length : 1;
 }
 
-/** Whether a node has what it is filled for. @param {Object<string, any>} attributes @param
- * {import("./types.d.ts").Carry} carry */
-export function holds(attributes, { of, has }) {
-  const value = attributes[of];
-  if (has === undefined) return amount(value) > 0;
-  if (Array.isArray(value)) return value.some((one) => JSON.stringify(one) === JSON.stringify(has));
-  return value !== null && typeof value === "object" ? has in value : value === has;
+/**
+ * @param {SceneNode} node
+ * @param {Carry | undefined} carry
+ * @returns {Block[]}
+ */
+function blocksOf(node, carry) {
+  if (!carry || carry.kind === "fill" || carry.kind === "text") return [];
+  // A crashed node shows what its disk has kept.
+  const state = node.up ? node.attributes : node.record.disk;
+  const value = state[String(carry.of)];
+
+  if (carry.keys) return Object.keys(value ?? {}).map((key) => ({ text: key, style: SETTLED }));
+  if (carry.kind === "cells") return value === null ? [] : cellBlocks(state, carry, node.changed);
+  if (carry.kind === "log") return logBlocks(state, carry);
+  const length = Math.min(MAX_QUEUE_LENGTH, sizeOf(value));
+  return Array.from({ length }, () => ({ text: "", style: SETTLED }));
 }
 
-/** @param {string} name @param {any} value @param {boolean} changed @returns {Block[]} */
-function cellsOf(name, value, changed) {
-  const kind = changed ? "lk-block-new" : "lk-block-sure";
-  const object = (one) =>
-    typeof one === "string" && /^<\w+>$/.test(one); /* a Store, say, whose name says nothing */
-  const cell = (label, one) => ({
-    text: object(one) ? label : `${label} = ${brief(one, 12)}`,
-    kind,
+/**
+ * Return a block such as "x = 3" for each value, and one such as "y?" for each undecided key.
+ * @param {Values} state
+ * @param {Carry} carry
+ * @param {Set<string>} changed The attributes that have just changed.
+ * @returns {Block[]}
+ */
+function cellBlocks(state, carry, changed) {
+  const blocks = [carry.of].flat().flatMap((name) => {
+    const style = changed.has(name) ? JUST_CHANGED : SETTLED;
+    return cellTexts(name, state[name]).map((text) => ({ text, style }));
   });
-  if (value === undefined) return [];
-  if (value === null || typeof value !== "object" || value.$) return [cell(name, value)];
-  return Object.entries(value).map(([key, one]) =>
-    cell(Array.isArray(value) ? `${name}[${key}]` : key, one)
-  );
+
+  const undecided = state[carry.open] ?? [];
+  for (const key of Array.isArray(undecided) ? undecided : Object.keys(undecided)) {
+    blocks.push({ text: `${brief(key, 9)}?`, style: TENTATIVE });
+  }
+  return blocks;
 }
 
-/** What there is to draw, one block a thing. @param {import("./types.d.ts").SceneNode} node @param
- * {import("./types.d.ts").Carry} carry @returns {Block[]} */
-function blocksOf({ attributes, record, up, changed }, carry) {
-  const state = up ? attributes : record.disk;
-  if (carry.kind === "cells" && typeof carry.of === "string" && state[carry.of] === null) {
-    return []; /* nothing yet */
-  }
-  if (carry.keys) {
-    return Object.keys(state[carry.of] ?? {}).map((text) => ({ text, kind: "lk-block-sure" }));
-  }
-  if (carry.kind === "cells") {
-    const names = carry.open === undefined ? [] : state[carry.open] ?? [];
-    const open = (Array.isArray(names) ? names : Object.keys(names)).map((name) =>
-      `${brief(name, 9)}?`
-    );
-    return [carry.of].flat().flatMap((name) => cellsOf(name, state[name], changed.has(name)))
-      .concat(open.map((text) => ({ text, kind: "lk-block-open" })));
-  }
-  const value = state[carry.of];
-  if (carry.kind === "log") {
-    const gone = carry.discarded === undefined ? 0 : state[carry.discarded] ?? 0;
-    const upto = carry.upto === undefined ? Infinity : (state[carry.upto] ?? 0) - gone;
-    const entries = entriesOf(value).map((entry, i) => ({
-      text: clip(commandOf(entry), 9),
-      kind: i < upto ? "lk-block-sure" : "lk-block-open",
-    }));
-    return entries.filter(({ text }) =>
-      text !== NOTHING
-    ); /* a new leader's first entry often has no command */
-  }
-  return Array.from(
-    { length: Math.min(99, amount(value)) },
-    () => ({ text: "", kind: "lk-block-sure" }),
-  );
+/**
+ * Return one text for a plain value or a message, and one per item for a list or a dictionary.
+ * @param {string} name
+ * @param {Value} value
+ */
+function cellTexts(name, value) {
+  if (value === undefined) return [];
+  if (value === null || typeof value !== "object" || value.$) return [cellText(name, value)];
+  if (Array.isArray(value)) return value.map((item, i) => cellText(`${name}[${i}]`, item));
+  return Object.entries(value).map(([key, item]) => cellText(key, item));
+}
+
+/**
+ * @param {string} label
+ * @param {Value} value
+ */
+function cellText(label, value) {
+  // The trace records an arbitrary object only by its class, as in "<Store>".
+  const isOpaque = typeof value === "string" && /^<\w+>$/.test(value);
+  return isOpaque ? label : `${label} = ${brief(value, 12)}`;
+}
+
+/**
+ * @param {Values} state
+ * @param {Carry} carry
+ * @returns {Block[]}
+ */
+function logBlocks(state, carry) {
+  const discardedCount = state[carry.discarded] ?? 0;
+  const committedCount = carry.upto === undefined ? Infinity : state[carry.upto] ?? 0;
+  const blocks = entriesOf(state[String(carry.of)]).map((entry, i) => ({
+    text: clip(commandOf(entry), 9),
+    style: discardedCount + i < committedCount ? SETTLED : TENTATIVE,
+  }));
+  // A new leader's first entry often has no command.
+  return blocks.filter(({ text }) => text !== NOTHING);
 }
 
 export class CarryShape {
-  constructor() {
-    this.element = svg("g", { class: "lk-carry" });
-    this.key = "";
-  }
+  element = svg("g", { class: "lk-carry" });
+  _drawnKey = "";
 
-  /** @param {import("./types.d.ts").SceneNode} node @param {import("./types.d.ts").Carry | undefined} carry
-   * @param {{y: number, room: number, deep: number, small: boolean}} where pixels below the node's middle, how wide
-   *   it may be, and
-   *   how high */
-  draw(node, carry, { y, room, deep, small }) {
-    const drawn = carry && carry.kind !== "fill" && carry.kind !== "text";
-    const blocks = drawn ? blocksOf(node, carry) : [];
-    const key = `${y} ${room} ${deep} ${small} ${blocks.map(({ text, kind }) => text + kind)}`;
-    if (key === this.key) return;
-    this.key = key;
-    setAttribute(this.element, "transform", `translate(0 ${y.toFixed(1)})`);
-    if (small || carry?.kind === "queue") {
-      this.element.replaceChildren(...this._squares(blocks, room));
+  /**
+   * @param {SceneNode} node
+   * @param {Carry | undefined} carry
+   * @param {object} area
+   * @param {number} area.top In pixels below the node's centre.
+   * @param {number} area.width
+   * @param {number} area.height
+   * @param {boolean} area.isSmall Whether the node is too small for blocks with text.
+   */
+  draw(node, carry, { top, width, height, isSmall }) {
+    const blocks = blocksOf(node, carry);
+    const key = `${top} ${width} ${height} ${isSmall} ${
+      blocks.map(({ text, style }) => text + style)
+    }`;
+    if (key === this._drawnKey) return;
+    this._drawnKey = key;
+
+    setAttribute(this.element, "transform", `translate(0 ${top.toFixed(1)})`);
+    if (isSmall || carry?.kind === "queue") {
+      this.element.replaceChildren(...drawSquares(blocks, width));
+      return;
+    }
+    const rowsThatFit = Math.floor((height + BLOCK_GAP) / (BLOCK_HEIGHT + BLOCK_GAP));
+    const maxRows = carry?.kind === "cells" ? Math.max(1, rowsThatFit) : 1;
+    this.element.replaceChildren(...wrapIntoRows(blocks, width, maxRows).flatMap(drawRow));
+  }
+}
+
+/** @param {Block} block */
+function blockWidth({ text }) {
+  return Math.max(MIN_BLOCK_WIDTH, textWidth(text) * LETTER_WIDTH + BLOCK_PADDING);
+}
+
+/**
+ * Return the width of a row, with a gap after each block.
+ * @param {Block[]} row
+ */
+function rowWidth(row) {
+  return row.reduceRight((width, block) => width + blockWidth(block) + BLOCK_GAP, 0);
+}
+
+/**
+ * Fill rows with blocks, starting from the last block and the bottom row. The earliest blocks may
+ * not fit; they are then replaced by one block that counts them.
+ * @param {Block[]} blocks
+ * @param {number} width
+ * @param {number} maxRows
+ * @returns {Block[][]} The rows from top to bottom.
+ */
+function wrapIntoRows(blocks, width, maxRows) {
+  /** @type {Block[][]} */
+  const rows = [[]];
+  for (let remaining = blocks.length; remaining > 0; remaining -= 1) {
+    const block = blocks[remaining - 1];
+    const [topRow] = rows;
+    const isLastRow = rows.length === maxRows;
+    const reserved = isLastRow && remaining > 1 ? OVERFLOW_BLOCK_WIDTH : 0;
+
+    if (!topRow.length || rowWidth([block, ...topRow]) + reserved <= width) {
+      topRow.unshift(block);
+    } else if (!isLastRow) {
+      rows.unshift([block]);
     } else {
-      const rows = carry?.kind === "cells"
-        ? Math.max(1, Math.floor((deep + GAP) / (HIGH + GAP)))
-        : 1;
-      this.element.replaceChildren(...this._words(blocks, room, rows));
+      topRow.unshift({ text: `+${remaining}`, style: OVERFLOW });
+      break;
     }
   }
+  return rows;
+}
 
-  /** The last blocks that there is room for, in rows, and how many there are before them.
-   * @param {Block[]} blocks @param {number} room @param {number} rows */
-  _words(blocks, room, rows) {
-    const wide = ({ text }) => Math.max(16, textWidth(text) * LETTER + 10);
-    /** @type {{blocks: Block[], width: number}[]} from the lowest row up */
-    const lines = [{ blocks: [], width: 0 }];
-    let left = blocks.length;
-    for (; left > 0; left -= 1) {
-      const block = blocks[left - 1];
-      const line = lines[lines.length - 1];
-      const last = lines.length === rows &&
-        left > 1; /* the number of those left out needs a place too */
-      if (!line.blocks.length || line.width + wide(block) + GAP + (last ? 28 : 0) <= room) {
-        line.blocks.unshift(block);
-        line.width += wide(block) + GAP;
-      } else if (lines.length < rows) lines.push({ blocks: [block], width: wide(block) + GAP });
-      else break;
-    }
-    const top = lines[lines.length - 1];
-    if (left) {
-      top.blocks.unshift({ text: `+${left}`, kind: "lk-block-more" });
-      top.width += wide(top.blocks[0]) + GAP;
-    }
-    return lines.reverse().flatMap((line, row) => {
-      let x = -(line.width - GAP) / 2;
-      return line.blocks.map((block) => {
-        const width = wide(block);
-        const made = svg(
-          "g",
-          {
-            class: `lk-block ${block.kind}`,
-            transform: `translate(${x.toFixed(1)} ${row * (HIGH + GAP)})`,
-          },
-          svg("rect", { width: width.toFixed(1), height: HIGH, rx: 4 }),
-          svg("text", { x: (width / 2).toFixed(1), y: HIGH / 2, dy: "0.35em" }, block.text),
-        );
-        x += width + GAP;
-        return made;
-      });
-    });
+/**
+ * Create the elements of a row of blocks, centred below the node.
+ * @param {Block[]} row
+ * @param {number} rowIndex
+ */
+function drawRow(row, rowIndex) {
+  const y = rowIndex * (BLOCK_HEIGHT + BLOCK_GAP);
+  let x = -(rowWidth(row) - BLOCK_GAP) / 2;
+  const elements = [];
+  for (const block of row) {
+    const width = blockWidth(block);
+    elements.push(svg(
+      "g",
+      { class: `lk-block ${block.style}`, transform: `translate(${x.toFixed(1)} ${y})` },
+      svg("rect", { width: width.toFixed(1), height: BLOCK_HEIGHT, rx: 4 }),
+      svg("text", { x: (width / 2).toFixed(1), y: BLOCK_HEIGHT / 2, dy: "0.35em" }, block.text),
+    ));
+    x += width + BLOCK_GAP;
   }
+  return elements;
+}
 
-  /** Blocks without words, and their number if they are many. @param {Block[]} blocks @param {number} room */
-  _squares(blocks, room) {
-    const most = Math.max(1, Math.floor((room - 18) / (SMALL + 2)));
-    const shown = blocks.slice(-most);
-    const number = blocks.length > most;
-    let x = -(shown.length * (SMALL + 2) + (number ? 16 : 0)) / 2;
-    const squares = shown.map(({ kind }) => {
-      const made = svg("rect", {
-        class: `lk-block ${kind}`,
-        x: x.toFixed(1),
-        width: SMALL,
-        height: SMALL,
-        rx: 2,
-      });
-      x += SMALL + 2;
-      return made;
+/**
+ * Create squares for the last blocks that fit, followed by the total if some do not.
+ * @param {Block[]} blocks
+ * @param {number} width
+ */
+function drawSquares(blocks, width) {
+  const maxSquares = Math.max(1, Math.floor((width - COUNT_WIDTH - 2) / SQUARE_PITCH));
+  const visible = blocks.slice(-maxSquares);
+  const showsCount = blocks.length > maxSquares;
+  const squaresWidth = visible.length * SQUARE_PITCH;
+  const left = -(squaresWidth + (showsCount ? COUNT_WIDTH : 0)) / 2;
+
+  /** @type {SVGElement[]} */
+  const elements = visible.map(({ style }, i) => {
+    const x = (left + i * SQUARE_PITCH).toFixed(1);
+    return svg("rect", {
+      class: `lk-block ${style}`,
+      x,
+      width: SQUARE_SIZE,
+      height: SQUARE_SIZE,
+      rx: 2,
     });
-    if (!number) return squares;
-    return [
-      ...squares,
-      svg(
-        "text",
-        { class: "lk-count", x: x + 8, y: SMALL / 2, dy: "0.35em" },
-        String(blocks.length),
-      ),
-    ];
+  });
+  if (showsCount) {
+    const position = { x: left + squaresWidth + COUNT_WIDTH / 2, y: SQUARE_SIZE / 2 };
+    elements.push(svg("text", { class: "lk-count", ...position, dy: "0.35em" }, blocks.length));
   }
+  return elements;
 }

@@ -1,69 +1,80 @@
-/* Why something happened: the chain of causes that leads to it, from step to step and from node to node. */
+/* Connects captions with events, and finds the chain of causes that led to an event. */
+import { eventTime } from "./film.js";
+import { TIME_EPSILON } from "./numbers.js";
 import { describeEvent } from "./words.js";
 
-const LINKS_AT_MOST = 6;
+/** @import { Trace } from "./trace.js" */
+/** @import { Caption, Cause } from "./types.d.ts" */
 
-/** @typedef {{seq: number, node: string, send: number, words: string}} Cause `send`: the message that brought it, or
- * -1 */
+const MAX_CHAIN_LENGTH = 6;
 
-export const TOGETHER =
-  1e-4; /* seconds: the director tells what happens at one instant one after the other */
+/**
+ * The director shows simultaneous events one after another, by giving their captions slightly
+ * later times. A caption within this many seconds after an event may therefore be about it.
+ */
+export const SAME_INSTANT = 1e-4;
 
-/** The event that a caption tells of: the last change then, at its main node if it has one. @param
- * {import("./trace.js").Trace} trace
- * @param {import("./types.d.ts").Caption} caption @returns {number} -1 if there is none */
-export function eventOf(trace, { at, from, nodes = [] }) {
-  const time = at ?? from;
-  let best = -1;
-  let least = Infinity;
-  for (
-    let seq = trace.countAt(time + 1e-9) - 1;
-    seq >= 0 && trace.time[seq] >= time - TOGETHER;
-    seq -= 1
-  ) {
-    const place = nodes.indexOf(trace.node[seq]);
-    const rank = 2 * place + Number(trace.kind[seq] !== "state");
-    if (place >= 0 && rank < least) [best, least] = [seq, rank];
+/**
+ * Find the event that a caption describes, among those of its nodes at its instant. Nodes that the
+ * caption lists earlier are preferred, then state changes, then later events.
+ * @param {Trace} trace
+ * @param {Caption} caption
+ * @returns {number} The event's seq, or -1 if there is none.
+ */
+export function eventOfCaption(trace, caption) {
+  const time = eventTime(caption);
+  const nodes = caption.nodes ?? [];
+  const lastSeq = trace.countAt(time + TIME_EPSILON) - 1;
+
+  let bestSeq = -1;
+  let bestRank = Infinity;
+  for (let seq = lastSeq; seq >= 0 && trace.time[seq] >= time - SAME_INSTANT; seq -= 1) {
+    const nodeIndex = nodes.indexOf(trace.node[seq]);
+    if (nodeIndex < 0) continue;
+    const rank = 2 * nodeIndex + (trace.kind[seq] === "state" ? 0 : 1);
+    if (rank < bestRank) {
+      bestSeq = seq;
+      bestRank = rank;
+    }
   }
-  return best;
+  return bestSeq;
 }
 
-/** When the film tells an event: it tells what happens at one instant one after the other, so that may be a little
- * later.
- * @param {import("./trace.js").Trace} trace @param {number} seq @returns {number} virtual seconds */
-export function momentOf(trace, seq) {
+/**
+ * Return the time at which the film shows an event. See SAME_INSTANT.
+ * @param {Trace} trace
+ * @param {number} seq
+ */
+export function timeInFilm(trace, seq) {
+  const { captions } = trace.film;
   const time = trace.time[seq];
-  const { film } = trace;
-  for (
-    let i = film.indexAt(time);
-    i >= 0 && i < film.captions.length && film.captions[i].from < time + TOGETHER;
-    i += 1
-  ) {
-    const caption = film.captions[i];
-    const moment = caption.at ?? caption.from;
-    if (
-      moment >= time && moment < time + TOGETHER &&
-      trace.stepEnd(eventOf(trace, caption)) === trace.stepEnd(seq)
-    ) {
-      return moment;
-    }
+  const instantEnd = time + SAME_INSTANT;
+
+  for (let i = trace.film.indexAt(time); captions[i]?.from < instantEnd; i += 1) {
+    const captionTime = eventTime(captions[i]);
+    if (captionTime < time || captionTime >= instantEnd) continue;
+    const captionedEvent = eventOfCaption(trace, captions[i]);
+    if (trace.stepEnd(captionedEvent) === trace.stepEnd(seq)) return captionTime;
   }
   return time;
 }
 
-/** What led to an event, the latest first. A step is caused by the message that arrived, which a step of its sender
- * sent; a
- * chain ends where a node did something by itself: a timer, a start, a fault.
- * @param {import("./trace.js").Trace} trace @param {number} seq @returns {Cause[]} */
+/**
+ * Return the steps that led to an event, latest first. A delivery was caused by the step that sent
+ * the message. The chain ends at a step with another trigger, such as a timer or a fault.
+ * @param {Trace} trace
+ * @param {number} seq
+ */
 export function causesOf(trace, seq) {
   /** @type {Cause[]} */
   const chain = [];
-  let at = seq;
-  while (at >= 0 && chain.length < LINKS_AT_MOST) {
-    const [first] = trace.stepAt(trace.stepEnd(at));
-    const send = trace.kind[first] === "deliver" ? trace.match[first] : -1;
-    chain.push({ seq: first, node: trace.node[first], send, words: describeEvent(trace, first) });
-    at = send;
+  let effect = seq;
+  while (effect >= 0 && chain.length < MAX_CHAIN_LENGTH) {
+    const [trigger] = trace.stepAt(trace.stepEnd(effect));
+    const send = trace.kind[trigger] === "deliver" ? trace.match[trigger] : -1;
+    const words = describeEvent(trace, trigger);
+    chain.push({ seq: trigger, node: trace.node[trigger], send, words });
+    effect = send;
   }
   return chain;
 }

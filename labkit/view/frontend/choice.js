@@ -1,40 +1,49 @@
-/* What a view is about, where the reader chooses: an attribute, a rumour. */
+/* A menu with which the reader chooses what a view shows, such as an attribute. */
 import { html, setAttribute, setChildren } from "./dom.js";
 
-/** A labelled list to choose from. */
 export class Choice {
-  /** @param {string} label @param {() => void} onchange */
+  /** @type {string | null} The value that the reader chose, or null before any choice. */
+  chosen = null;
+  _optionsKey = "";
+
+  /**
+   * @param {string} label
+   * @param {() => void} onchange
+   */
   constructor(label, onchange) {
-    this.list = html("select", {
-      class: "lk-button",
-      "aria-label": label,
-      onchange: () => {
-        this.chosen = this.list.value;
-        onchange();
-      },
+    this.list = html("select", { class: "lk-button", "aria-label": label });
+    this.list.addEventListener("change", () => {
+      this.chosen = this.list.value;
+      onchange();
     });
     this.element = html("label", { class: "lk-choice" }, html("span", {}, label), this.list);
-    /** @type {string | null} what the reader chose */
-    this.chosen = null;
   }
 
-  /** Offers these; what the reader chose stays chosen as long as it is among them.
-   * @param {{value: string, text: string}[]} options @param {string} usual what is chosen if the reader did not
-   *   @returns {string} */
-  offer(options, usual) {
+  /**
+   * Set the menu's options.
+   * @param {{value: string, text: string}[]} options
+   * @param {string} defaultValue
+   * @returns {string} The reader's choice if it is among the options, or else the default.
+   */
+  offer(options, defaultValue) {
     const key = JSON.stringify(options);
-    if (key !== this.key) {
-      this.key = key;
+    if (key !== this._optionsKey) {
+      this._optionsKey = key;
       setChildren(this.list, options.map(({ value, text }) => html("option", { value }, text)));
     }
-    const value = options.some((option) => option.value === this.chosen) ? this.chosen : usual;
+
+    const isChoiceOffered = options.some((option) => option.value === this.chosen);
+    const value = isChoiceOffered ? this.chosen : defaultValue;
     if (this.list.value !== value) this.list.value = value;
     setAttribute(this.list, "data-value", value);
     return value;
   }
 }
 
-/** A row of what can be chosen. @param {...Choice} choices */
+/**
+ * Put several menus in a row.
+ * @param {...Choice} choices
+ */
 export function choiceRow(...choices) {
-  return html("div", { class: "lk-choices" }, choices.map(({ element }) => element));
+  return html("div", { class: "lk-choices" }, choices.map((choice) => choice.element));
 }

@@ -1,403 +1,565 @@
-/* The picture of the cluster at one moment: nodes, links, messages in flight, partition. SVG, reusing its elements. */
-import { coloured } from "./colours.js";
-import { setAttribute, setText, svg } from "./dom.js";
+/*
+ * The picture of the cluster: nodes, links, messages in flight and the partition. It is SVG, and
+ * keeps its elements from one frame to the next.
+ */
+import { appearanceOf } from "./colours.js";
+import { classes, setAttribute, setText, svg } from "./dom.js";
 import { votesAt } from "./film.js";
 import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
-import { enclose, lane, place, within } from "./layout.js";
+import { cross, formatPoint, hullPath, isWithinHull, lane, placeNodes } from "./layout.js";
 import { NodeShape } from "./nodes.js";
+import { clamp } from "./numbers.js";
 import { shortName } from "./words.js";
 
-const LINKS_DRAWN_AT_MOST = 130;
-const APART =
-  7; /* pixels from the middle of a link to an arrow of causes, so that both directions are seen */
-const KNOWN_AFTER =
-  40; /* messages: then it is known who talks to whom, and links between others are not drawn */
+/** @import { Trace } from "./trace.js" */
+/** @import { Cause, Emphasis, Palette, Point, Position, Scene } from "./types.d.ts" */
 
-/** @typedef {{type: "node" | "message" | "link", id: string | number}} Selection a link's id: "n1>n2", or "*>*" for
- * all */
+/** A fully connected cluster with more links than this is drawn without them. */
+const MAX_LINKS = 130;
+/** After this many messages, a link that has carried none is taken to be unused. */
+const MESSAGES_TO_JUDGE_LINKS = 40;
+/** A link with one of these settings is drawn as faulty. */
+const LINK_FAULTS = ["loss", "latency", "duplicate", "reorder", "corrupt", "clog", "bandwidth"];
+/** Messages have labels only if the nodes' centres are more than this many radii apart. */
+const MIN_SPACING_FOR_LABELS = 2.4;
+/** The style sheet has this many colours for the sides of a partition. */
+const HULL_COLOURS = 4;
+
+// In pixels.
+/** A client's text goes below its box if the clients are further apart than this. */
+const CLIENT_SPACING_FOR_TEXT_BELOW = 56;
+/** The limits of the width available to a node and its blocks. */
+const MIN_NODE_WIDTH = 24;
+const MAX_NODE_WIDTH = 280;
+/** How far a cause's arrow is shifted from its lane, so that both directions can be seen. */
+const CAUSE_ARROW_SHIFT = 7;
+/** How far the pointer must move before a click becomes a line that cuts the network. */
+const MIN_CUT_LENGTH = 24;
+
 /**
- * @typedef {object} Emphasis
- * @property {Selection | null} selected
- * @property {Map<string, string>} pending  node -> the word for what was asked of it
- * @property {Set<string>} ticked  nodes chosen for one side of a partition
- * @property {Set<string>} markedNodes
- * @property {Set<number>} markedFlights  seqs of sends
- * @property {boolean} reducedMotion  draw each flight as an arrow that does not move
- * @property {Map<string, import("./types.d.ts").Glyph>} glyphs
- * @property {import("./types.d.ts").Caption | undefined} caption  what is told now
- * @property {import("./film.js").Film} film
- * @property {import("./types.d.ts").Cause[]} causes  what led to it, if the reader asked
+ * @typedef {object} PictureHandlers
+ * @property {(id: string) => void} onnode A node was clicked.
+ * @property {(seq: number) => void} onmessage A message was clicked.
+ * @property {(link: string) => void} onlink A link, "from>to", was clicked.
+ * @property {() => void} onclear The background was clicked.
+ * @property {(groups: string[][]) => void} onsplit A line was drawn between these groups of nodes.
+ * @property {() => boolean} maySplit Returns whether the reader may draw such a line.
+ * @property {() => Palette} palette
  */
 
 export class Picture {
-  /** @param {import("./trace.js").Trace} trace
-   * @param {{onnode: (id: string) => void, onmessage: (seq: number) => void, onclear: () => void,
-   * onlink?: (link: string) => void, onsplit: (groups: string[][]) => void, maySplit: () => boolean, palette: () =>
-   * Object<string, string>}} handlers */
+  size = { width: 0, height: 0 };
+  /** @type {Map<string, Point>} The centres of the nodes and clients. */
+  centres = new Map();
+  /** The radius of a node. */
+  radius = 0;
+  /** The smallest distance between the centres of two nodes. */
+  spacing = 0;
+
+  /** @type {{a: string, b: string, line: SVGLineElement}[]} */
+  _links = [];
+  /** @type {Position[] | null} The positions and the number of clients of the current layout. */
+  _placedPositions = null;
+  _placedClientCount = 0;
+  /** @type {string | null} Identifies the partition whose hulls are drawn. */
+  _hullsKey = null;
+  /** Whether a node lies within the hull of another side. Letters then tell the sides apart. */
+  _hullsOverlap = false;
+  /** Identifies the causes whose arrows are drawn. */
+  _causesKey = "";
+
+  /** @type {Point | null} Where the pointer went down to draw a line between the nodes. */
+  _cutStart = null;
+  /** @type {string[][] | null} The sides of that line, if both have nodes. */
+  _cutSides = null;
+  /** Whether a cut has just ended. The click event that follows it is ignored. */
+  _hasJustCut = false;
+
+  /**
+   * @param {Trace} trace
+   * @param {PictureHandlers} handlers
+   */
   constructor(trace, handlers) {
     this.trace = trace;
     this.handlers = handlers;
-    this.layers = Object.fromEntries(
-      ["links", "hulls", "causes", "hits", "nodes", "clients", "labels", "bubbles", "cut"].map(
-        (name) => [name, svg("g", { class: `lk-${name}` })],
-      ),
+
+    /** @param {string} name */
+    const layer = (name) => svg("g", { class: `lk-${name}` });
+    this.layers = {
+      links: layer("links"),
+      hulls: layer("hulls"),
+      causes: layer("causes"),
+      /** Wide, invisible lines that make the links easy to click. */
+      hits: layer("hits"),
+      nodes: layer("nodes"),
+      clients: layer("clients"),
+      labels: layer("labels"),
+      bubbles: layer("bubbles"),
+      cut: layer("cut"),
+    };
+    const { links, hulls, causes, ...upperLayers } = this.layers;
+    this.background = svg(
+      "svg",
+      { class: "lk-ground", "aria-hidden": "true" },
+      links,
+      hulls,
+      causes,
     );
-    const { links, hulls, causes, ...above } = this.layers;
-    this.ground = svg("svg", { class: "lk-ground", "aria-hidden": "true" }, links, hulls, causes);
-    this.element = svg(
+    this.flights = new Flights(handlers.palette);
+    this.foreground = svg(
       "svg",
       { class: "lk-picture", role: "group", "aria-label": "The cluster" },
-      Object.values(above),
+      Object.values(upperLayers),
     );
-    this.shapes = new Map(
-      trace.nodes.map((id) => [id, new NodeShape(id, { onopen: handlers.onnode })]),
-    );
-    this.layers.nodes.append(...[...this.shapes.values()].map((shape) => shape.body));
-    this.layers.bubbles.append(...[...this.shapes.values()].map((shape) => shape.bubble));
-    this.flights = new Flights(handlers.palette);
-    /** what stands in a page: the messages between the links and the nodes */
-    this.parts = [this.ground, this.flights.canvas, this.element];
+    /** The elements to put on the page. Messages fly above the links and below the nodes. */
+    this.parts = [this.background, this.flights.canvas, this.foreground];
+
+    this.shapes = new Map(trace.nodes.map((id) => [id, new NodeShape(id, handlers.onnode)]));
+    for (const shape of this.shapes.values()) {
+      this.layers.nodes.append(shape.body);
+      this.layers.bubbles.append(shape.bubble.element);
+    }
     this.labels = new Labels(this.layers.labels);
-    this.size = { width: 0, height: 0 };
-    this.clientCount = 0;
-    this._cutting();
+    this.cutLine = svg("line", { class: "lk-cut-line" });
+    this.cutText = svg("text", { class: "lk-cut-text" });
+    this._listenToPointer();
   }
 
-  /** @param {number} width @param {number} height */
+  /**
+   * @param {number} width
+   * @param {number} height
+   */
   resize(width, height) {
     this.size = { width, height };
-    for (const layer of [this.ground, this.element]) {
-      setAttribute(layer, "viewBox", `0 0 ${width} ${height}`);
+    for (const element of [this.background, this.foreground]) {
+      setAttribute(element, "viewBox", `0 0 ${width} ${height}`);
     }
     this.flights.resize(width, height);
-    this._place();
+    if (width) this._layOut();
   }
 
-  _place() {
-    const { width, height } = this.size;
-    if (!width) return;
-    this.clientCount = this.trace.clients.length;
-    this.positions = this.trace.positions;
-    const { places, clientPlaces, r, gap } = place(
-      this.trace.positions,
-      width,
-      height,
-      this.clientCount,
-    );
-    this.r = r;
-    this.gap = gap;
-    this.at = new Map(this.trace.nodes.map((id, i) => [id, places[i]]));
-    this.trace.clients.forEach((id, i) => this.at.set(id, clientPlaces[i]));
-    for (const [id, shape] of this.shapes) {
-      const at = this.at.get(id);
-      const room = Math.max(24, 2 * Math.min(this._roomBeside(id), at.x - 4, width - at.x - 4));
-      shape.move(at, r, room, this._roomBelow(id, room));
-    }
-    this.layers.clients.replaceChildren(...this.trace.clients.map((id) => {
-      const { x, y } = this.at.get(id);
-      const roomy = height / (this.clientCount + 1) > 56;
-      return svg(
-        "g",
-        { class: "lk-client", transform: `translate(${x} ${y})` },
-        svg("rect", { x: -27, y: -15, width: 54, height: 30, rx: 7 }),
-        svg("text", { dy: "0.35em" }, shortName(id, 7)),
-        svg("text", { class: "lk-state", x: roomy ? -27 : 32, y: roomy ? 28 : 0, dy: "0.35em" }),
-      );
-    }));
-    const ids = this.trace.nodes;
-    const pairs = this.trace.edges ?? ids.flatMap((a, i) => ids.slice(i + 1).map((b) => [a, b]));
-    const drawn = this.trace.edges || pairs.length <= LINKS_DRAWN_AT_MOST ? pairs : [];
-    this.links = drawn.filter(([a, b]) => this.at.has(a) && this.at.has(b)).map(([a, b]) => {
-      const [p, q] = [this.at.get(a), this.at.get(b)];
-      const ends = { x1: p.x, y1: p.y, x2: q.x, y2: q.y };
-      const hit = svg("line", {
-        ...ends,
-        class: "lk-link-hit",
-        onclick: (event) => {
-          if (this.justCut || !this.handlers.onlink) return;
-          event.stopPropagation();
-          this.handlers.onlink(`${a}>${b}`);
-        },
-      }, svg("title", {}, `${a} – ${b}`));
-      return { a, b, hit, element: svg("line", { ...ends, class: "lk-link" }) };
-    });
-    this.layers.links.replaceChildren(...this.links.map(({ element }) => element));
-    this.layers.hits.replaceChildren(...this.links.map(({ hit }) => hit));
-    this.hullKey = null;
-  }
-
-  /** Half the width that a node has for itself and for what it carries. @param {string} id */
-  _roomBeside(id) {
-    const { x, y } = this.at.get(id);
-    let room = 140;
-    for (const [other, at] of this.at) {
-      if (other !== id && Math.abs(at.y - y) < 2 * this.r + 44) {
-        room = Math.min(room, Math.abs(at.x - x) / 2 - 2);
-      }
-    }
-    return Math.max(this.r, room);
-  }
-
-  /** How far down a node may reach with what it carries. @param {string} id @param {number} room pixels of its width */
-  _roomBelow(id, room) {
-    const { x, y } = this.at.get(id);
-    const below = [...this.at.values()].filter((at) =>
-      at.y > y && Math.abs(at.x - x) < room / 2 + this.r
-    );
-    return Math.min(this.size.height - 2, ...below.map((at) => at.y - this.r - 24)) - y;
-  }
-
-  /** @param {import("./types.d.ts").Scene} scene @param {Emphasis} emphasis */
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
   draw(scene, emphasis) {
     if (!this.size.width) return;
-    if (this.trace.clients.length !== this.clientCount || this.trace.positions !== this.positions) {
-      this._place();
+    const { clients, positions } = this.trace;
+    if (clients.length !== this._placedClientCount || positions !== this._placedPositions) {
+      this._layOut();
     }
-    const crossing = this._hulls(scene);
-    const votes = votesAt(emphasis.caption, scene.time);
-    const voted = new Map(
-      Object.entries(votes).flatMap(([id, { from }]) =>
-        from.filter((one) => one !== id).map((one) => [one, id])
-      ),
-    );
-    const violated =
-      scene.mark?.kind === "violation"; /* then only the nodes that it is about stand out */
-    const lit = new Set(emphasis.causes.map(({ node }) => node));
-    const absent = new Set(scene.nodes.filter(({ record }) => !record.member).map(({ id }) => id));
-    for (const node of scene.nodes) {
-      this.shapes.get(node.id).body.style.display = absent.has(node.id) ? "none" : "";
-      this.shapes.get(node.id).draw(node, {
-        ballot: votes[node.id],
-        voted: voted.get(node.id),
-        voters: scene.counts.nodes,
-        carry: emphasis.film.carries[node.id],
-        state: node.up && !violated ? coloured(emphasis.film, node.id, scene.time, node) : {},
-        lit: lit.has(node.id),
-        selected: emphasis.selected?.type === "node" && emphasis.selected.id === node.id,
-        ticked: emphasis.partitionSide.has(node.id),
-        pending: emphasis.pending.get(node.id),
-        marked: emphasis.marked.nodes.has(node.id),
-        side: crossing && node.group >= 0 ? String.fromCharCode(65 + node.group) : "",
-      });
+
+    /** @type {Map<number, string>} The labels of the messages that the story is about, by seq. */
+    const labelTexts = new Map();
+    for (const { seq } of scene.flights) {
+      const text = emphasis.film.labels.get(this.trace.id[seq]);
+      if (text !== undefined) labelTexts.set(seq, text);
     }
-    this._clients(scene, emphasis);
-    for (const node of scene.nodes) {
-      if (!node.note && this.shapes.get(node.id).bubble.style.display) continue;
-      this.shapes.get(node.id).say(
-        [...this.at].filter(([id]) => id !== node.id).map(([, at]) => at),
-        this.size.width,
-        this.size.height,
-      );
-    }
-    const down = new Set(scene.nodes.filter((node) => !node.up).map((node) => node.id));
-    const side = new Map(scene.nodes.map((node) => [node.id, node.group]));
-    const busy = new Set(
-      this._told(scene, emphasis).flatMap(({ from, to }) => [`${from}>${to}`, `${to}>${from}`]),
-    );
-    const { sends, usedLinks } = this.trace;
-    const silent = (a, b) =>
-      sends.length > KNOWN_AFTER && !usedLinks.has(`${a}>${b}`) && !usedLinks.has(`${b}>${a}`);
-    for (const { a, b, element } of this.links) {
-      element.style.display = absent.has(a) || absent.has(b) ? "none" : "";
-      const severed = side.get(a) !== side.get(b) || scene.links.get(`${a}>${b}`)?.cut ||
-        scene.links.get(`${b}>${a}`)?.cut;
-      const settings = scene.links.get(`${a}>${b}`) ?? scene.links.get(`${b}>${a}`) ??
-        scene.links.get("*>*");
-      const troubled = settings &&
-        ["loss", "latency", "duplicate", "reorder", "corrupt", "clog", "bandwidth"].some((name) =>
-          settings[name]
-        );
-      const chosen = emphasis.selected?.type === "link" &&
-        (emphasis.selected.id === `${a}>${b}` || emphasis.selected.id === `${b}>${a}` ||
-          emphasis.selected.id === "*>*");
-      setAttribute(
-        element,
-        "class",
-        `lk-link ${busy.has(`${a}>${b}`) ? "lk-busy" : silent(a, b) ? "lk-silent" : ""} ${
-          troubled ? "lk-troubled" : ""
-        } ${chosen ? "lk-chosen" : ""} ${
-          severed ? "lk-severed" : down.has(a) || down.has(b) ? "lk-idle" : ""
-        }`,
-      );
-    }
-    this._flights(scene, emphasis);
+
+    this._drawHulls(scene);
+    this._drawNodes(scene, emphasis);
+    this._drawClients(scene, emphasis);
+    this._drawLinks(scene, emphasis, labelTexts);
+    this._drawFlights(scene, emphasis, labelTexts);
+    this._drawCauses(emphasis.causes);
   }
 
-  /** @param {import("./types.d.ts").Scene} scene @param {Emphasis} emphasis */
-  _clients({ time }, { film, marked }) {
-    this.trace.clients.forEach((id, i) => {
-      const { text = "", colour } = coloured(film, id, time);
+  /* --- Layout --- */
+
+  _layOut() {
+    const { trace } = this;
+    this._placedPositions = trace.positions;
+    this._placedClientCount = trace.clients.length;
+
+    const placement = placeNodes(trace.positions, this.size, trace.clients.length);
+    this.radius = placement.radius;
+    this.spacing = placement.spacing;
+    this.centres = new Map([
+      ...trace.nodes.map((id, i) => /** @type {const} */ ([id, placement.nodes[i]])),
+      ...trace.clients.map((id, i) => /** @type {const} */ ([id, placement.clients[i]])),
+    ]);
+
+    for (const [id, shape] of this.shapes) {
+      const width = this._availableWidth(id);
+      const depth = this._availableDepth(id, width);
+      shape.place({ centre: this.centres.get(id), radius: this.radius, width, depth });
+    }
+    this.layers.clients.replaceChildren(...trace.clients.map((id) => this._createClient(id)));
+    this._createLinks();
+    this._hullsKey = null;
+  }
+
+  /**
+   * Return how wide a node's blocks may be without reaching its neighbours' or the picture's edge.
+   * @param {string} id
+   */
+  _availableWidth(id) {
+    const { x, y } = this.centres.get(id);
+    const rowHeight = 2 * this.radius + 44; // A node and what is drawn below it.
+    let halfWidth = MAX_NODE_WIDTH / 2;
+    for (const [otherId, other] of this.centres) {
+      if (otherId !== id && Math.abs(other.y - y) < rowHeight) {
+        halfWidth = Math.min(halfWidth, Math.abs(other.x - x) / 2 - 2);
+      }
+    }
+    halfWidth = Math.max(this.radius, halfWidth);
+    const distanceToEdge = Math.min(x, this.size.width - x) - 4;
+    return Math.max(MIN_NODE_WIDTH, 2 * Math.min(halfWidth, distanceToEdge));
+  }
+
+  /**
+   * Return how far below its centre a node's blocks may reach.
+   * @param {string} id
+   * @param {number} width The width of the blocks.
+   */
+  _availableDepth(id, width) {
+    const { x, y } = this.centres.get(id);
+    const crownHeight = 24;
+    let bottom = this.size.height - 2;
+    for (const other of this.centres.values()) {
+      if (other.y > y && Math.abs(other.x - x) < width / 2 + this.radius) {
+        bottom = Math.min(bottom, other.y - this.radius - crownHeight);
+      }
+    }
+    return bottom - y;
+  }
+
+  /** @param {string} id */
+  _createClient(id) {
+    const { x, y } = this.centres.get(id);
+    const spacing = this.size.height / (this.trace.clients.length + 1);
+    const textPosition = spacing > CLIENT_SPACING_FOR_TEXT_BELOW
+      ? { x: -27, y: 28 }
+      : { x: 32, y: 0 };
+    return svg(
+      "g",
+      { class: "lk-client", transform: `translate(${x} ${y})` },
+      svg("rect", { x: -27, y: -15, width: 54, height: 30, rx: 7 }),
+      svg("text", { dy: "0.35em" }, shortName(id, 7)),
+      svg("text", { class: "lk-state", ...textPosition, dy: "0.35em" }),
+    );
+  }
+
+  /** Return the pairs of nodes between which a link is drawn. */
+  _linkedPairs() {
+    const { edges, nodes } = this.trace;
+    if (edges) return edges.filter(([a, b]) => this.centres.has(a) && this.centres.has(b));
+    const allPairs = nodes.flatMap((a, i) => nodes.slice(i + 1).map((b) => [a, b]));
+    return allPairs.length <= MAX_LINKS ? allPairs : [];
+  }
+
+  _createLinks() {
+    this._links = [];
+    this.layers.links.replaceChildren();
+    this.layers.hits.replaceChildren();
+
+    for (const [a, b] of this._linkedPairs()) {
+      const from = this.centres.get(a);
+      const to = this.centres.get(b);
+      const ends = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
+      const line = svg("line", { ...ends, class: "lk-link" });
+      const hitArea = svg(
+        "line",
+        { ...ends, class: "lk-link-hit" },
+        svg("title", {}, `${a} – ${b}`),
+      );
+      hitArea.addEventListener("click", (event) => {
+        if (this._hasJustCut) return;
+        event.stopPropagation();
+        this.handlers.onlink(`${a}>${b}`);
+      });
+      this._links.push({ a, b, line });
+      this.layers.links.append(line);
+      this.layers.hits.append(hitArea);
+    }
+  }
+
+  /* --- Drawing --- */
+
+  /**
+   * Enclose each side of the partition.
+   * @param {Scene} scene
+   */
+  _drawHulls(scene) {
+    const key = JSON.stringify(scene.groups);
+    if (key === this._hullsKey) return;
+    this._hullsKey = key;
+
+    const sides = (scene.groups ?? [])
+      .map((group) => group.map((id) => this.centres.get(id)).filter(Boolean))
+      .filter((side) => side.length);
+    this._hullsOverlap = sides.some((side) => {
+      const outsiders = sides.filter((other) => other !== side).flat();
+      return outsiders.some((point) => isWithinHull(point, side));
+    });
+
+    const margin = this.radius + (this.spacing > 70 ? 17 : 8);
+    const hulls = sides.map((side, i) =>
+      svg("path", { class: `lk-hull lk-hull-${i % HULL_COLOURS}`, d: hullPath(side, margin) })
+    );
+    this.layers.hulls.replaceChildren(...hulls);
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  _drawNodes(scene, emphasis) {
+    const { film, selected } = emphasis;
+    const tallies = votesAt(emphasis.caption, scene.time);
+    /** @type {Map<string, string>} */
+    const votedFor = new Map();
+    for (const [candidate, tally] of tallies) {
+      for (const voter of tally.from) {
+        if (voter !== candidate) votedFor.set(voter, candidate);
+      }
+    }
+    const causeNodes = new Set(emphasis.causes.map((cause) => cause.node));
+    // At a violation no node is coloured, so that the marked ones stand out.
+    const isViolation = scene.mark?.kind === "violation";
+
+    for (const node of scene.nodes) {
+      const { id } = node;
+      const shape = this.shapes.get(id);
+      const hasSideLetter = this._hullsOverlap && node.group >= 0;
+      shape.draw(node, {
+        tally: tallies.get(id),
+        votedFor: votedFor.get(id),
+        voterCount: scene.counts.nodes,
+        carry: film.carries[id],
+        appearance: node.up && !isViolation ? appearanceOf(film, id, scene.time, node) : {},
+        isCause: causeNodes.has(id),
+        isSelected: selected?.type === "node" && selected.id === id,
+        isPicked: emphasis.partitionSide.has(id),
+        isMarked: emphasis.marked.nodes.has(id),
+        pendingText: emphasis.pending.get(id),
+        sideLetter: hasSideLetter ? String.fromCharCode("A".charCodeAt(0) + node.group) : "",
+      });
+      shape.bubble.draw(node.note, id, this);
+    }
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  _drawClients(scene, { film, marked }) {
+    for (const [i, id] of this.trace.clients.entries()) {
+      const { text = "", colour } = appearanceOf(film, id, scene.time);
       const shape = this.layers.clients.children[i];
-      setAttribute(shape, "class", marked.nodes.has(id) ? "lk-client lk-marked" : "lk-client");
+      setAttribute(shape, "class", classes("lk-client", marked.nodes.has(id) && "lk-marked"));
       setAttribute(shape, "data-colour", colour ?? "");
       setText(shape.lastChild, text);
-    });
+    }
   }
 
-  /** Encloses each side of a partition. @param {import("./types.d.ts").Scene} scene @returns {boolean} whether
-   * enclosures overlap */
-  _hulls(scene) {
-    const key = JSON.stringify(scene.groups);
-    if (key === this.hullKey) return this.crossing;
-    this.hullKey = key;
-    this.crossing = false;
-    const groups = (scene.groups ?? []).map((group) => group.filter((id) => this.at.has(id)));
-    const shapes = groups.filter((group) => group.length).map((group, i) => {
-      const points = group.map((id) => this.at.get(id));
-      this.crossing ||= groups.some((other, j) =>
-        j !== i && other.some((id) => within(this.at.get(id), points))
-      );
-      return svg("path", {
-        class: `lk-hull lk-hull-${i % 4}`,
-        d: enclose(points, this.r + (this.gap > 70 ? 17 : 8)),
-      });
-    });
-    this.layers.hulls.replaceChildren(...shapes);
-    return this.crossing;
-  }
-
-  /** The messages in flight that the story is about. @param {import("./types.d.ts").Scene} scene @param {Emphasis}
-   * emphasis */
-  _told({ flights }, { film }) {
-    return flights.filter(({ seq }) => film.labels.has(this.trace.id[seq]));
-  }
-
-  /** @param {import("./types.d.ts").Scene} scene @param {Emphasis} emphasis */
-  _flights(scene, emphasis) {
-    const words = new Map(
-      this._told(scene, emphasis).map((
-        { seq },
-      ) => [seq, emphasis.film.labels.get(this.trace.id[seq])]),
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   * @param {Map<number, string>} labelTexts
+   */
+  _drawLinks(scene, { selected }, labelTexts) {
+    const { trace } = this;
+    const nodes = new Map(scene.nodes.map((node) => [node.id, node]));
+    const busyLinks = new Set(
+      [...labelTexts.keys()].map((seq) => `${trace.node[seq]}>${trace.peer[seq]}`),
     );
-    const labelled = this.gap > 2.4 * this.r
-      ? this.labels.draw(
-        scene.flights,
-        words,
-        this.at,
-        this.r,
-        emphasis.glyphs,
-        this.size,
-        emphasis.reducedMotion,
-      )
-      : new Set();
-    this.flights.draw(scene.flights, this.at, this.r, {
-      ...emphasis,
-      markedFlights: emphasis.marked.flights,
-      matter: words,
-      labelled,
+    const selectedLink = selected?.type === "link" ? selected.id : null;
+    const canJudgeUse = trace.sends.length > MESSAGES_TO_JUDGE_LINKS;
+
+    for (const { a, b, line } of this._links) {
+      const nodeA = nodes.get(a);
+      const nodeB = nodes.get(b);
+      const forward = `${a}>${b}`;
+      const backward = `${b}>${a}`;
+      const forwardSettings = scene.links.get(forward);
+      const backwardSettings = scene.links.get(backward);
+      const settings = forwardSettings ?? backwardSettings ?? scene.links.get("*>*");
+
+      const isBusy = busyLinks.has(forward) || busyLinks.has(backward);
+      const isUnused = canJudgeUse && !trace.usedLinks.has(forward) &&
+        !trace.usedLinks.has(backward);
+      const isFaulty = settings && LINK_FAULTS.some((name) => settings[name]);
+      const isSelected = [forward, backward, "*>*"].includes(selectedLink);
+      const isSevered = nodeA?.group !== nodeB?.group || forwardSettings?.cut ||
+        backwardSettings?.cut;
+      const hasDownEnd = nodeA?.up === false || nodeB?.up === false;
+      const hasAbsentEnd = nodeA?.record.member === false || nodeB?.record.member === false;
+
+      line.style.display = hasAbsentEnd ? "none" : "";
+      const lineClasses = classes(
+        "lk-link",
+        isBusy && "lk-busy",
+        isUnused && !isBusy && "lk-silent",
+        isFaulty && "lk-troubled",
+        isSelected && "lk-chosen",
+        isSevered && "lk-severed",
+        hasDownEnd && !isSevered && "lk-idle",
+      );
+      setAttribute(line, "class", lineClasses);
+    }
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   * @param {Map<number, string>} labelTexts
+   */
+  _drawFlights({ flights }, emphasis, labelTexts) {
+    /** @type {Set<number>} */
+    let labelled = new Set();
+    if (this.spacing > MIN_SPACING_FOR_LABELS * this.radius) {
+      labelled = this.labels.draw(flights, labelTexts, this, emphasis);
+    }
+    this.flights.draw(flights, this, emphasis, { inStory: labelTexts, labelled });
+  }
+
+  /**
+   * Draw the messages that led to the caption as arrows, numbered from the earliest.
+   * @param {Cause[]} causes The latest first.
+   */
+  _drawCauses(causes) {
+    const key = `${causes.map((cause) => cause.seq)} ${this.size.width} ${this.size.height}`;
+    if (key === this._causesKey) return;
+    this._causesKey = key;
+
+    const earliestFirst = [...causes].reverse();
+    const arrows = earliestFirst.flatMap(({ send }, i) => this._createCauseArrow(send, i + 1));
+    this.layers.causes.replaceChildren(...arrows);
+  }
+
+  /**
+   * @param {number} send -1 for a cause that is not a message, which gets no arrow.
+   * @param {number} number
+   * @returns {SVGElement[]}
+   */
+  _createCauseArrow(send, number) {
+    const from = this.centres.get(this.trace.node[send]);
+    const to = this.centres.get(this.trace.peer[send]);
+    if (!from || !to) return [];
+    const { x1, y1, x2, y2, ux, uy } = lane(from, to, this.radius);
+
+    /**
+     * Return the point at a fraction of the arrow, moved by some pixels backwards and to the side.
+     * @param {number} fraction
+     */
+    const pointAt = (fraction, { back = 0, side = 0 } = {}) => {
+      const shift = side + CAUSE_ARROW_SHIFT;
+      const x = x1 + (x2 - x1) * fraction - back * ux - shift * uy;
+      const y = y1 + (y2 - y1) * fraction - back * uy + shift * ux;
+      return formatPoint(x, y);
+    };
+    const tip = pointAt(1);
+    const shaft = `M${pointAt(0)}L${tip}`;
+    const head = `M${pointAt(1, { back: 11, side: 6 })}L${tip}L${
+      pointAt(1, { back: 11, side: -6 })
+    }`;
+    return [
+      svg("path", { class: "lk-cause", d: shaft + head }),
+      svg(
+        "g",
+        { class: "lk-cause-number", transform: `translate(${pointAt(0.36)})` },
+        svg("circle", { r: 10 }),
+        svg("text", { dy: "0.35em" }, String(number)),
+      ),
+    ];
+  }
+
+  /* --- The pointer: a click selects, and a line drawn between nodes partitions them --- */
+
+  _listenToPointer() {
+    const { foreground, handlers } = this;
+    foreground.addEventListener("pointerdown", (event) => {
+      if (event.button || closest(event, ".lk-node") || !handlers.maySplit()) return;
+      this._cutStart = this._pointerPosition(event);
     });
-    this._causes(emphasis.causes);
+    foreground.addEventListener("pointermove", (event) => {
+      if (this._cutStart) this._extendCut(event);
+      else foreground.style.cursor = this._messageAt(event) === null ? "" : "pointer";
+    });
+    foreground.addEventListener("pointerup", () => {
+      if (this._cutSides) handlers.onsplit(this._cutSides);
+      this._hasJustCut = Boolean(this._cutSides);
+      this._endCut();
+    });
+    foreground.addEventListener("pointercancel", () => this._endCut());
+
+    // Listening in the capture phase gives a message precedence over the link that it flies on.
+    foreground.addEventListener("click", (event) => {
+      const seq = this._hasJustCut ? null : this._messageAt(event);
+      if (seq === null) return;
+      event.stopImmediatePropagation();
+      handlers.onmessage(seq);
+    }, { capture: true });
+    foreground.addEventListener("click", () => {
+      if (!this._hasJustCut) handlers.onclear();
+      this._hasJustCut = false;
+    });
   }
 
-  /** The messages that led to what is told, as numbered arrows, the first cause first. @param
-   * {import("./types.d.ts").Cause[]} causes */
-  _causes(causes) {
-    const key = `${causes.map(({ seq }) => seq)} ${this.size.width} ${this.size.height}`;
-    if (key === this.causesKey) return;
-    this.causesKey = key;
-    const arrows = [...causes].reverse().map(({ send }, i) => ({ send, number: i + 1 })).filter((
-      { send },
-    ) => send >= 0);
-    this.layers.causes.replaceChildren(...arrows.flatMap(({ send, number }) => {
-      const [from, to] = [this.at.get(this.trace.node[send]), this.at.get(this.trace.peer[send])];
-      if (!from || !to) return [];
-      const { x1, y1, x2, y2, ux, uy } = lane(from, to, this.r);
-      const point = (part, back, side) =>
-        `${(x1 + (x2 - x1) * part - back * ux - (side + APART) * uy).toFixed(1)} ${
-          (y1 + (y2 - y1) * part - back * uy + (side + APART) * ux).toFixed(1)
-        }`;
-      const arrow = `M${point(0, 0, 0)}L${point(1, 0, 0)}M${point(1, 11, 6)}L${point(1, 0, 0)}L${
-        point(1, 11, -6)
-      }`;
-      return [
-        svg("path", { class: "lk-cause", d: arrow }),
-        svg(
-          "g",
-          { class: "lk-cause-number", transform: `translate(${point(0.36, 0, 0)})` },
-          svg("circle", { r: 10 }),
-          svg("text", { dy: "0.35em" }, String(number)),
-        ),
-      ];
-    }));
-  }
-
-  /** Where the pointer is, in the picture's pixels. @param {MouseEvent} event */
-  _point(event) {
-    const box = this.element.getBoundingClientRect();
+  /**
+   * Return the pointer's position in the picture's coordinates.
+   * @param {MouseEvent} event
+   * @returns {Point}
+   */
+  _pointerPosition(event) {
+    const box = this.foreground.getBoundingClientRect();
     return {
       x: ((event.clientX - box.left) * this.size.width) / box.width,
       y: ((event.clientY - box.top) * this.size.height) / box.height,
     };
   }
 
-  /** The message under the pointer, unless a node is. @param {MouseEvent} event @returns {{seq: number} | null} */
-  _flightAt(event) {
-    const target = /** @type {Element} */ (event.target);
-    if (target.closest(".lk-node")) return null;
-    const label = target.closest(".lk-label");
-    if (label) return { seq: Number(label.getAttribute("data-seq")) };
-    const { x, y } = this._point(event);
-    return this.flights.near(x, y);
+  /**
+   * Return the send of the message under the pointer, or null if there is none or a node covers it.
+   * @param {MouseEvent} event
+   */
+  _messageAt(event) {
+    if (closest(event, ".lk-node")) return null;
+    const label = closest(event, ".lk-label");
+    if (label) return Number(label.getAttribute("data-seq"));
+    return this.flights.nearestTo(this._pointerPosition(event));
   }
 
-  /** A line drawn across the picture splits the network in two; a click chooses the message that is there. */
-  _cutting() {
-    const line = svg("line", { class: "lk-cut-line" });
-    const text = svg("text", { class: "lk-cut-text" });
-    let from = null;
-    let sides = null;
-    const stop = () => {
-      from = null;
-      sides = null;
-      this.layers.cut.replaceChildren();
-    };
-    this.element.addEventListener("pointerdown", (event) => {
-      if (event.target.closest(".lk-node") || event.button || !this.handlers.maySplit()) return;
-      from = this._point(event);
-    });
-    this.element.addEventListener("pointermove", (event) => {
-      if (!from) {
-        this.element.style.cursor = this._flightAt(event) ? "pointer" : "";
-        return;
-      }
-      const to = this._point(event);
-      if (Math.hypot(to.x - from.x, to.y - from.y) < 24) return;
-      if (!this.element.hasPointerCapture(event.pointerId)) {
-        this.element.setPointerCapture(event.pointerId);
-      }
-      const nodes = this.trace.nodes.map((id) => ({ id, ...this.at.get(id) }));
-      const left = nodes.filter(({ x, y }) =>
-        (to.x - from.x) * (y - from.y) - (to.y - from.y) * (x - from.x) > 0
-      ).map((
-        { id },
-      ) => id);
-      const right = this.trace.nodes.filter((id) => !left.includes(id));
-      sides = left.length && right.length ? [left, right] : null;
-      for (const [name, value] of Object.entries({ x1: from.x, y1: from.y, x2: to.x, y2: to.y })) {
-        line.setAttribute(name, String(value));
-      }
-      text.setAttribute("x", String(Math.min(Math.max(to.x, 70), this.size.width - 70)));
-      text.setAttribute("y", String(Math.max(14, to.y - 10)));
-      setText(text, sides ? `${left.length} | ${right.length}` : "draw between nodes");
-      if (!line.isConnected) this.layers.cut.replaceChildren(line, text);
-    });
-    this.element.addEventListener("pointerup", () => {
-      if (sides) this.handlers.onsplit(sides);
-      this.justCut = Boolean(sides);
-      stop();
-    });
-    this.element.addEventListener("pointercancel", stop);
-    this.element.addEventListener("click", (event) => {
-      const flight = this.justCut ? null : this._flightAt(event);
-      if (flight) {
-        event.stopImmediatePropagation();
-        this.handlers.onmessage(flight.seq);
-      }
-    }, { capture: true });
-    this.element.addEventListener("click", () => {
-      if (!this.justCut) this.handlers.onclear();
-      this.justCut = false;
-    });
+  /** @param {PointerEvent} event */
+  _extendCut(event) {
+    const { foreground, cutLine, cutText } = this;
+    const start = this._cutStart;
+    const end = this._pointerPosition(event);
+    if (Math.hypot(end.x - start.x, end.y - start.y) < MIN_CUT_LENGTH) return;
+    if (!foreground.hasPointerCapture(event.pointerId)) {
+      foreground.setPointerCapture(event.pointerId);
+    }
+
+    const firstSide = this.trace.nodes.filter((id) => cross(start, end, this.centres.get(id)) > 0);
+    const secondSide = this.trace.nodes.filter((id) => !firstSide.includes(id));
+    this._cutSides = firstSide.length && secondSide.length ? [firstSide, secondSide] : null;
+
+    setAttribute(cutLine, "x1", start.x);
+    setAttribute(cutLine, "y1", start.y);
+    setAttribute(cutLine, "x2", end.x);
+    setAttribute(cutLine, "y2", end.y);
+    // The text follows the pointer, but stays within the picture.
+    setAttribute(cutText, "x", clamp(end.x, 70, this.size.width - 70));
+    setAttribute(cutText, "y", Math.max(14, end.y - 10));
+    const sizes = `${firstSide.length} | ${secondSide.length}`;
+    setText(cutText, this._cutSides ? sizes : "draw between nodes");
+    if (!cutLine.isConnected) this.layers.cut.replaceChildren(cutLine, cutText);
   }
+
+  _endCut() {
+    this._cutStart = null;
+    this._cutSides = null;
+    this.layers.cut.replaceChildren();
+  }
+}
+
+/**
+ * Return the innermost element around an event's target that matches a selector.
+ * @param {Event} event
+ * @param {string} selector
+ */
+function closest(event, selector) {
+  return /** @type {Element} */ (event.target).closest(selector);
 }

@@ -1,27 +1,53 @@
-/* The state that an animation is about, as the label and the colour of a node (labkit/view/director/colours.py). */
-import { upperBound } from "./trace.js";
+/*
+ * Chooses the text and colour that show a node's state. The data comes from
+ * labkit/view/director/colours.py.
+ */
+import { TIME_EPSILON, upperBound } from "./numbers.js";
+
+/** @import { Film } from "./film.js" */
+/** @import { SceneNode } from "./types.d.ts" */
 
 const COLOURS = ["green", "amber", "pink", "blue", "violet"];
 
-/** @typedef {{text?: string, colour?: string | null}} State  without a text, the node keeps its usual words */
+/**
+ * @typedef {object} Appearance
+ * @property {string} [text] Replaces the node's usual status text.
+ * @property {string | null} [colour] Replaces its usual colour.
+ */
 
-/** What the `watch` function says of a node or a client; without one, the colour of the node's main attribute.
- * @param {import("./film.js").Film} film @param {string} id @param {number} time
- * @param {import("./types.d.ts").SceneNode} [node] @returns {State} */
-export function coloured({ watched, carries }, id, time, node) {
+/**
+ * Return the appearance of a node or client. The animation's `watch` function decides it if there
+ * is one. Otherwise the colour follows the node's main attribute.
+ * @param {Film} film
+ * @param {string} id
+ * @param {number} time
+ * @param {SceneNode} [node] Absent for a client.
+ * @returns {Appearance}
+ */
+export function appearanceOf({ watched, carries }, id, time, node) {
   if (watched) {
-    const rows = watched[id] ?? [];
-    const [, text, colour] = rows[upperBound(rows, time + 1e-9, ([at]) => at) - 1] ?? [];
+    const changes = watched[id] ?? [];
+    const latest = upperBound(changes, time + TIME_EPSILON, ([changedAt]) => changedAt) - 1;
+    if (latest < 0) return {};
+    const [, text, colour] = changes[latest];
     return { text, colour };
   }
-  const { of, values } = carries[id] ?? {};
-  if (!values || node?.look !== "member") return {};
-  const value = node.attributes[of];
-  if (typeof value === "boolean") return { colour: value ? COLOURS[0] : null };
-  if (value === undefined || JSON.stringify(value) === JSON.stringify(values[0])) return {};
-  return {
-    colour: typeof value === "string" && values.includes(value)
-      ? COLOURS[values.indexOf(value) - 1]
-      : "green",
-  };
+
+  const carry = carries[id];
+  if (!carry?.values || node?.look !== "member") return {};
+  return { colour: colourOf(node.attributes[String(carry.of)], carry.values) };
+}
+
+/**
+ * Return the colour for a value of the main attribute. False and the initial value have none.
+ * @param {unknown} value
+ * @param {unknown[]} knownValues The attribute's values, starting with the initial one.
+ */
+function colourOf(value, knownValues) {
+  if (typeof value === "boolean") return value ? COLOURS[0] : null;
+  if (value === undefined || JSON.stringify(value) === JSON.stringify(knownValues[0])) return null;
+  if (typeof value === "string" && knownValues.includes(value)) {
+    return COLOURS[knownValues.indexOf(value) - 1];
+  }
+  return COLOURS[0];
 }

@@ -1,275 +1,278 @@
-/* The buttons and the keys: play, steps, jumps, speed, and the faults that can be done by hand. */
+/* The player's buttons: play, pace, the stepping toolbar, and the faults of the whole network. */
 import { button, html, icon, setAttribute, setChildren } from "./dom.js";
-import { HELP, showKeys } from "./keys.js";
-import { copyRow, popover } from "./popover.js";
-import { Stepper } from "./stepper.js";
-import { groupWords } from "./words.js";
+import { KEY_SUMMARY, showKeyHelp } from "./keys.js";
+import { clamp } from "./numbers.js";
+import { copyableCode, togglePopover } from "./popover.js";
+import { UnitMenu } from "./stepper.js";
+import { formatGroups, plural } from "./words.js";
 
-const HASTES = [0.5, 1, 2, 4];
-const SPEEDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
+/** @import { Player } from "./player.js" */
+/** @import { Direction } from "./types.d.ts" */
+
+/** The offered multiples of the film's own pace. */
+const PACE_FACTORS = [0.5, 1, 2, 4];
+/** The offered constant speeds, in virtual seconds per real second. */
+const CONSTANT_SPEEDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
 
 export class Controls {
-  /** @param {import("./player.js").Player} player */
+  /** @type {boolean | null} Whether the play button was last drawn for a playing run. */
+  _drawnAsPlaying = null;
+  /** Identifies what the row of faults was last drawn for. */
+  _faultRowKey = "";
+
+  /** @param {Player} player */
   constructor(player) {
     this.player = player;
-    const { port } = player;
+    const isLive = Boolean(player.port);
+
     this.playButton = button({
       icon: "play",
       title: "Play (Space)",
       kind: "lk-play",
-      onclick: () => player.toggle(),
+      onclick: () => player.togglePlay(),
     });
-    this.pace = this._pace();
-    this.stepper = new Stepper(player.trace, { onchoose: (unit) => player.stepBy(unit) });
-    this.now = button({
+    this.paceMenu = createPaceMenu(player);
+    this.paceMenu.addEventListener("change", () => this._applyPace());
+
+    this.unitMenu = new UnitMenu(player.trace, (unit) => player.stepBy(unit));
+    this.nowButton = button({
       icon: "live",
-      text: port ? "now" : "end",
-      title: port ? "Go to now (L)" : "Go to the end (End)",
+      text: isLive ? "now" : "end",
+      title: isLive ? "Go to now (L)" : "Go to the end (End)",
       kind: "lk-now",
       onclick: () => player.goNow(),
     });
-    this.element = html(
+    this.stepToolbar = html(
       "div",
       {
         class: "lk-controls",
         role: "toolbar",
         "aria-label": "Step through",
-        title: HELP,
+        title: KEY_SUMMARY,
         hidden: true,
       },
       button({ icon: "previous", title: "Previous caption (P)", onclick: () => player.jump(-1) }),
       button({ icon: "back", title: "Step back (←)", onclick: () => player.step(-1) }),
       button({ icon: "forward", title: "Step forward (→)", onclick: () => player.step(1) }),
       button({ icon: "next", title: "Next caption (N)", onclick: () => player.jump(1) }),
-      html("label", { class: "lk-pair" }, "by", this.stepper.element),
-      this.now,
+      html("label", { class: "lk-pair" }, "by", this.unitMenu.element),
+      this.nowButton,
       button({
         icon: "bookmark",
         title: "Bookmarks, and a link to this moment (B)",
-        onclick: () => player.bookmarks.open(),
+        onclick: () => player.bookmarks.openDialog(),
       }),
-      button({ text: "?", title: "Keys (?)", label: "Keys", onclick: () => showKeys(player.root) }),
+      button({
+        text: "?",
+        title: "Keys (?)",
+        label: "Keys",
+        onclick: () => showKeyHelp(player.root),
+      }),
     );
-    this.door = button({
+    this.stepToggle = button({
       text: "Step through",
       kind: "lk-plain",
-      onclick: () => this.open(this.element.hidden),
+      onclick: () => this.setStepping(!this.isStepping),
     });
-    setAttribute(this.door, "aria-expanded", "false");
+    setAttribute(this.stepToggle, "aria-expanded", false);
+
     this.faultRow = html("div", {
       class: "lk-fault-row",
       role: "toolbar",
       "aria-label": "Faults",
-      hidden: !port,
+      hidden: !isLive,
     });
-    this.rowKey = "";
   }
 
-  /** How fast it goes: at the film's own pace, or with even time. */
-  _pace() {
-    const { player } = this;
-    const option = (value, text) => html("option", { value }, text);
-    const speeds = [...new Set([...SPEEDS, ...(player.speed === null ? [] : [player.speed])])].sort(
-      (a, b) => a - b,
-    );
-    const select = html(
-      "select",
-      {
-        class: "lk-pace",
-        title: "Playback speed",
-        "aria-label": "Pace",
-        onchange: () => this._paced(),
-      },
-      html(
-        "optgroup",
-        { label: "Slower at important events" },
-        HASTES.map((paceFactor) =>
-          option(
-            `film ${paceFactor}`,
-            paceFactor === 1
-              ? "slower at important events"
-              : `slower at important events, ${paceFactor}×`,
-          )
-        ),
-      ),
-      html(
-        "optgroup",
-        { label: "Constant speed: virtual seconds per real second" },
-        speeds.map((speed) => option(`even ${speed}`, `constant speed, ${speed}×`)),
-      ),
-    );
-    select.value = player.speed === null ? `film ${player.paceFactor}` : `even ${player.speed}`;
-    return select;
+  /** Whether the stepping toolbar is open. */
+  get isStepping() {
+    return !this.stepToolbar.hidden;
   }
 
-  _paced() {
-    const [kind, value] = this.pace.value.split(" ");
-    if (kind === "film") this.player.setPace(null, Number(value));
-    else this.player.setPace(Number(value));
-  }
-
-  /** Whether the reader goes step by step. */
-  get stepping() {
-    return !this.element.hidden;
-  }
-
-  /** @param {boolean} open */
-  open(open) {
-    this.element.hidden = !open;
-    setAttribute(this.door, "aria-expanded", String(open));
+  /** @param {boolean} isStepping */
+  setStepping(isStepping) {
+    this.stepToolbar.hidden = !isStepping;
+    setAttribute(this.stepToggle, "aria-expanded", isStepping);
     this.player.refresh();
+  }
+
+  /**
+   * Choose the next faster (1) or slower (-1) pace of the same kind.
+   * @param {Direction} direction
+   */
+  changePace(direction) {
+    const [current] = this.paceMenu.selectedOptions;
+    const options = [...current.parentElement.querySelectorAll("option")];
+    const index = clamp(options.indexOf(current) + direction, 0, options.length - 1);
+    this.paceMenu.value = options[index].value;
+    this._applyPace();
+  }
+
+  /** Move the focus to the fault buttons of the selection, or else to those of the network. */
+  focusFaultButtons() {
+    /** @type {HTMLElement | null} */
+    const inspectorButton = this.player.inspector.element.querySelector(".lk-row button");
+    const target = inspectorButton ?? this.faultRow.querySelector("button");
+    target?.focus({ preventScroll: true });
   }
 
   draw() {
     const { player } = this;
-    const playing = player.playing ? "pause" : "play";
-    if (this.shown !== playing) {
-      this.shown = playing;
-      setChildren(this.playButton, icon(playing));
-      setAttribute(this.playButton, "title", player.playing ? "Pause (Space)" : "Play (Space)");
-      setAttribute(this.playButton, "aria-label", player.playing ? "Pause" : "Play");
+    if (player.playing !== this._drawnAsPlaying) {
+      this._drawnAsPlaying = player.playing;
+      const action = player.playing ? "Pause" : "Play";
+      setChildren(this.playButton, icon(player.playing ? "pause" : "play"));
+      setAttribute(this.playButton, "title", `${action} (Space)`);
+      setAttribute(this.playButton, "aria-label", action);
     }
-    if (this.stepping) this.stepper.draw(player.unit);
-    setAttribute(this.now, "aria-pressed", String(player.atNow || player.asking));
-    if (player.port) this._faults();
+    if (this.isStepping) this.unitMenu.draw(player.unit);
+    setAttribute(this.nowButton, "aria-pressed", player.atNow || player.drivesCluster);
+    if (player.port) this._drawFaultRow();
   }
 
-  _faults() {
-    const { player } = this;
-    const past = player.inPast();
-    const split = player.scene?.groups ||
-      [...(player.scene?.links.values() ?? [])].some((link) => link.cut || link.loss);
-    const partitionSide = [...player.partitionSide];
-    const key = `${past} ${
-      Boolean(split)
-    } ${player.splitting} ${partitionSide} ${player.port.faultCount} ${
-      player.pending.has("partition")
-    }`;
-    if (key === this.rowKey) return;
-    this.rowKey = key;
-    const held = /** @type {HTMLElement | null} */ (this.faultRow.querySelector(":focus"))?.dataset
-      .name;
-    const made = (name, options) => {
-      const one = button(options);
-      one.dataset.name = name;
-      return one;
-    };
-    const others = player.trace.nodes.filter((id) => !player.partitionSide.has(id));
+  _applyPace() {
+    const [kind, value] = this.paceMenu.value.split(" ");
+    if (kind === "film") this.player.setPace(null, Number(value));
+    else this.player.setPace(Number(value));
+  }
+
+  _drawFaultRow() {
+    const { player, faultRow } = this;
+    const { groups, links } = player.scene;
+    const { faultCount } = player.port;
+    const isPast = player.inPast();
+    const canHeal = Boolean(groups) || [...links.values()].some((link) => link.cut || link.loss);
+
+    const key = JSON.stringify([
+      isPast,
+      canHeal,
+      faultCount,
+      player.isChoosingPartition,
+      [...player.partitionSide],
+      player.pendingFaults.has("partition"),
+    ]);
+    if (key === this._faultRowKey) return;
+    this._faultRowKey = key;
+
+    const focusedName = faultRow.querySelector(":focus")?.getAttribute("data-name");
+    const forkNotice = "You are in the past: any fault that you inject forks a new run";
     setChildren(
-      this.faultRow,
-      ...(player.splitting
-        ? [
-          html(
-            "span",
-            { class: "lk-hint" },
-            partitionSide.length
-              ? groupWords([partitionSide, others])
-              : "Click the nodes on one side",
-          ),
-          partitionSide.length && others.length
-            ? made("apply", {
-              text: "Split",
-              kind: "lk-primary",
-              title: "Apply this partition",
-              onclick: () => this._split(),
-            })
-            : null,
-          made("cancel", {
-            text: "Cancel",
-            title: "Cancel the partition (Esc)",
-            onclick: () => this._stopSplitting(),
-          }),
-        ]
-        : [
-          made("split", {
-            icon: "split",
-            text: "Partition",
-            title:
-              "Partition the network: select the nodes on one side, or draw a line between them",
-            onclick: () => {
-              player.splitting = true;
-              player.refresh();
-            },
-          }),
-          made("links", {
-            text: "All links",
-            title: "Set loss, delay and other faults for all links",
-            onclick: () => player.select({ type: "link", id: "*>*" }),
-          }),
-          split
-            ? made("heal", {
-              icon: "heal",
-              text: "Heal",
-              title: "Heal the partition",
-              onclick: () => player.fault("heal", []),
-            })
-            : null,
-        ]),
-      player.port.faultCount
-        ? made("copy", {
-          icon: "copy",
-          text: `${player.port.faultCount} fault${
-            player.port.faultCount === 1 ? "" : "s"
-          } as Python`,
-          title: "The faults injected into this run, as Python code",
-          onclick: () => this._python(),
-        })
-        : null,
-      past
-        ? html(
-          "small",
-          { class: "lk-forks" },
-          "You are in the past: any fault that you inject forks a new run",
-        )
-        : null,
+      faultRow,
+      player.isChoosingPartition ? this._partitionControls() : this._networkButtons(canHeal),
+      faultCount > 0 && this._exportButton(),
+      isPast && html("small", { class: "lk-forks" }, forkNotice),
     );
-    if (held) {
-      (this.faultRow.querySelector(`[data-name="${held}"]`) ??
-        this.faultRow.querySelector("button"))?.focus();
+    if (focusedName) {
+      /** @type {HTMLElement | null} */
+      const replacement = faultRow.querySelector(`[data-name="${focusedName}"]`);
+      (replacement ?? faultRow.querySelector("button"))?.focus();
     }
   }
 
-  _split() {
+  /** @param {boolean} canHeal */
+  _networkButtons(canHeal) {
+    const { player } = this;
+    const partition = namedButton("split", {
+      icon: "split",
+      text: "Partition",
+      title: "Partition the network: select the nodes on one side, or draw a line between them",
+      onclick: () => player.startChoosingPartition(),
+    });
+    const allLinks = namedButton("links", {
+      text: "All links",
+      title: "Set loss, delay and other faults for all links",
+      onclick: () => player.select({ type: "link", id: "*>*" }),
+    });
+    const heal = namedButton("heal", {
+      icon: "heal",
+      text: "Heal",
+      title: "Heal the partition",
+      onclick: () => player.fault("heal", []),
+    });
+    return canHeal ? [partition, allLinks, heal] : [partition, allLinks];
+  }
+
+  /** Return the row's content while the reader picks the nodes of one side. */
+  _partitionControls() {
+    const { player } = this;
+    const sides = this._chosenSides();
+    const [picked, others] = sides;
+    const hintText = picked.length ? formatGroups(sides) : "Click the nodes on one side";
+    const hint = html("span", { class: "lk-hint" }, hintText);
+    const apply = namedButton("apply", {
+      text: "Split",
+      kind: "lk-primary",
+      title: "Apply this partition",
+      onclick: () => this._applyPartition(),
+    });
+    const cancel = namedButton("cancel", {
+      text: "Cancel",
+      title: "Cancel the partition (Esc)",
+      onclick: () => player.stopChoosingPartition(),
+    });
+    return picked.length && others.length ? [hint, apply, cancel] : [hint, cancel];
+  }
+
+  _chosenSides() {
     const { partitionSide, trace } = this.player;
-    const sides = [[...partitionSide], trace.nodes.filter((id) => !partitionSide.has(id))];
+    return [[...partitionSide], trace.nodes.filter((id) => !partitionSide.has(id))];
+  }
+
+  _applyPartition() {
+    const sides = this._chosenSides();
     if (sides.every((side) => side.length)) this.player.fault("partition", sides);
   }
 
-  _stopSplitting() {
-    this.player.splitting = false;
-    this.player.partitionSide.clear();
-    this.player.refresh();
+  /** Return the button that shows the injected faults as code, to paste into a cell or a test. */
+  _exportButton() {
+    const { root, port } = this.player;
+    const usage =
+      "To reproduce this run, pass them to a cluster with the same code and seed: Cluster(…, faults=faults)";
+    return namedButton("copy", {
+      icon: "copy",
+      text: `${plural(port.faultCount, "fault")} as Python`,
+      title: "The faults injected into this run, as Python code",
+      onclick: () => {
+        const content = [html("p", {}, usage), copyableCode(`faults = ${port.faultsAsPython}`)];
+        togglePopover(root, { name: "python", title: "The injected faults, as Python", content });
+      },
+    });
   }
+}
 
-  /** What was done to this run, to paste into a cell or a test. */
-  _python() {
-    popover(
-      this.player.root,
-      "python",
-      "The injected faults, as Python",
-      html(
-        "p",
-        {},
-        "To reproduce this run, pass them to a cluster with the same code and seed: Cluster(…, faults=faults)",
-      ),
-      ...copyRow(`faults = ${this.player.port.faults}`),
-    );
-  }
+/**
+ * Create the menu of paces. An option's value is "film <factor>" or "even <speed>".
+ * @param {Player} player
+ */
+function createPaceMenu({ speed: currentSpeed, paceFactor }) {
+  const filmOptions = PACE_FACTORS.map((factor) => {
+    const suffix = factor === 1 ? "" : `, ${factor}×`;
+    return html("option", { value: `film ${factor}` }, `slower at important events${suffix}`);
+  });
 
-  /** @param {1 | -1} direction */
-  faster(direction) {
-    const options = [...this.pace.selectedOptions[0].parentElement.children];
-    const index = options.indexOf(this.pace.selectedOptions[0]);
-    this.pace.value = options[Math.min(Math.max(index + direction, 0), options.length - 1)].value;
-    this._paced();
-  }
+  const speeds = new Set(CONSTANT_SPEEDS);
+  if (currentSpeed !== null) speeds.add(currentSpeed);
+  const constantOptions = [...speeds]
+    .sort((a, b) => a - b)
+    .map((speed) => html("option", { value: `even ${speed}` }, `constant speed, ${speed}×`));
 
-  /** To the buttons of what was chosen, else to those below the picture. */
-  toFaults() {
-    const { inspector } = this.player;
-    (inspector.element.querySelector(".lk-row button") ?? this.faultRow.querySelector("button"))
-      ?.focus({
-        preventScroll: true,
-      });
-  }
+  const menu = html(
+    "select",
+    { class: "lk-pace", title: "Playback speed", "aria-label": "Pace" },
+    html("optgroup", { label: "Slower at important events" }, filmOptions),
+    html("optgroup", { label: "Constant speed: virtual seconds per real second" }, constantOptions),
+  );
+  menu.value = currentSpeed === null ? `film ${paceFactor}` : `even ${currentSpeed}`;
+  return menu;
+}
+
+/**
+ * Create a button with a name, by which the focus is restored when its row is drawn again.
+ * @param {string} name
+ * @param {Parameters<typeof button>[0]} options
+ */
+function namedButton(name, options) {
+  const element = button(options);
+  element.dataset.name = name;
+  return element;
 }

@@ -1,247 +1,382 @@
-/* Many nodes at one moment: a dot for each, in rows, and a line for some of the messages between them. On a canvas. */
-import { html, setAttribute, setText } from "./dom.js";
+/*
+ * The picture of a very large cluster, on a canvas: a grid with one dot per node, shaded by an
+ * attribute, and short lines for some of the messages.
+ */
+import { html, setAttribute, setChildren, setText } from "./dom.js";
+import { clamp } from "./numbers.js";
+import { canvasScale } from "./page.js";
 import { plural } from "./words.js";
 
-const MESSAGE_LINES_AT_MOST = 250;
-const COLORS_OF_LOOKS = {
+/** @import { Trace } from "./trace.js" */
+/** @import { Emphasis, Glyph, Palette, Point, Scene, SceneNode, Value } from "./types.d.ts" */
+
+const MAX_MESSAGES = 250;
+/** The length of a message's line, as a fraction of its way. */
+const TRAIL_FRACTION = 0.12;
+
+// In pixels.
+const TOOLBAR_HEIGHT = 34;
+const MIN_CANVAS_HEIGHT = 80;
+const PADDING = 8;
+const MIN_DOT_RADIUS = 1.2;
+const MAX_DOT_RADIUS = 9;
+
+/** Shades run from 1 for the lowest value to this for the highest. */
+const MAX_SHADE = 6;
+/** The shade of a node that has no value. */
+const NEUTRAL_SHADE = 2;
+
+/** For each look, a key of the palette. */
+const LOOK_COLORS = {
   leader: "blue",
   candidate: "amber",
   member: "ink",
   down: "fault",
   new: "line",
 };
-const SHADES = 6;
 
-/** How a number of a value's rank among all values is shown: from pale to full. @param {any} value */
-function comparable(value) {
-  return typeof value === "number"
-    ? value
-    : typeof value === "boolean"
-    ? Number(value)
-    : Array.isArray(value)
-    ? value.length
-    : value && typeof value === "object"
-    ? Object.keys(value).length
-    : null;
-}
+/** @typedef {{look: SceneNode["look"], shade: number, color: string}} Dot */
+
+/**
+ * @typedef {object} CrowdHandlers
+ * @property {(id: string) => void} onnode A node was clicked, or found by its name.
+ * @property {() => void} onclear The background was clicked.
+ * @property {() => Palette} palette
+ * @property {() => void} refresh
+ */
 
 export class Crowd {
-  /** @param {import("./trace.js").Trace} trace @param
-   * {{onnode: (id: string) => void, onmessage: (seq: number) => void, onclear: () => void, palette: () =>
-   *   Object<string, string>, refresh: () => void}}
-   * handlers */
+  /** The canvas's size in CSS pixels, and its own pixels per CSS pixel. */
+  _size = { width: 0, height: 0, scale: 1 };
+  /** The number of columns, the side of a cell, and the grid's top left corner. */
+  _grid = { columns: 1, cellSize: 0, left: 0, top: 0 };
+  /** Holds only the dots. Few of them change between frames, so the others are not drawn again. */
+  _dotLayer = document.createElement("canvas");
+  /** @type {Dot[]} What is on that layer. */
+  _drawnDots = [];
+  /** Identifies the size and theme for which the layer was drawn. */
+  _dotLayerKey = "";
+  /** @type {string | null} Identifies the attributes that the menu offers. */
+  _shadeOptionsKey = null;
+
+  /**
+   * @param {Trace} trace
+   * @param {CrowdHandlers} handlers
+   */
   constructor(trace, handlers) {
     this.trace = trace;
     this.handlers = handlers;
-    this.canvas = html("canvas", { role: "img" });
-    this.layer = document.createElement(
-      "canvas",
-    ); /* the dots alone: few of them change from one frame to the next */
-    this.said = html("span", {});
-    const list = `lk-nodes-${Math.random().toString(36).slice(2)}`;
+    this.indexOf = new Map(trace.nodes.map((id, index) => [id, index]));
+
+    const suggestionsId = `lk-nodes-${Math.random().toString(36).slice(2)}`;
+    const suggestions = trace.nodes.map((id) => html("option", { value: id }));
     this.finder = html("input", {
       class: "lk-input",
-      list,
+      list: suggestionsId,
       placeholder: "Find a node",
       "aria-label": "Find a node",
-      onchange: () => this._find(),
     });
-    this.color = html("select", {
+    this.finder.addEventListener("change", () => {
+      if (this.indexOf.has(this.finder.value)) handlers.onnode(this.finder.value);
+    });
+    this.shadeMenu = html("select", {
       class: "lk-button lk-tiny",
       "aria-label": "Colour by",
       onchange: () => handlers.refresh(),
     });
-    this.bar = html(
+    this.summary = html("span");
+    const toolbar = html(
       "div",
       { class: "lk-crowd-bar" },
       this.finder,
-      html("datalist", { id: list }, trace.nodes.map((id) => html("option", { value: id }))),
-      html("label", {}, "shade by", " ", this.color),
-      this.said,
+      html("datalist", { id: suggestionsId }, suggestions),
+      html("label", {}, "shade by ", this.shadeMenu),
+      this.summary,
     );
-    this.element = html("div", { class: "lk-crowd" }, this.bar, this.canvas);
-    this.index = new Map(trace.nodes.map((id, i) => [id, i]));
-    this.canvas.addEventListener("click", (event) => this._click(event));
+
+    this.canvas = html("canvas", { role: "img" });
+    this.canvas.addEventListener("click", (event) => {
+      const id = this._nodeAt(event);
+      if (id) handlers.onnode(id);
+      else handlers.onclear();
+    });
     this.canvas.addEventListener("pointermove", (event) => {
-      this.canvas.title = this._at(event) ?? "";
+      this.canvas.title = this._nodeAt(event) ?? "";
     });
-    this.names = null;
+    this.element = html("div", { class: "lk-crowd" }, toolbar, this.canvas);
   }
 
-  _find() {
-    if (this.index.has(this.finder.value)) this.handlers.onnode(this.finder.value);
-  }
-
-  /** @param {number} width @param {number} height of all, the bar included */
-  resize(width, height) {
-    const room = Math.max(80, height - 34);
-    const scale = Math.min(2, window.devicePixelRatio || 1);
-    this.width = width;
-    this.height = room;
-    this.scale = scale;
+  /**
+   * @param {number} width
+   * @param {number} totalHeight Including the toolbar.
+   */
+  resize(width, totalHeight) {
+    const height = Math.max(MIN_CANVAS_HEIGHT, totalHeight - TOOLBAR_HEIGHT);
+    const scale = canvasScale();
+    this._size = { width, height, scale };
     this.canvas.width = Math.round(width * scale);
-    this.canvas.height = Math.round(room * scale);
-    Object.assign(this.canvas.style, { width: `${width}px`, height: `${room}px` });
-    const count = this.trace.nodes.length + this.trace.clients.length;
-    this.columns = Math.max(1, Math.ceil(Math.sqrt((count * width) / room)));
-    this.rows = Math.ceil(count / this.columns);
-    this.cell = Math.min((width - 8) / this.columns, (room - 8) / this.rows);
-    this.left = (width - this.cell * this.columns) / 2;
-    this.top = (room - this.cell * this.rows) / 2;
+    this.canvas.height = Math.round(height * scale);
+    Object.assign(this.canvas.style, { width: `${width}px`, height: `${height}px` });
+
+    // Choose square cells in a grid of about the same shape as the canvas.
+    const cellCount = this.trace.nodes.length + this.trace.clients.length;
+    const columns = Math.max(1, Math.ceil(Math.sqrt((cellCount * width) / height)));
+    const rows = Math.ceil(cellCount / columns);
+    const cellSize = Math.min((width - PADDING) / columns, (height - PADDING) / rows);
+    const left = (width - cellSize * columns) / 2;
+    const top = (height - cellSize * rows) / 2;
+    this._grid = { columns, cellSize, left, top };
   }
 
-  /** @param {number} i */
-  _place(i) {
-    return [
-      this.left + this.cell * ((i % this.columns) + 0.5),
-      this.top + this.cell * (Math.floor(i / this.columns) + 0.5),
-    ];
-  }
-
-  _at(event) {
-    const box = this.canvas.getBoundingClientRect();
-    const column = Math.floor((event.clientX - box.left - this.left) / this.cell);
-    const row = Math.floor((event.clientY - box.top - this.top) / this.cell);
-    return column >= 0 && column < this.columns && row >= 0
-      ? this.trace.nodes[row * this.columns + column]
-      : undefined;
-  }
-
-  _click(event) {
-    const id = this._at(event);
-    if (id) this.handlers.onnode(id);
-    else this.handlers.onclear();
-  }
-
-  /** What the shades tell: the first variable that can be compared, unless the reader chose another. */
-  _options(scene) {
-    const names = this.trace.attributes.filter((name) =>
-      scene.nodes.some((node) => comparable(node.attributes[name]) !== null)
-    );
-    if (`${names}` === this.names) return;
-    this.names = `${names}`;
-    const before = this.color.value;
-    this.color.replaceChildren(
-      html("option", { value: "" }, "role"),
-      ...names.map((name) => html("option", { value: name }, name)),
-    );
-    this.color.value = names.includes(before) ? before : names[0] ?? "";
-  }
-
-  /** @param {import("./types.d.ts").Scene} scene @param
-   * {{selected: any, glyphs: Map<string, import("./types.d.ts").Glyph>, partitionSide: Set<string>}} emphasis */
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
   draw(scene, { selected, glyphs, partitionSide }) {
-    if (!this.width) return;
-    this._options(scene);
-    const ink = this.handlers.palette();
-    const name = this.color.value;
-    const values = name
-      ? scene.nodes.map((node) => (node.up ? comparable(node.attributes[name]) : null))
-      : [];
-    const [least, most] = values.reduce(
-      (
-        [low, high],
-        value,
-      ) => (value === null ? [low, high] : [Math.min(low, value), Math.max(high, value)]),
-      [Infinity, -Infinity],
+    if (!this._size.width) return;
+    const palette = this.handlers.palette();
+    this._updateShadeMenu(scene);
+
+    const attribute = this.shadeMenu.value;
+    const values = scene.nodes.map((node) =>
+      attribute && node.up ? magnitude(node.attributes[attribute]) : null
     );
-    const r = Math.max(1.2, Math.min(9, this.cell * 0.38));
-    this._dots(
-      ink,
-      r,
-      scene.nodes.map((node, i) => {
-        const value = values[i];
-        const shade = value === null || value === undefined || most <= least
-          ? (name && value !== null && most === least ? SHADES : 2)
-          : 1 + Math.round(((value - least) / (most - least)) * (SHADES - 1));
-        return `${node.look} ${node.up ? shade : SHADES} ${
-          name && node.look === "member" ? "blue" : COLORS_OF_LOOKS[node.look]
-        }`;
-      }),
-    );
-    const ctx = this.canvas.getContext("2d");
-    ctx.setTransform(1, 0, 0, 1, 0, 0);
-    ctx.clearRect(0, 0, this.canvas.width, this.canvas.height);
-    ctx.drawImage(this.layer, 0, 0);
-    ctx.setTransform(this.scale, 0, 0, this.scale, 0, 0);
-    this._messages(ctx, ink, scene, glyphs);
-    const ring = (id, color) => {
-      if (!this.index.has(id)) return;
-      const [x, y] = this._place(this.index.get(id));
-      ctx.strokeStyle = color;
-      ctx.lineWidth = 2.4;
-      ctx.beginPath();
-      ctx.arc(x, y, r + 3, 0, 7);
-      ctx.stroke();
+    const range = rangeOf(values);
+    const dots = scene.nodes.map(({ look }, i) => ({
+      look,
+      shade: shadeOf(values[i], range),
+      color: attribute && look === "member" ? "blue" : LOOK_COLORS[look],
+    }));
+    this._updateDotLayer(dots, palette);
+
+    const context = this.canvas.getContext("2d");
+    const { scale } = this._size;
+    context.resetTransform();
+    context.clearRect(0, 0, this.canvas.width, this.canvas.height);
+    context.drawImage(this._dotLayer, 0, 0);
+    context.setTransform(scale, 0, 0, scale, 0, 0);
+    this._drawMessages(context, scene, glyphs, palette);
+    for (const id of partitionSide) this._drawRing(context, id, palette.fault);
+    if (selected?.type === "node") this._drawRing(context, selected.id, palette.text);
+
+    const summary = summarize(scene, range);
+    setText(this.summary, summary);
+    setAttribute(this.canvas, "aria-label", summary);
+  }
+
+  get _dotRadius() {
+    return clamp(this._grid.cellSize * 0.38, MIN_DOT_RADIUS, MAX_DOT_RADIUS);
+  }
+
+  /**
+   * @param {number} index Of a node.
+   * @returns {Point}
+   */
+  _centreOf(index) {
+    const { columns, cellSize, left, top } = this._grid;
+    return {
+      x: left + cellSize * ((index % columns) + 0.5),
+      y: top + cellSize * (Math.floor(index / columns) + 0.5),
     };
-    for (const id of partitionSide) ring(id, ink.fault);
-    if (selected?.type === "node") ring(selected.id, ink.text);
-    const span = name && most > least
-      ? `: pale ${least}, full ${most}`
-      : name && Number.isFinite(most)
-      ? `: ${most} everywhere`
-      : "";
-    const words = `${plural(scene.nodes.length, "node")}${span}${
-      scene.counts.crashed ? `; × crashed: ${scene.counts.crashed}` : ""
-    }`;
-    setText(this.said, words);
-    setAttribute(this.canvas, "aria-label", words);
   }
 
-  /** Draws the dots that look different than before. @param {Object<string, string>} ink @param {number} r @param
-   * {string[]} looks */
-  _dots(ink, r, looks) {
-    const key = `${this.width} ${this.height} ${this.scale} ${looks.length} ${ink.blue}`;
-    const ctx = this.layer.getContext("2d");
-    if (key !== this.dotsKey) {
-      this.dotsKey = key;
-      this.drawn = [];
-      [this.layer.width, this.layer.height] = [this.canvas.width, this.canvas.height];
-    }
-    ctx.setTransform(this.scale, 0, 0, this.scale, 0, 0);
-    looks.forEach((whole, i) => {
-      if (this.drawn[i] === whole) return;
-      const [x, y] = this._place(i);
-      if (this.drawn[i]) ctx.clearRect(x - this.cell / 2, y - this.cell / 2, this.cell, this.cell);
-      this.drawn[i] = whole;
-      const [look, shade, color] = whole.split(" ");
-      ctx.fillStyle = ctx.strokeStyle = ink[color];
-      ctx.globalAlpha = look === "member" ? 0.12 + (0.88 * Number(shade)) / SHADES : 1;
-      ctx.lineWidth = 1.6;
-      ctx.beginPath();
-      if (look === "down") {
-        ctx.moveTo(x - r, y - r);
-        ctx.lineTo(x + r, y + r);
-        ctx.moveTo(x + r, y - r);
-        ctx.lineTo(x - r, y + r);
-      } else ctx.arc(x, y, r, 0, 7);
-      if (look === "down" || look === "new") ctx.stroke();
-      else ctx.fill();
-      ctx.globalAlpha = 1;
-      if (look !== "member") return;
-      ctx.strokeStyle = ink.line;
-      ctx.lineWidth = 0.7;
-      ctx.stroke();
-    });
+  /**
+   * @param {MouseEvent} event
+   * @returns {string | undefined}
+   */
+  _nodeAt(event) {
+    const { columns, cellSize, left, top } = this._grid;
+    const box = this.canvas.getBoundingClientRect();
+    const column = Math.floor((event.clientX - box.left - left) / cellSize);
+    const row = Math.floor((event.clientY - box.top - top) / cellSize);
+    if (column < 0 || column >= columns || row < 0) return undefined;
+    return this.trace.nodes[row * columns + column];
   }
 
-  _messages(ctx, ink, scene, glyphs) {
-    const flights = scene.flights.slice(0, MESSAGE_LINES_AT_MOST);
-    ctx.lineWidth = 1;
-    for (const { from, to, progress, name, lost } of flights) {
-      const [a, b] = [this.index.get(from), this.index.get(to)];
-      if (a === undefined || b === undefined) continue;
-      const [x1, y1] = this._place(a);
-      const [x2, y2] = this._place(b);
-      const [x, y] = [x1 + (x2 - x1) * progress, y1 + (y2 - y1) * progress];
-      const back = Math.max(0, progress - 0.12);
-      ctx.strokeStyle = lost ? ink.fault : ink[glyphs.get(name)?.color ?? "ink"];
-      ctx.beginPath();
-      ctx.moveTo(x1 + (x2 - x1) * back, y1 + (y2 - y1) * back);
-      ctx.lineTo(x, y);
-      ctx.stroke();
-      ctx.fillStyle = ctx.strokeStyle;
-      ctx.fillRect(x - 1.5, y - 1.5, 3, 3);
+  /**
+   * Offer the attributes that have a magnitude. The first is used unless the reader chose another.
+   * @param {Scene} scene
+   */
+  _updateShadeMenu(scene) {
+    const names = this.trace.attributes.filter((name) =>
+      scene.nodes.some((node) => magnitude(node.attributes[name]) !== null)
+    );
+    const key = names.join();
+    if (key === this._shadeOptionsKey) return;
+    this._shadeOptionsKey = key;
+
+    const previous = this.shadeMenu.value;
+    setChildren(
+      this.shadeMenu,
+      html("option", { value: "" }, "role"),
+      names.map((name) => html("option", { value: name }, name)),
+    );
+    this.shadeMenu.value = names.includes(previous) ? previous : names[0] ?? "";
+  }
+
+  /**
+   * Draw the dots that have changed since the last frame.
+   * @param {Dot[]} dots
+   * @param {Palette} palette
+   */
+  _updateDotLayer(dots, palette) {
+    const { width, height, scale } = this._size;
+    const key = `${width} ${height} ${scale} ${dots.length} ${palette.blue}`;
+    if (key !== this._dotLayerKey) {
+      this._dotLayerKey = key;
+      this._drawnDots = [];
+      // Setting the size of a canvas also clears it.
+      this._dotLayer.width = this.canvas.width;
+      this._dotLayer.height = this.canvas.height;
+    }
+
+    const context = this._dotLayer.getContext("2d");
+    const { cellSize } = this._grid;
+    context.setTransform(scale, 0, 0, scale, 0, 0);
+    for (const [index, dot] of dots.entries()) {
+      const old = this._drawnDots[index];
+      if (old?.look === dot.look && old.shade === dot.shade && old.color === dot.color) continue;
+      const centre = this._centreOf(index);
+      if (old) {
+        context.clearRect(centre.x - cellSize / 2, centre.y - cellSize / 2, cellSize, cellSize);
+      }
+      this._drawDot(context, centre, dot, palette);
+    }
+    this._drawnDots = dots;
+  }
+
+  /**
+   * Draw a cross for a crashed node, an empty circle for one that has not started, or else a disc.
+   * @param {CanvasRenderingContext2D} context
+   * @param {Point} centre
+   * @param {Dot} dot
+   * @param {Palette} palette
+   */
+  _drawDot(context, { x, y }, { look, shade, color }, palette) {
+    const radius = this._dotRadius;
+    context.fillStyle = palette[color];
+    context.strokeStyle = palette[color];
+    context.lineWidth = 1.6;
+    context.beginPath();
+
+    if (look === "down") {
+      context.moveTo(x - radius, y - radius);
+      context.lineTo(x + radius, y + radius);
+      context.moveTo(x + radius, y - radius);
+      context.lineTo(x - radius, y + radius);
+      context.stroke();
+      return;
+    }
+
+    context.arc(x, y, radius, 0, 2 * Math.PI);
+    if (look === "new") {
+      context.stroke();
+    } else if (look === "member") {
+      context.globalAlpha = 0.12 + (0.88 * shade) / MAX_SHADE;
+      context.fill();
+      context.globalAlpha = 1;
+      context.strokeStyle = palette.line;
+      context.lineWidth = 0.7;
+      context.stroke();
+    } else {
+      context.fill();
     }
   }
+
+  /**
+   * @param {CanvasRenderingContext2D} context
+   * @param {string} id
+   * @param {string} color
+   */
+  _drawRing(context, id, color) {
+    if (!this.indexOf.has(id)) return;
+    const { x, y } = this._centreOf(this.indexOf.get(id));
+    context.strokeStyle = color;
+    context.lineWidth = 2.4;
+    context.beginPath();
+    context.arc(x, y, this._dotRadius + 3, 0, 2 * Math.PI);
+    context.stroke();
+  }
+
+  /**
+   * @param {CanvasRenderingContext2D} context
+   * @param {Scene} scene
+   * @param {Map<string, Glyph>} glyphs
+   * @param {Palette} palette
+   */
+  _drawMessages(context, scene, glyphs, palette) {
+    context.lineWidth = 1;
+    for (const { from, to, progress, name, lost } of scene.flights.slice(0, MAX_MESSAGES)) {
+      if (!this.indexOf.has(from) || !this.indexOf.has(to)) continue;
+      const sender = this._centreOf(this.indexOf.get(from));
+      const receiver = this._centreOf(this.indexOf.get(to));
+      const head = pointBetween(sender, receiver, progress);
+      const tail = pointBetween(sender, receiver, Math.max(0, progress - TRAIL_FRACTION));
+
+      const color = lost ? palette.fault : palette[glyphs.get(name)?.color ?? "ink"];
+      context.strokeStyle = color;
+      context.fillStyle = color;
+      context.beginPath();
+      context.moveTo(tail.x, tail.y);
+      context.lineTo(head.x, head.y);
+      context.stroke();
+      context.fillRect(head.x - 1.5, head.y - 1.5, 3, 3);
+    }
+  }
+}
+
+/**
+ * @param {Point} from
+ * @param {Point} to
+ * @param {number} fraction
+ * @returns {Point}
+ */
+function pointBetween(from, to, fraction) {
+  return { x: from.x + (to.x - from.x) * fraction, y: from.y + (to.y - from.y) * fraction };
+}
+
+/**
+ * Convert a value to a number that can be shown as a shade: a collection counts by its size.
+ * @param {Value} value
+ * @returns {number | null} Null for a string or a missing value.
+ */
+function magnitude(value) {
+  if (typeof value === "number" || typeof value === "boolean") return Number(value);
+  if (Array.isArray(value)) return value.length;
+  if (value && typeof value === "object") return Object.keys(value).length;
+  return null;
+}
+
+/** @typedef {{min: number, max: number}} ValueRange */
+
+/**
+ * @param {(number | null)[]} values
+ * @returns {ValueRange | null} Null if all values are null.
+ */
+function rangeOf(values) {
+  const numbers = values.filter((value) => value !== null);
+  return numbers.length ? { min: Math.min(...numbers), max: Math.max(...numbers) } : null;
+}
+
+/**
+ * @param {number | null} value
+ * @param {ValueRange | null} range
+ */
+function shadeOf(value, range) {
+  if (value === null) return NEUTRAL_SHADE;
+  if (range.min === range.max) return MAX_SHADE;
+  const fraction = (value - range.min) / (range.max - range.min);
+  return 1 + Math.round(fraction * (MAX_SHADE - 1));
+}
+
+/**
+ * @param {Scene} scene
+ * @param {ValueRange | null} range
+ */
+function summarize(scene, range) {
+  let summary = plural(scene.nodes.length, "node");
+  if (range && range.max > range.min) summary += `: pale ${range.min}, full ${range.max}`;
+  else if (range) summary += `: ${range.max} everywhere`;
+  if (scene.counts.crashed) summary += `; × crashed: ${scene.counts.crashed}`;
+  return summary;
 }

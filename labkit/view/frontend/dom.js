@@ -163,3 +163,11 @@ export function button({ icon: iconName, text, title, label, kind = "", onclick 
     text ? html("span", {}, text) : null,
   );
 }
+
+/**
+ * Join the CSS classes that apply: `classes("lk-link", isCut && "lk-severed")`.
+ * @param {...unknown} names Falsy values are skipped.
+ */
+export function classes(...names) {
+  return names.filter(Boolean).join(" ");
+}

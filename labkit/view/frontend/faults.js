@@ -1,309 +1,382 @@
-/* What a reader can do to a node, a link, a message: buttons for what has no settings, small forms for what has. */
+/*
+ * The inspector's controls for injecting faults into a node, a link or a message: buttons for the
+ * faults without settings, and small forms for the others.
+ */
 import { button, html } from "./dom.js";
 
-/** @typedef
- * {{name: string, label: string, value?: any, step?: number, min?: number, max?: number, title?: string, choices?:
- *   string[]}}
- * Field */
-/** @typedef {{action: string, title: string, say: string, hint?: string, fields: Field[], one?: boolean}} Form */
+/** @import { Player } from "./player.js" */
+/** @import { SceneNode, Value, Values } from "./types.d.ts" */
 
-const PART = { step: 0.05, min: 0, max: 1 };
+/** The menu of a node's links has at most this many entries. */
+const MAX_LINK_OPTIONS = 200;
+/** In virtual seconds. */
+const DEFAULT_MESSAGE_DELAY = 0.1;
+
+/**
+ * One input of a form: a menu if it has `choices`, and otherwise a number.
+ * @typedef {object} Field
+ * @property {string} name The fault's keyword argument in Python.
+ * @property {string} label
+ * @property {string} [tooltip]
+ * @property {string[]} [choices] "yes" and "no" stand for true and false.
+ * @property {number} [value] The default.
+ * @property {number} [min]
+ * @property {number} [max]
+ */
+
+/**
+ * @typedef {object} Form
+ * @property {string} action The name of the fault.
+ * @property {string} title
+ * @property {string} submitText
+ * @property {string} [hint]
+ * @property {Field[]} fields
+ */
+
+const PROBABILITY = { min: 0, max: 1 };
+
 /** @type {Form[]} */
-export const NODE_FORMS = [
+const NODE_FORMS = [
   {
     action: "slow",
     title: "Slow",
-    say: "Make slow",
+    submitText: "Make slow",
     fields: [{
       name: "seconds",
       label: "seconds per event",
       value: 0.05,
-      step: 0.01,
       min: 0,
-      title: "0: normal speed",
+      tooltip: "0: normal speed",
     }],
   },
   {
     action: "clock",
     title: "Clock",
-    say: "Change the clock",
+    submitText: "Change the clock",
     hint: "relative to its current time",
     fields: [
-      { name: "jump", label: "jump by seconds", step: 0.1 },
-      { name: "drift", label: "drift (0.01: gains 1%)", step: 0.01, min: -0.9 },
+      { name: "jump", label: "jump by seconds" },
+      { name: "drift", label: "drift (0.01: gains 1%)", min: -0.9 },
     ],
   },
   {
     action: "clock",
     title: "Clock, set",
-    say: "Set the clock",
+    submitText: "Set the clock",
     fields: [
-      { name: "offset", label: "offset in seconds", value: 0, step: 0.1 },
-      { name: "rate", label: "rate (1: accurate)", value: 1, step: 0.01, min: 0.01 },
+      { name: "offset", label: "offset in seconds", value: 0 },
+      { name: "rate", label: "rate (1: accurate)", value: 1, min: 0.01 },
     ],
   },
   {
     action: "disk",
     title: "Disk",
-    say: "Set the disk",
+    submitText: "Set the disk",
     hint: "empty fields stay unchanged",
     fields: [
-      { name: "latency", label: "seconds per sync", step: 0.01, min: 0 },
+      { name: "latency", label: "seconds per sync", min: 0 },
       { name: "full", label: "full", choices: ["yes", "no"] },
       {
         name: "survive",
         label: "after a crash, unsynced writes",
         choices: ["prefix", "subset", "none"],
       },
-      { name: "lost", label: "writes lost", ...PART },
-      { name: "torn", label: "torn by a crash", ...PART },
-      { name: "misdirect", label: "misdirected", ...PART },
-      { name: "rot", label: "bit rot at boot", ...PART },
+      { name: "lost", label: "writes lost", ...PROBABILITY },
+      { name: "torn", label: "torn by a crash", ...PROBABILITY },
+      { name: "misdirect", label: "misdirected", ...PROBABILITY },
+      { name: "rot", label: "bit rot at boot", ...PROBABILITY },
     ],
   },
 ];
+
 /** @type {Form} */
-export const LINK_FORM = {
+const LINK_FORM = {
   action: "link",
   title: "Link",
-  say: "Set the link",
+  submitText: "Set the link",
   hint: "probabilities from 0 to 1; empty fields stay unchanged",
   fields: [
-    { name: "loss", label: "loss", ...PART },
-    { name: "latency", label: "delay in seconds", step: 0.01, min: 0 },
-    { name: "duplicate", label: "duplicated", ...PART },
-    { name: "reorder", label: "reordered", ...PART },
-    { name: "corrupt", label: "corrupted", ...PART },
+    { name: "loss", label: "loss", ...PROBABILITY },
+    { name: "latency", label: "delay in seconds", min: 0 },
+    { name: "duplicate", label: "duplicated", ...PROBABILITY },
+    { name: "reorder", label: "reordered", ...PROBABILITY },
+    { name: "corrupt", label: "corrupted", ...PROBABILITY },
   ],
 };
 
-/** The settings that a form holds; empty fields are left out. @param {HTMLFormElement} form @param {Field[]} fields */
-function filled(form, fields) {
-  /** @type {Object<string, any>} */
-  const result = {};
-  for (const { name, choices } of fields) {
-    const { value } = /** @type {any} */ (form.elements.namedItem(name));
-    if (value === "") continue;
-    result[name] = !choices ? Number(value) : choices.includes("yes") ? value === "yes" : value;
-  }
-  return result;
-}
-
-/** A form that folds away. @param {Form} what @param {(options: Object<string, any>) => void} apply @param
- * {Object<string, any>} [now] how it is set now */
-export function formOf({ title, say, hint, fields }, apply, now = {}) {
-  const input = ({ name, label, value, choices, title: more, ...limits }) => {
-    const current = now[name] ?? value ?? "";
-    const shown = typeof current === "boolean"
-      ? (current ? "yes" : "no")
-      : Array.isArray(current) || typeof current === "object"
-      ? ""
-      : current;
-    const made = choices
-      ? html(
-        "select",
-        { name, class: "lk-input" },
-        ["", ...choices].map((one) =>
-          html("option", { value: one, selected: one === shown }, one || "unchanged")
-        ),
-      )
-      : html("input", {
-        name,
-        class: "lk-input",
-        type: "number",
-        inputmode: "decimal",
-        value: shown,
-        ...limits,
-        step: "any",
-      });
-    return html("label", { title: more }, html("span", {}, label), made);
-  };
-  const form = html(
-    "form",
-    {
-      class: "lk-form",
-      onsubmit: (event) => {
-        event.preventDefault();
-        const options = filled(form, fields);
-        if (Object.keys(options).length) apply(options);
-      },
-    },
-    fields.map(input),
-    hint ? html("small", {}, hint) : null,
-    html("button", { type: "submit", class: "lk-button" }, say),
-  );
-  return html(
-    "details",
-    { class: "lk-fold", "data-fold": title },
-    html("summary", { tabindex: 0 }, title),
-    form,
-  );
-}
-
-/** @typedef
- * {{fault: (action: string, args: any[], options?: Object<string, any>) => void, live: boolean, past: () => boolean}}
- * Hands */
-
-/** A button that does something. @param {Hands} hands */
-function deed(hands, text, title, action, args, options = {}, kind = "") {
-  return button({ text, title, kind, onclick: () => hands.fault(action, args, options) });
-}
-
-/** Where the reader stands in the past, what is done begins another run. @param {Hands} hands */
-function hint(hands) {
-  return hands.past()
-    ? html(
-      "small",
-      { class: "lk-forks" },
-      "This is the past: a fault injected here forks a new run",
-    )
-    : null;
-}
-
-/** @param {import("./types.d.ts").SceneNode} node @param {string[]} others @param {Hands} hands @param
- * {(link: string) => void} onlink */
-export function nodeDeeds(node, others, hands, onlink) {
+/**
+ * @param {Player} player
+ * @param {SceneNode} node
+ * @param {string[]} otherIds All other nodes.
+ */
+export function nodeFaultControls(player, node, otherIds) {
   const { id } = node;
-  const down = node.look === "down" || node.look === "new";
-  const link = html(
-    "select",
-    {
-      class: "lk-button lk-tiny",
-      "aria-label": `A link of ${id}`,
-      onchange: () => {
-        if (link.value) onlink(link.value);
-      },
-    },
-    html("option", { value: "" }, "Link…"),
-    others.slice(0, 200).map((other) => html("option", { value: `${id}>${other}` }, `to ${other}`)),
-  );
+  const buttons = node.up ? runningNodeButtons(player, node) : stoppedNodeButtons(player, node);
+  const networkControls = [];
+  if (otherIds.length) {
+    const cutOff = button({
+      text: "Cut off",
+      title: `A partition with ${id} alone on one side`,
+      onclick: () => player.fault("partition", [[id], otherIds]),
+    });
+    networkControls.push(cutOff, linkMenu(player, id, otherIds));
+  }
+
+  const forms = NODE_FORMS.map((form) => {
+    /** @param {Values} options */
+    const apply = (options) => player.fault(form.action, [id], options);
+    return foldingForm(form, currentSettings(node, form.action), apply);
+  });
   return [
-    html(
-      "div",
-      { class: "lk-row" },
-      down ? deed(hands, "Restart", `Restart ${id}`, "restart", [id], {}, "lk-primary") : deed(
-        hands,
-        "Crash",
-        `Stop ${id}: it loses everything except its disk`,
-        "crash",
-        [id],
-        {},
-        "lk-danger",
-      ),
-      down ? null : deed(hands, "Restart", `Crash and restart ${id}`, "restart", [id]),
-      down
-        ? null
-        : node.paused
-        ? deed(hands, "Resume", `Resume ${id}`, "resume", [id], {}, "lk-primary")
-        : deed(
-          hands,
-          "Pause",
-          `Pause ${id}, like a long garbage collection: incoming messages wait`,
-          "pause",
-          [id],
-        ),
-      others.length
-        ? deed(hands, "Cut off", `A partition with ${id} alone on one side`, "partition", [
-          [id],
-          others,
-        ])
-        : null,
-      others.length ? link : null,
-    ),
-    hint(hands),
-    html(
-      "div",
-      { class: "lk-folds" },
-      NODE_FORMS.map((form) =>
-        formOf(
-          form,
-          (options) => hands.fault(form.action, [id], options),
-          form.action === "disk"
-            ? node.record.faulty ?? {}
-            : form.action === "slow" && node.record.slow
-            ? { seconds: node.record.slow }
-            : {},
-        )
-      ),
-    ),
+    html("div", { class: "lk-row" }, buttons, networkControls),
+    forkNotice(player),
+    html("div", { class: "lk-folds" }, forms),
   ];
 }
 
-/** @param {string} from @param {string} to "*" for any @param {Object<string, any>} now @param {Hands} hands */
-export function linkDeeds(from, to, now, hands) {
-  const any = from === "*";
-  const ends = any ? [] : [from, to];
-  const way = html(
+/**
+ * @param {Player} player
+ * @param {SceneNode} node
+ */
+function stoppedNodeButtons(player, { id }) {
+  const onclick = () => player.fault("restart", [id]);
+  return [button({ text: "Restart", title: `Restart ${id}`, kind: "lk-primary", onclick })];
+}
+
+/**
+ * @param {Player} player
+ * @param {SceneNode} node
+ */
+function runningNodeButtons(player, { id, paused }) {
+  const crash = button({
+    text: "Crash",
+    title: `Stop ${id}: it loses everything except its disk`,
+    kind: "lk-danger",
+    onclick: () => player.fault("crash", [id]),
+  });
+  const restart = button({
+    text: "Restart",
+    title: `Crash and restart ${id}`,
+    onclick: () => player.fault("restart", [id]),
+  });
+  const pause = button({
+    text: "Pause",
+    title: `Pause ${id}, like a long garbage collection: incoming messages wait`,
+    onclick: () => player.fault("pause", [id]),
+  });
+  const resume = button({
+    text: "Resume",
+    title: `Resume ${id}`,
+    kind: "lk-primary",
+    onclick: () => player.fault("resume", [id]),
+  });
+  return [crash, restart, paused ? resume : pause];
+}
+
+/**
+ * Create a menu that selects one of a node's links.
+ * @param {Player} player
+ * @param {string} id
+ * @param {string[]} otherIds
+ */
+function linkMenu(player, id, otherIds) {
+  const options = otherIds
+    .slice(0, MAX_LINK_OPTIONS)
+    .map((other) => html("option", { value: `${id}>${other}` }, `to ${other}`));
+  const menu = html(
+    "select",
+    { class: "lk-button lk-tiny", "aria-label": `A link of ${id}` },
+    html("option", { value: "" }, "Link…"),
+    options,
+  );
+  menu.addEventListener("change", () => {
+    if (menu.value) player.select({ type: "link", id: menu.value });
+  });
+  return menu;
+}
+
+/**
+ * Return the values with which one of a node's forms is filled in.
+ * @param {SceneNode} node
+ * @param {string} action
+ * @returns {Values}
+ */
+function currentSettings({ record }, action) {
+  if (action === "disk") return record.faulty ?? {};
+  if (action === "slow" && record.slow) return { seconds: record.slow };
+  return {};
+}
+
+/**
+ * @param {Player} player
+ * @param {{from: string, to: string}} link Both ends are "*" for all links.
+ * @param {Values} settings The link's current settings.
+ */
+export function linkFaultControls(player, { from, to }, settings) {
+  const isAllLinks = from === "*";
+  const directionMenu = html(
     "select",
     { class: "lk-input", "aria-label": "Direction" },
-    [["both", `${from} ⇄ ${to}`], ["there", `${from} → ${to}`], ["back", `${to} → ${from}`]].map((
-      [value, text],
-    ) => html("option", { value }, text)),
+    html("option", { value: "both" }, `${from} ⇄ ${to}`),
+    html("option", { value: "there" }, `${from} → ${to}`),
+    html("option", { value: "back" }, `${to} → ${from}`),
   );
-  const set = (options) => {
-    if (any) hands.fault("link", [], options);
-    else if (way.value === "both") hands.fault("link", ends, options);
-    else {hands.fault("link", way.value === "there" ? ends : [to, from], {
-        ...options,
-        one_way: true,
-      });}
+
+  /** @param {Values} options */
+  const apply = (options) => {
+    if (isAllLinks) {
+      player.fault("link", [], options);
+    } else if (directionMenu.value === "both") {
+      player.fault("link", [from, to], options);
+    } else {
+      const ends = directionMenu.value === "there" ? [from, to] : [to, from];
+      player.fault("link", ends, { ...options, one_way: true });
+    }
   };
-  const press = (text, title, options, kind = "") =>
-    button({ text, title, kind, onclick: () => set(options) });
+
+  const cut = settings.cut
+    ? { text: "Repair", title: "Let messages through again", kind: "lk-primary" }
+    : { text: "Cut", title: "Drop every message", kind: "lk-danger" };
+  const clog = settings.clog
+    ? { text: "Release", title: "Deliver all held messages", kind: "lk-primary" }
+    : { text: "Clog", title: "Hold every message without dropping any" };
   return [
     html(
       "div",
       { class: "lk-row" },
-      any ? null : way,
-      now.cut
-        ? press("Repair", "Let messages through again", { cut: false }, "lk-primary")
-        : press("Cut", "Drop every message", { cut: true }, "lk-danger"),
-      now.clog
-        ? press("Release", "Deliver all held messages", { clog: false }, "lk-primary")
-        : press("Clog", "Hold every message without dropping any", { clog: true }),
+      !isAllLinks && directionMenu,
+      button({ ...cut, onclick: () => apply({ cut: !settings.cut }) }),
+      button({ ...clog, onclick: () => apply({ clog: !settings.clog }) }),
     ),
-    hint(hands),
-    html("div", { class: "lk-folds" }, formOf(LINK_FORM, set, now)),
+    forkNotice(player),
+    html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, apply)),
   ];
 }
 
-/** @param {number} id of the message @param {Hands} hands */
-export function messageDeeds(id, hands) {
-  const seconds = html("input", {
+/**
+ * @param {Player} player
+ * @param {number} messageId
+ */
+export function messageFaultControls(player, messageId) {
+  const deliver = button({
+    text: "Deliver now",
+    title: "Deliver this message before all others",
+    kind: "lk-primary",
+    onclick: () => player.fault("deliver", [messageId]),
+  });
+  const drop = button({
+    text: "Drop",
+    title: "Drop this message",
+    kind: "lk-danger",
+    onclick: () => player.fault("drop", [messageId]),
+  });
+  const duplicate = button({
+    text: "Duplicate",
+    title: "Deliver this message twice",
+    onclick: () => player.fault("duplicate", [messageId]),
+  });
+
+  const delayInput = html("input", {
     class: "lk-input lk-short",
     type: "number",
     min: 0,
     step: "any",
-    value: 0.1,
+    value: DEFAULT_MESSAGE_DELAY,
     "aria-label": "Seconds of delay",
   });
-  return [
-    html(
-      "div",
-      { class: "lk-row" },
-      deed(
-        hands,
-        "Deliver now",
-        "Deliver this message before all others",
-        "deliver",
-        [id],
-        {},
-        "lk-primary",
-      ),
-      deed(hands, "Drop", "Drop this message", "drop", [id], {}, "lk-danger"),
-      deed(hands, "Duplicate", "Deliver this message twice", "duplicate", [id]),
-      html(
-        "span",
-        { class: "lk-pair" },
-        button({
-          text: "Delay by",
-          title: "Delay this message",
-          onclick: () => hands.fault("delay", [id], { seconds: Number(seconds.value) || 0.1 }),
-        }),
-        seconds,
-        "s",
-      ),
-    ),
-    hint(hands),
-  ];
+  const delayButton = button({
+    text: "Delay by",
+    title: "Delay this message",
+    onclick: () => {
+      const seconds = Number(delayInput.value) || DEFAULT_MESSAGE_DELAY;
+      player.fault("delay", [messageId], { seconds });
+    },
+  });
+  const delay = html("span", { class: "lk-pair" }, delayButton, delayInput, "s");
+
+  return [html("div", { class: "lk-row" }, deliver, drop, duplicate, delay), forkNotice(player)];
+}
+
+/** @param {Player} player */
+function forkNotice(player) {
+  if (!player.inPast()) return null;
+  const text = "This is the past: a fault injected here forks a new run";
+  return html("small", { class: "lk-forks" }, text);
+}
+
+/**
+ * Create a form that is folded away until its title is clicked.
+ * @param {Form} form
+ * @param {Values} settings The current values of its fields.
+ * @param {(options: Values) => void} apply Receives the fields that are not empty.
+ */
+function foldingForm({ title, submitText, hint, fields }, settings, apply) {
+  const inputs = fields.map((field) => createInput(field, settings[field.name] ?? field.value));
+  const labels = fields.map(({ label, tooltip }, i) =>
+    html("label", { title: tooltip }, html("span", {}, label), inputs[i])
+  );
+  const form = html(
+    "form",
+    { class: "lk-form" },
+    labels,
+    hint ? html("small", {}, hint) : null,
+    html("button", { type: "submit", class: "lk-button" }, submitText),
+  );
+
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    /** @type {Values} */
+    const options = {};
+    for (const [i, field] of fields.entries()) {
+      if (inputs[i].value !== "") options[field.name] = parseInput(field, inputs[i].value);
+    }
+    if (Object.keys(options).length) apply(options);
+  });
+
+  const summary = html("summary", { tabindex: 0 }, title);
+  return html("details", { class: "lk-fold", "data-fold": title }, summary, form);
+}
+
+/**
+ * @param {Field} field
+ * @param {Value} value
+ */
+function createInput({ name, choices, min, max }, value) {
+  const text = formatInput(value);
+  if (choices) {
+    const options = ["", ...choices].map((choice) =>
+      html("option", { value: choice, selected: choice === text }, choice || "unchanged")
+    );
+    return html("select", { name, class: "lk-input" }, options);
+  }
+  return html("input", {
+    name,
+    class: "lk-input",
+    type: "number",
+    inputmode: "decimal",
+    value: text,
+    step: "any",
+    min,
+    max,
+  });
+}
+
+/**
+ * Convert a setting to the text of an input. One that an input cannot show, such as a range of
+ * latencies, gives an empty text.
+ * @param {Value} value
+ */
+function formatInput(value) {
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  if (value === undefined || typeof value === "object") return "";
+  return String(value);
+}
+
+/**
+ * @param {Field} field
+ * @param {string} text
+ */
+function parseInput({ choices }, text) {
+  if (!choices) return Number(text);
+  return choices.includes("yes") ? text === "yes" : text;
 }

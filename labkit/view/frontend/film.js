@@ -1,220 +1,263 @@
-/* The story of a run: captions that tile it, each with its words and the real seconds that it takes on the screen.
-   The director (labkit/view/director) writes them; here they are only played. */
+/*
+ * The film of a run: its captions, and the mapping between virtual time and the real time that
+ * playback takes. The director (labkit/view/director) writes the captions and decides their pace.
+ *
+ * A "position" is a moment of the film, in real seconds from its start.
+ */
+import { clamp, TIME_EPSILON, upperBound } from "./numbers.js";
+
+/** @import { Caption, Chapter, Story, Tally } from "./types.d.ts" */
+
+/** The speed, in virtual seconds per real second, while a live cluster does nothing new. */
+const IDLE_RATE = 0.25;
 
 /**
- * @typedef {object} Caption
- * @property {number} from  virtual seconds
- * @property {number} to
- * @property {number} seconds  real ones, at normal pace
- * @property {"step" | "loss" | "fault" | "violation" | "quiet" | "same"} kind
- * @property {any[]} words  a template and its values
- * @property {any[]} [why]
- * @property {number} [at]  when it happens, if not at `from`
- * @property {number} [lead]  those of its real seconds that pass before `at`
- * @property {boolean} [headline]  of a gap: the state changes so much that the previous caption no longer fits it
- * @property {string[]} [nodes]
- * @property {[number, string][]} [messages]  id of a message, and what it says
- * @property {Object<string, {from: string[], need: number, later?: [string, number][]}>} [votes]  later: who, and when
- * @property {number} weight
- * @property {any[]} [chapter]
- * @property {any[]} [title]
+ * Return whether a caption covers a stretch in which nothing new happens.
+ * @param {Caption | undefined} caption
  */
-/** @typedef {{kind: "log" | "queue" | "cells" | "fill" | "text", of: any, upto?: string, discarded?: string, open?: string,
- * keys?: boolean, has?: any, values?: any[]}} Carry */
-/** @typedef {{from: number, to?: number, phrases: any[][]}} Outcome  the headline and the details of the last frame */
-/** @typedef {{captions?: Caption[], carries?: Object<string, Carry>, problems?: string[], outcome?: Outcome | null,
- * watched?: Object<string, [number, string, string | null][]>}} Story  `watched`: by node, time, label and colour */
-/** @typedef {{first: number, last: number, name: any[], from: number, to: number, start: number, seconds: number}}
- * Chapter */
-
-/** Whether nothing new is told in a caption. @param {Caption | undefined} caption */
-export const isGap = (caption) =>
-  caption?.kind === "quiet" || (caption?.kind === "same" && caption.at === undefined);
-
-/** The votes that have arrived by a time, for each node that collects them. @param {Caption | undefined} caption
- * @param {number} time @returns {Object<string, {from: string[], need: number}>} */
-export function votesAt(caption, time) {
-  const all = Object.entries(caption?.votes ?? {});
-  return Object.fromEntries(all.map(([id, { from, need, later = [] }]) => {
-    const come = later.filter(([, at]) => at <= time).map(([one]) => one);
-    return [id, { from: [...from, ...come], need }];
-  }));
+export function isGap(caption) {
+  return caption?.kind === "quiet" || (caption?.kind === "same" && caption.at === undefined);
 }
 
-const CRUISE = 0.25; /* virtual seconds in a real one, while a running cluster does nothing new */
+/**
+ * Return the time of the event that a caption describes.
+ * @param {Caption} caption
+ */
+export function eventTime(caption) {
+  return caption.at ?? caption.from;
+}
+
+/**
+ * Return the votes that have arrived by a time, for each node that collects them.
+ * @param {Caption | undefined} caption
+ * @param {number} time
+ */
+export function votesAt(caption, time) {
+  /** @type {Map<string, Tally>} */
+  const tallies = new Map();
+  for (const [id, { from, need, later = [] }] of Object.entries(caption?.votes ?? {})) {
+    const arrived = later.filter(([, arrival]) => arrival <= time).map(([voter]) => voter);
+    tallies.set(id, { from: [...from, ...arrived], need });
+  }
+  return tallies;
+}
 
 export class Film {
+  /** Increases whenever the captions or their durations change. */
+  version = 0;
+  /** @type {Map<number, string>} The label of each message that a caption mentions, by its id. */
+  labels = new Map();
+  /** @type {number[]} The position at which each caption begins. */
+  _starts = [];
+  /** Whether the cluster is still running, so that the last caption may grow. */
+  _isOpenEnded = false;
+
   /** @param {Story} [story] */
   constructor({ captions = [], carries = {}, problems = [], outcome = null, watched } = {}) {
-    this.outcome = outcome;
-    this.watched = watched;
     this.captions = captions;
     this.carries = carries;
     this.problems = problems;
-    this.rolling = false; /* the run goes on, so its last caption is not over */
-    this.version = 0; /* differs when the captions do */
-    this._sum(0);
-  }
-
-  /** Whether the run goes on: then the last caption is not over, and must not be rushed through. @param {boolean}
-   * rolling */
-  roll(rolling) {
-    if (rolling === this.rolling) return;
-    this.rolling = rolling;
-    this._sum(Math.max(0, this.captions.length - 1));
-  }
-
-  /** What a running cluster tells: captions from `start` on take the place of those that were there.
-   * @param {Story & {start: number}} more */
-  take({ start, captions, carries, problems = [], outcome = null, watched }) {
     this.outcome = outcome;
     this.watched = watched;
-    this.captions = [...this.captions.slice(0, start), ...captions];
-    this.carries = carries;
-    this.problems = problems;
-    this._sum(Math.max(0, start - 1));
+    this._reindexFrom(0);
   }
 
-  /** @param {number} first  the first caption that has changed */
-  _sum(first) {
-    this.version += 1;
-    /** @type {Map<number, string>} id of a message -> what it says, for its whole flight */
-    this.labels = new Map(this.captions.flatMap(({ messages = [] }) => messages));
-    this.starts = (this.starts ?? []).slice(0, first);
-    let sum = first ? this.starts[first - 1] + this.secondsOf(first - 1) : 0;
-    for (let i = first; i < this.captions.length; i += 1) {
-      this.starts.push(sum);
-      sum += this.secondsOf(i);
-    }
-  }
-
-  /** @param {number} index */
-  secondsOf(index) {
-    const { from, to, seconds, kind } = this.captions[index];
-    const open = this.rolling && index === this.captions.length - 1 &&
-      (kind === "quiet" || kind === "same");
-    return open ? Math.max(seconds, (to - from) / CRUISE) : seconds;
-  }
-
-  /** The virtual time at which it begins. */
+  /** The virtual time at which the film begins. */
   get start() {
     return this.captions[0]?.from ?? 0;
   }
 
-  /** The outcome, if it is shown at a time. @param {number} time */
-  outcomeAt(time) {
-    const { outcome } = this;
-    return outcome && time >= outcome.from - 1e-9 && time <= (outcome.to ?? Infinity) + 1e-9
-      ? outcome
-      : null;
-  }
-
-  /** The caption whose words match the picture at a time: the latest one whose event has happened. @param {number}
-   * time @returns {Caption | undefined} */
-  toldAt(time) {
-    const told = (caption) =>
-      caption.headline || (!isGap(caption) && (caption.at ?? caption.from) <= time + 1e-9);
-    return this.captions.slice(0, this.indexAt(time) + 1).findLast(told);
-  }
-
-  /** A caption's two stretches of even speed, before and after its event. @param {number} index
-   * @returns {[number[], number[]]} their bounds in virtual seconds, and in real ones from the film's start */
-  _stretches(index) {
-    const { from, to, at, lead } = this.captions[index];
-    const [start, end] = [this.starts[index], this.starts[index] + this.secondsOf(index)];
-    return lead
-      ? [[from, Math.min(at, to), to], [start, start + lead, end]]
-      : [[from, to], [start, end]];
-  }
-
-  /** Real seconds of the whole. */
-  get seconds() {
+  /** The length of the film in real seconds. */
+  get duration() {
     const last = this.captions.length - 1;
-    return last < 0 ? 0 : this.starts[last] + this.secondsOf(last);
+    return last < 0 ? 0 : this._starts[last] + this._durationOf(last);
   }
 
-  /** The caption at a virtual time; -1 if there is none. @param {number} time */
+  /**
+   * Say whether the cluster is still running. If so, a gap at the end is played at IDLE_RATE at
+   * most, because something may be about to happen.
+   * @param {boolean} isOpenEnded
+   */
+  setOpenEnded(isOpenEnded) {
+    if (isOpenEnded === this._isOpenEnded) return;
+    this._isOpenEnded = isOpenEnded;
+    this._reindexFrom(Math.max(0, this.captions.length - 1));
+  }
+
+  /**
+   * Apply an update from a live cluster, whose captions replace those from index `start` on.
+   * @param {Story & {start: number}} update
+   */
+  update({ start, captions, carries, problems = [], outcome = null, watched }) {
+    this.captions = [...this.captions.slice(0, start), ...captions];
+    this.carries = carries;
+    this.problems = problems;
+    this.outcome = outcome;
+    this.watched = watched;
+    this._reindexFrom(Math.max(0, start - 1));
+  }
+
+  /**
+   * Return the index of the caption that covers a time, or -1 if there are no captions.
+   * @param {number} time
+   */
   indexAt(time) {
-    return before(
-      this.captions,
-      time + 1e-9,
-      (caption) => caption.from,
-    ); /* a recording rounds the times of events */
+    return lastIndexAtMost(this.captions, time + TIME_EPSILON, (caption) => caption.from);
   }
 
-  /** @param {number} time  virtual seconds @returns {number} real seconds from the film's start */
+  /**
+   * Return the caption whose words match the picture: the latest one whose event has happened.
+   * @param {number} time
+   * @returns {Caption | undefined}
+   */
+  shownCaptionAt(time) {
+    const begun = this.captions.slice(0, this.indexAt(time) + 1);
+    return begun.findLast((caption) => {
+      if (caption.headline) return true;
+      return !isGap(caption) && eventTime(caption) <= time + TIME_EPSILON;
+    });
+  }
+
+  /**
+   * Return the outcome if it is shown at a time, or else null.
+   * @param {number} time
+   */
+  outcomeAt(time) {
+    if (!this.outcome) return null;
+    const from = this.outcome.from - TIME_EPSILON;
+    const to = (this.outcome.to ?? Infinity) + TIME_EPSILON;
+    return time >= from && time <= to ? this.outcome : null;
+  }
+
+  /**
+   * Return whether a caption later than the one at `from` describes an event at or before `to`.
+   * @param {number} from
+   * @param {number} to
+   */
+  hasEventBetween(from, to) {
+    const later = this.captions.slice(this.indexAt(from) + 1);
+    return later.some((caption) => !isGap(caption) && eventTime(caption) <= to);
+  }
+
+  /**
+   * Convert a virtual time to a position.
+   * @param {number} time
+   */
   position(time) {
     const index = this.indexAt(time);
     if (index < 0) return 0;
-    const [times, positions] = this._stretches(index);
+    const { times, positions } = this._breakpoints(index);
     return interpolate(time, times, positions);
   }
 
-  /** @param {number} position  real seconds from the film's start @returns {number} virtual seconds */
+  /**
+   * Convert a position to a virtual time.
+   * @param {number} position
+   */
   timeAt(position) {
-    const index = before(this.starts, position, Number);
+    const index = lastIndexAtMost(this._starts, position);
     if (index < 0) return 0;
-    const [times, positions] = this._stretches(index);
+    const { times, positions } = this._breakpoints(index);
     return interpolate(position, positions, times);
   }
 
-  /** Virtual seconds in a real one. @param {number} time */
+  /**
+   * Return the film's speed at a time, in virtual seconds per real second.
+   * @param {number} time
+   */
   rate(time) {
     const caption = this.captions[this.indexAt(time)];
-    return caption ? (caption.to - caption.from) / caption.seconds : CRUISE;
+    return caption ? (caption.to - caption.from) / caption.seconds : IDLE_RATE;
   }
 
-  /** Whether something is told between two moments that the first does not show yet. @param {number} from @param
-   * {number} to */
-  tellsBetween(from, to) {
-    return this.captions.slice(this.indexAt(from) + 1).some((caption) =>
-      !isGap(caption) && (caption.at ?? caption.from) <= to
-    );
-  }
-
-  /** The chapters, each named as it is known at a time. @param {number} [time] @returns {Chapter[]} */
+  /**
+   * Group the captions into chapters.
+   * @param {number} [time] Events after this time do not rename a chapter, which would give them
+   *   away.
+   */
   chapters(time = Infinity) {
     /** @type {Chapter[]} */
-    const all = [];
-    this.captions.forEach((caption, i) => {
-      if (caption.chapter || !all.length) {
-        all.push({
-          first: i,
-          last: i,
+    const chapters = [];
+    for (const [index, caption] of this.captions.entries()) {
+      if (caption.chapter || !chapters.length) {
+        chapters.push({
+          first: index,
+          last: index,
           name: caption.chapter ?? caption.words,
           from: caption.from,
           to: caption.to,
-          start: this.starts[i],
+          start: this._starts[index],
           seconds: 0,
         });
       }
-      const chapter = all[all.length - 1];
-      if (caption.title && (caption.at ?? caption.from) <= time) chapter.name = caption.title;
-      chapter.last = i;
+      const chapter = chapters.at(-1);
+      if (caption.title && eventTime(caption) <= time) chapter.name = caption.title;
+      chapter.last = index;
       chapter.to = caption.to;
-      chapter.seconds += this.secondsOf(i);
-    });
-    return all;
+      chapter.seconds += this._durationOf(index);
+    }
+    return chapters;
+  }
+
+  /** @param {number} first The index of the first caption that may have changed. */
+  _reindexFrom(first) {
+    this.version += 1;
+    this.labels = new Map(this.captions.flatMap((caption) => caption.messages ?? []));
+
+    this._starts = this._starts.slice(0, first);
+    let position = first ? this._starts[first - 1] + this._durationOf(first - 1) : 0;
+    for (let index = first; index < this.captions.length; index += 1) {
+      this._starts.push(position);
+      position += this._durationOf(index);
+    }
+  }
+
+  /**
+   * Return how many real seconds a caption takes.
+   * @param {number} index
+   */
+  _durationOf(index) {
+    const { from, to, seconds, kind } = this.captions[index];
+    const mayGrow = this._isOpenEnded && index === this.captions.length - 1;
+    const isIdle = kind === "quiet" || kind === "same";
+    return mayGrow && isIdle ? Math.max(seconds, (to - from) / IDLE_RATE) : seconds;
+  }
+
+  /**
+   * Return the times, and the corresponding positions, between which a caption plays at a constant
+   * speed. A caption with a `lead` has one speed before its event and another after it.
+   * @param {number} index
+   */
+  _breakpoints(index) {
+    const { from, to, at, lead } = this.captions[index];
+    const start = this._starts[index];
+    const end = start + this._durationOf(index);
+    if (!lead) return { times: [from, to], positions: [start, end] };
+    return { times: [from, Math.min(at, to), to], positions: [start, start + lead, end] };
   }
 }
 
-/** A piecewise linear function, constant outside its points. @param {number} x @param {number[]} xs @param {number[]}
- * ys */
+/**
+ * Evaluate the piecewise linear function through the given points. It is constant outside them.
+ * @param {number} x
+ * @param {number[]} xs In ascending order.
+ * @param {number[]} ys
+ */
 function interpolate(x, xs, ys) {
-  const i = Math.min(before(xs, x, Number), xs.length - 2);
-  const part = xs[i + 1] > xs[i] ? (x - xs[i]) / (xs[i + 1] - xs[i]) : 0;
-  return ys[i] + (ys[i + 1] - ys[i]) * Math.min(1, Math.max(0, part));
+  const i = Math.min(lastIndexAtMost(xs, x), xs.length - 2);
+  const fraction = xs[i + 1] > xs[i] ? (x - xs[i]) / (xs[i + 1] - xs[i]) : 0;
+  return ys[i] + (ys[i + 1] - ys[i]) * clamp(fraction, 0, 1);
 }
 
-/** The last index whose value is not above a bound; 0 at least, and -1 of an empty list.
- * @template T @param {T[]} list @param {number} bound @param {(one: T) => number} key */
-function before(list, bound, key) {
-  let low = 0;
-  let high = list.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (key(list[middle]) <= bound) low = middle + 1;
-    else high = middle;
-  }
-  return Math.max(low, Math.min(1, list.length)) - 1;
+/**
+ * Return the index of the last item whose key is at most `bound`. If all keys exceed it, return 0,
+ * and if there are no items, -1.
+ * @template T
+ * @param {T[]} items Sorted by key.
+ * @param {number} bound
+ * @param {(item: T) => number} [key]
+ */
+function lastIndexAtMost(items, bound, key) {
+  if (!items.length) return -1;
+  return Math.max(0, upperBound(items, bound, key) - 1);
 }

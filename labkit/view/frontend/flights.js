@@ -1,127 +1,218 @@
-/* The messages in flight, on a canvas below the picture: hundreds of shapes that move in every frame, which as
-   elements would be laid out anew. */
+/*
+ * Draws the messages in flight. It uses a canvas, because there may be hundreds, and the browser
+ * would have to lay out that many moving SVG elements again in every frame.
+ */
 import { html } from "./dom.js";
 import { outline } from "./glyphs.js";
 import { lane } from "./layout.js";
+import { canvasScale } from "./page.js";
 
-const TRAILS_AT_MOST = 100; /* of more messages, only the shapes are drawn */
-const REACH = 14; /* pixels from a message to a click on it */
-const TRAIL = 26;
+/** @import { Geometry } from "./layout.js" */
+/** @import { Emphasis, Flight, Glyph, Palette, Point } from "./types.d.ts" */
 
-/** @typedef {{seq: number, x: number, y: number, down: boolean, name: string, from: string}} Spot where a message is
- * drawn, and whether it flies downwards */
+/** With more messages than this, only those in the story have trails. */
+const MAX_TRAILS = 100;
+
+// In pixels.
+const TRAIL_LENGTH = 26;
+/** A click selects a message that is closer than this. */
+const CLICK_DISTANCE = 14;
+
+/** The size and the opacity of a message that the story is not about, relative to one that it is. */
+const BACKGROUND_SIZE = 0.55;
+const BACKGROUND_OPACITY = 0.55;
+const TRAIL_OPACITY = 0.4;
+/** The opacity of a lost message's symbol, below its cross. */
+const LOST_OPACITY = 0.45;
+
+const CROSS_PATH = "M-6 -6L6 6M6 -6L-6 6";
+const RING_PATH = "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z";
 
 export class Flights {
-  /** @param {() => Object<string, string>} palette */
+  /** @type {({seq: number} & Point)[]} Where each message was drawn last. */
+  spots = [];
+  /** @type {Map<string, Path2D>} Parsed paths, which are reused from frame to frame. */
+  _paths = new Map();
+  _scale = 1;
+
+  /** @param {() => Palette} palette */
   constructor(palette) {
     this.palette = palette;
     this.canvas = html("canvas", { class: "lk-flights", "aria-hidden": "true" });
-    /** @type {Map<string, Path2D>} */
-    this.outlines = new Map();
-    /** @type {Spot[]} */
-    this.spots = this.canvas.spots = [];
+    this.context = this.canvas.getContext("2d");
+    // The browser tests read this to click on a message.
+    Object.assign(this.canvas, { spots: this.spots });
   }
 
-  /** @param {number} width @param {number} height */
+  /**
+   * @param {number} width
+   * @param {number} height
+   */
   resize(width, height) {
-    this.scale = Math.min(2, globalThis.devicePixelRatio || 1);
-    this.canvas.width = Math.round(width * this.scale);
-    this.canvas.height = Math.round(height * this.scale);
+    this._scale = canvasScale();
+    this.canvas.width = Math.round(width * this._scale);
+    this.canvas.height = Math.round(height * this._scale);
   }
 
-  /** @param {string} shape @param {number} size */
-  _outline(shape, size) {
-    const key = `${shape} ${size}`;
-    if (!this.outlines.has(key)) this.outlines.set(key, new Path2D(outline(shape, size)));
-    return this.outlines.get(key);
-  }
+  /**
+   * Draw the messages. Those that the story is about are large, and the others small and pale.
+   * @param {Flight[]} flights
+   * @param {Geometry} geometry
+   * @param {Emphasis} emphasis
+   * @param {object} sends
+   * @param {Map<number, string>} sends.inStory The sends that the story is about.
+   * @param {Set<number>} sends.labelled Those for which a label is shown instead of the symbol.
+   */
+  draw(flights, { centres, radius }, emphasis, { inStory, labelled }) {
+    const { glyphs, reducedMotion, marked, selected } = emphasis;
+    const { context, _scale: scale } = this;
+    const palette = this.palette();
+    const fullSize = symbolSize(radius);
+    const selectedSeq = selected?.type === "message" ? selected.id : null;
 
-  /** Messages that matter have a trail, and a label of their own unless there is no room; all others are small and
-   * pale.
-   * @param {import("./types.d.ts").Flight[]} flights @param {Map<string, import("./layout.js").Point>} at @param
-   *   {number} r of a node
-   * @param {import("./cluster.js").Emphasis & {matter: Map<number, string>, labelled: Set<number>}} emphasis */
-  draw(flights, at, r, { glyphs, reducedMotion, markedFlights, selected, matter, labelled }) {
-    const ctx = this.canvas.getContext("2d");
-    const ink = this.palette();
-    const { scale } = this;
-    ctx.setTransform(1, 0, 0, 1, 0, 0);
-    ctx.clearRect(0, 0, this.canvas.width, this.canvas.height);
-    const large = r > 20 ? 7 : r > 13 ? 5.5 : 4.5;
-    const chosen = selected?.type === "message" ? selected.id : null;
-    ctx.lineJoin = ctx.lineCap = "round";
+    context.resetTransform();
+    context.clearRect(0, 0, this.canvas.width, this.canvas.height);
+    context.lineJoin = "round";
+    context.lineCap = "round";
     this.spots.length = 0;
+
     for (const flight of flights) {
-      const [from, to] = [at.get(flight.from), at.get(flight.to)];
+      const { seq } = flight;
+      const from = centres.get(flight.from);
+      const to = centres.get(flight.to);
       if (!from || !to) continue;
-      const { x1, y1, x2, y2, ux, uy } = lane(from, to, r);
-      const progress = reducedMotion ? (flight.lost ? 0.5 : 0.55) : flight.progress;
-      const [x, y] = [x1 + (x2 - x1) * progress, y1 + (y2 - y1) * progress];
-      this.spots.push({
-        seq: flight.seq,
-        x,
-        y,
-        down: uy > 0,
-        name: flight.name,
-        from: flight.from,
-      });
-      const { shape, color, hollow } = glyphs.get(flight.name);
-      const dying = flight.lost && (flight.fading > 0 || flight.progress >= 1 || reducedMotion);
-      const told = matter.has(flight.seq);
-      const size = told ? large : large * 0.55;
-      const strength = (1 - flight.fading) *
-        (told || flight.seq === chosen || markedFlights.has(flight.seq) ? 1 : 0.55);
-      ctx.setTransform(scale, 0, 0, scale, x * scale, y * scale);
-      ctx.strokeStyle = ctx.fillStyle = ink[color];
-      if (told || flights.length <= TRAILS_AT_MOST) {
-        const behind = Math.min(
-          reducedMotion ? Infinity : told ? TRAIL : TRAIL / 2,
-          Math.hypot(x - x1, y - y1),
-        );
-        ctx.globalAlpha = 0.4 * strength;
-        ctx.lineWidth = told ? 4 : 1.5;
-        ctx.beginPath();
-        ctx.moveTo(0, 0);
-        ctx.lineTo(-ux * behind, -uy * behind);
-        ctx.stroke();
+
+      const { x1, y1, x2, y2, ux, uy } = lane(from, to, radius);
+      const progress = reducedMotion ? restingProgress(flight) : flight.progress;
+      const x = x1 + (x2 - x1) * progress;
+      const y = y1 + (y2 - y1) * progress;
+      this.spots.push({ seq, x, y });
+
+      const glyph = glyphs.get(flight.name);
+      const isInStory = inStory.has(seq);
+      const isMarked = marked.flights.has(seq);
+      const isProminent = isInStory || isMarked || seq === selectedSeq;
+      const isCrossedOut = flight.lost &&
+        (flight.fading > 0 || flight.progress >= 1 || reducedMotion);
+      const opacity = (1 - flight.fading) * (isProminent ? 1 : BACKGROUND_OPACITY);
+
+      // From here on, the message is at the origin.
+      context.setTransform(scale, 0, 0, scale, x * scale, y * scale);
+      context.strokeStyle = palette[glyph.color];
+      context.fillStyle = palette[glyph.color];
+
+      if (isInStory || flights.length <= MAX_TRAILS) {
+        // With reduced motion the trail reaches back to the sender, to show the direction.
+        const flown = Math.hypot(x - x1, y - y1);
+        const maxLength = isInStory ? TRAIL_LENGTH : TRAIL_LENGTH / 2;
+        const length = reducedMotion ? flown : Math.min(maxLength, flown);
+        context.globalAlpha = TRAIL_OPACITY * opacity;
+        this._strokeTrail(-ux * length, -uy * length, isInStory ? 4 : 1.5);
       }
-      if (labelled.has(flight.seq) && !dying) continue;
-      ctx.globalAlpha = (dying ? 0.45 : 1) * strength;
-      if (hollow || flight.duplicate) {
-        if (hollow) ctx.fillStyle = ink.panel;
-        if (flight.duplicate) ctx.setLineDash([2, 1.5]);
-        ctx.lineWidth = 2;
-        ctx.fill(this._outline(shape, size));
-        ctx.stroke(this._outline(shape, size));
-        ctx.setLineDash([]);
-      } else ctx.fill(this._outline(shape, size + 0.8));
-      ctx.globalAlpha = strength;
-      if (dying) this._sign(ctx, ink.fault, 2.4, "M-6 -6L6 6M6 -6L-6 6");
-      if (markedFlights.has(flight.seq)) {
-        this._sign(ctx, ink.fault, 2.4, "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z");
-      }
-      if (flight.seq === chosen) {
-        this._sign(ctx, ink.text, 1.8, "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z");
-      }
+      if (labelled.has(seq) && !isCrossedOut) continue;
+
+      context.globalAlpha = (isCrossedOut ? LOST_OPACITY : 1) * opacity;
+      this._drawSymbol(flight, glyph, isInStory ? fullSize : fullSize * BACKGROUND_SIZE);
+
+      context.globalAlpha = opacity;
+      if (isCrossedOut) this._strokePath(CROSS_PATH, palette.fault, 2.4);
+      if (isMarked) this._strokePath(RING_PATH, palette.fault, 2.4);
+      if (seq === selectedSeq) this._strokePath(RING_PATH, palette.text, 1.8);
     }
-    ctx.globalAlpha = 1;
+    context.globalAlpha = 1;
   }
 
-  _sign(ctx, color, width, path) {
-    if (!this.outlines.has(path)) this.outlines.set(path, new Path2D(path));
-    ctx.strokeStyle = color;
-    ctx.lineWidth = width;
-    ctx.stroke(this.outlines.get(path));
-  }
-
-  /** The message at a place, the nearest. @param {number} x @param {number} y @returns {Spot | null} */
-  near(x, y) {
-    let best = null;
-    let least = REACH;
+  /**
+   * Return the send of the message nearest to a point, or null if none is within CLICK_DISTANCE.
+   * @param {Point} point
+   */
+  nearestTo({ x, y }) {
+    let nearestSeq = null;
+    let nearestDistance = CLICK_DISTANCE;
     for (const spot of this.spots) {
       const distance = Math.hypot(spot.x - x, spot.y - y);
-      if (distance < least) [best, least] = [spot, distance];
+      if (distance < nearestDistance) {
+        nearestSeq = spot.seq;
+        nearestDistance = distance;
+      }
     }
-    return best;
+    return nearestSeq;
   }
+
+  /**
+   * Draw a line from the origin to (x, y).
+   * @param {number} x
+   * @param {number} y
+   * @param {number} lineWidth
+   */
+  _strokeTrail(x, y, lineWidth) {
+    const { context } = this;
+    context.lineWidth = lineWidth;
+    context.beginPath();
+    context.moveTo(0, 0);
+    context.lineTo(x, y);
+    context.stroke();
+  }
+
+  /**
+   * Draw a message's symbol at the origin. That of a duplicate has a dashed outline.
+   * @param {Flight} flight
+   * @param {Glyph} glyph
+   * @param {number} size
+   */
+  _drawSymbol({ duplicate }, { shape, hollow }, size) {
+    const { context } = this;
+    if (!hollow && !duplicate) {
+      // Filling a slightly larger shape looks like a fill and a stroke, and is one operation.
+      context.fill(this._symbolPath(shape, size + 0.8));
+      return;
+    }
+    const path = this._symbolPath(shape, size);
+    if (hollow) context.fillStyle = this.palette().panel;
+    if (duplicate) context.setLineDash([2, 1.5]);
+    context.lineWidth = 2;
+    context.fill(path);
+    context.stroke(path);
+    context.setLineDash([]);
+  }
+
+  /**
+   * @param {string} shape
+   * @param {number} size
+   */
+  _symbolPath(shape, size) {
+    const key = `${shape} ${size}`;
+    if (!this._paths.has(key)) this._paths.set(key, new Path2D(outline(shape, size)));
+    return this._paths.get(key);
+  }
+
+  /**
+   * @param {string} svgPath
+   * @param {string} color
+   * @param {number} lineWidth
+   */
+  _strokePath(svgPath, color, lineWidth) {
+    if (!this._paths.has(svgPath)) this._paths.set(svgPath, new Path2D(svgPath));
+    this.context.strokeStyle = color;
+    this.context.lineWidth = lineWidth;
+    this.context.stroke(this._paths.get(svgPath));
+  }
+}
+
+/**
+ * Return the radius of a message's symbol, which is smaller among small nodes.
+ * @param {number} nodeRadius
+ */
+function symbolSize(nodeRadius) {
+  if (nodeRadius > 20) return 7;
+  if (nodeRadius > 13) return 5.5;
+  return 4.5;
+}
+
+/**
+ * Return where on its way a message stands with reduced motion.
+ * @param {Flight} flight
+ */
+function restingProgress(flight) {
+  return flight.lost ? 0.5 : 0.55;
 }

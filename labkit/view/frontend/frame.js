@@ -1,35 +1,50 @@
-/* The frame: the views that are shown, in their order, on the player's one cursor, and the menu that adds and removes
-   them. */
+/* Lays out and draws the open views, alone or beside the same views of another run. */
 import { button, focusedElement, html, setAttribute, setChildren, setText } from "./dom.js";
 import { watchSize } from "./page.js";
+import { ViewMenu } from "./view_menu.js";
 import { FALLBACK_VIEWS, VIEWS } from "./views.js";
 
-const SLOW = 90; /* milliseconds between two drawings of what is not drawn in every frame */
+/** @import { Trace } from "./trace.js" */
+/** @import { Emphasis, Handlers, Panel, Scene, View } from "./types.d.ts" */
 
-/** One view on the page: a heading, and below it the view itself, or a sentence that says why it has nothing to
- * show. */
-class Place {
-  /** @param {import("./types.d.ts").View} view @param {import("./trace.js").Trace} trace @param
-   * {() => import("./types.d.ts").Handlers} handlers
-   * @param {() => void} onclose @param {boolean} [twin]  it stands beside the same view of another run */
-  constructor(view, trace, handlers, onclose, twin = false) {
-    this.twin = twin;
+/** The milliseconds between two drawings of a view that is not drawn in every frame. */
+const SLOW_DRAW_INTERVAL = 90;
+
+/** The box of one view: its heading, and either its panel or the reason why it is empty. */
+class ViewBox {
+  /** @type {Panel | null} Created once there is something to show. */
+  panel = null;
+  /** The trace's length when the view was last asked whether it has something to show. */
+  _checkedLength = -1;
+  /** The size of which the panel was last told. */
+  _sizeKey = "";
+  /** @type {(() => void) | null} */
+  _stopWatchingSize = null;
+
+  /**
+   * @param {View} view
+   * @param {object} options
+   * @param {Trace} options.trace
+   * @param {Handlers} options.handlers
+   * @param {() => void} options.onclose
+   * @param {boolean} [options.isTwin] Whether it shows the other run of a comparison.
+   */
+  constructor(view, { trace, handlers, onclose, isTwin = false }) {
     this.view = view;
     this.trace = trace;
     this.handlers = handlers;
-    this.empty = html("p", { class: "lk-empty" });
-    this.said = html("p", { class: "lk-said" });
-    this.head = html(
-      "div",
-      { class: "lk-view-head" },
-      html("h3", {}, view.title),
-      button({
-        icon: "close",
-        title: `Remove this view: ${view.title}`,
-        kind: "lk-tiny",
-        onclick: onclose,
-      }),
-    );
+    this.isTwin = isTwin;
+
+    this.emptyNotice = html("p", { class: "lk-empty" });
+    /** The panel's text for screen readers. */
+    this.description = html("p", { class: "lk-said" });
+    const closeButton = button({
+      icon: "close",
+      title: `Remove this view: ${view.title}`,
+      kind: "lk-tiny",
+      onclick: onclose,
+    });
+    const heading = html("div", { class: "lk-view-head" }, html("h3", {}, view.title), closeButton);
     this.element = html(
       "div",
       {
@@ -38,355 +53,317 @@ class Place {
         "aria-label": view.title,
         "data-view": view.name,
       },
-      view.bare ? null : this.head,
-      this.empty,
-      this.said,
+      view.bare ? null : heading,
+      this.emptyNotice,
+      this.description,
     );
-  }
-
-  /** Makes the view as soon as it has something to show. @returns {boolean} */
-  ready() {
-    if (this.panel) return true;
-    if (this.asked === this.trace.length) return false;
-    this.asked = this.trace.length;
-    const missing = this.view.whyEmpty(this.trace);
-    setChildren(
-      this.empty,
-      ...(missing ?? "").split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part)),
-    );
-    this.empty.hidden = !missing;
-    if (missing) return false;
-    this.panel = this.view.create(this.trace, this.handlers());
-    this.element.append(this.panel.element);
-    if (this.view.isStage) {
-      this.unwatch = watchSize(this.panel.element, () => {
-        this.resize();
-        this.handlers().refresh();
-      });
-    }
-    if (this.twin) {
-      for (const one of this.element.querySelectorAll("[role=region]")) {
-        setAttribute(one, "role", "group"); /* one region of each name */
-      }
-    }
-    this.resize(true);
-    return true;
   }
 
   dispose() {
-    this.unwatch?.();
+    this._stopWatchingSize?.();
   }
 
-  /** @param {boolean} [anyway] */
-  resize(anyway = false) {
-    const { clientWidth: width, clientHeight: height } = this.panel?.element ?? this.element;
-    const size = `${width} ${this.view.isStage ? height : ""}`;
-    if (!this.panel || !width || (size === this.size && !anyway)) return;
-    this.size = size;
+  /** @param {{force?: boolean}} [options] `force` tells the panel even if its size is unchanged. */
+  resize({ force = false } = {}) {
+    if (!this.panel) return;
+    const { clientWidth: width, clientHeight: height } = this.panel.element;
+    const sizeKey = this.view.isStage ? `${width} ${height}` : `${width}`;
+    if (!width || (sizeKey === this._sizeKey && !force)) return;
+    this._sizeKey = sizeKey;
     this.panel.resize?.(width);
   }
 
-  /** @param {import("./types.d.ts").Scene} scene @param {import("./types.d.ts").Emphasis} emphasis @param {boolean} all */
-  draw(scene, emphasis, all) {
-    if (!(all || this.view.everyFrame) || !this.ready()) return;
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   * @param {boolean} drawAll Whether the slower views are drawn in this frame too.
+   */
+  draw(scene, emphasis, drawAll) {
+    if (!drawAll && !this.view.everyFrame) return;
+    if (!this.panel) this._createPanelIfPossible();
+    if (!this.panel) return;
     this.panel.draw(scene, emphasis);
-    if (all && this.panel.text) setText(this.said, this.panel.text(scene));
+    if (drawAll && this.panel.text) setText(this.description, this.panel.text(scene));
   }
-}
 
-/** Keeps a view as high as it has been, so that what stands below it does not jump while time goes on; until the
- * page's width changes. */
-class Heights {
-  constructor() {
-    /** @type {WeakMap<Element, {width: number, height: number}>} */
-    this.known = new WeakMap();
-    this.observer = new ResizeObserver((entries) => {
-      for (const { target, borderBoxSize: [{ inlineSize: width, blockSize: height }] } of entries) {
-        this._keep(/** @type {HTMLElement} */ (target), width, height);
+  _createPanelIfPossible() {
+    if (this._checkedLength === this.trace.length) return;
+    this._checkedLength = this.trace.length;
+
+    const reason = this.view.whyEmpty(this.trace);
+    setChildren(this.emptyNotice, withCodeSpans(reason ?? ""));
+    this.emptyNotice.hidden = !reason;
+    if (reason) return;
+
+    this.panel = this.view.create(this.trace, this.handlers);
+    this.element.append(this.panel.element);
+    if (this.view.isStage) {
+      this._stopWatchingSize = watchSize(this.panel.element, () => {
+        this.resize();
+        this.handlers.refresh();
+      });
+    }
+    if (this.isTwin) {
+      // A page must not have two regions with the same name.
+      for (const region of this.element.querySelectorAll("[role=region]")) {
+        setAttribute(region, "role", "group");
       }
-    });
-  }
-
-  /** @param {HTMLElement} element */
-  watch(element) {
-    this.observer.observe(element);
-  }
-
-  /** @param {HTMLElement} element @param {number} width @param {number} height */
-  _keep(element, width, height) {
-    const known = this.known.get(element);
-    if (known && width === known.width && height <= known.height) return;
-    const anew = known && width !== known.width;
-    element.style.minHeight = anew ? "" : `${height}px`;
-    this.known.set(element, { width, height: anew ? 0 : height });
+    }
+    this.resize({ force: true });
   }
 }
+
+/**
+ * Turn the parts of a text that stand in backticks into <code> elements.
+ * @param {string} text
+ */
+function withCodeSpans(text) {
+  return text.split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part));
+}
+
+/**
+ * Return an observer that lets elements grow taller but not shorter, so that the content below them
+ * does not jump during playback. An element may shrink again when its width changes.
+ */
+function heightKeeper() {
+  /** @type {WeakMap<Element, {width: number, height: number}>} */
+  const keptSizes = new WeakMap();
+  return new ResizeObserver((entries) => {
+    for (const entry of entries) {
+      const element = /** @type {HTMLElement} */ (entry.target);
+      const { inlineSize: width, blockSize: height } = entry.borderBoxSize[0];
+      const kept = keptSizes.get(element);
+      if (kept && width !== kept.width) {
+        element.style.minHeight = "";
+        keptSizes.set(element, { width, height: 0 });
+      } else if (!kept || height > kept.height) {
+        element.style.minHeight = `${height}px`;
+        keptSizes.set(element, { width, height });
+      }
+    }
+  });
+}
+
+/**
+ * The run that is shown beside the current one.
+ * @typedef {object} OtherRun
+ * @property {Trace} trace
+ * @property {Handlers} handlers
+ * @property {string} name
+ * @property {string} currentName The name of the current run.
+ */
 
 export class Frame {
-  /** @param {import("./trace.js").Trace} trace @param {import("./types.d.ts").Handlers} handlers
-   * @param {{names?: string[] | null, beside: HTMLElement[], onchange: (names: string[]) => void}} options `beside`:
-   *   what stands
-   *   beside the picture */
-  constructor(trace, handlers, { names, beside, onchange }) {
+  /** @type {Map<string, ViewBox>} The open views by name, in order. */
+  _boxes = new Map();
+  /** @type {Map<string, ViewBox>} The same views of the other run, during a comparison. */
+  _twins = new Map();
+  /** @type {OtherRun | null} */
+  _otherRun = null;
+  _heightKeeper = heightKeeper();
+  /** The timestamp at which all views were last drawn. */
+  _lastFullDraw = -Infinity;
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   * @param {object} options
+   * @param {string[] | null} [options.names] The views to open.
+   * @param {HTMLElement[]} options.sidebar The elements beside the main picture.
+   * @param {(names: string[]) => void} [options.onchange] Called when the reader opens or closes a
+   *   view.
+   */
+  constructor(trace, handlers, { names, sidebar, onchange }) {
     this.trace = trace;
     this.handlers = handlers;
     this.onchange = onchange;
-    /** @type {Map<string, Place>} */
-    this.places = new Map();
-    /** @type {Map<string, Place>} the same views of another run, beside these */
-    this.twins = new Map();
-    /** @type
-     * {{trace: import("./trace.js").Trace, own: string, name: string, handlers: import("./types.d.ts").Handlers} |
-     * null} */
-    this.other = null;
-    this.heights = new Heights();
-    this.beside = html("div", { class: "lk-beside" }, beside);
+    this.sidebar = html("div", { class: "lk-beside" }, sidebar);
+    /** Holds the main picture and the sidebar. */
     this.stage = html("div", { class: "lk-story" });
+    /** Holds all other views. */
     this.element = html("div", { class: "lk-views" });
-    this.outside = (event) => {
-      if (!event.composedPath().includes(this.menu)) this._open(false);
-    };
-    this.menu = this._menu();
-    /** @type {Map<string, HTMLElement>} */
-    this.buttons = new Map();
-    this.doors = html("div", { class: "lk-door-row", role: "group", "aria-label": "Views" });
-    this.show(names?.length ? names : FALLBACK_VIEWS);
+    this.menu = new ViewMenu(trace, (name) => this._toggle(name));
+    this._show(names?.length ? names : FALLBACK_VIEWS);
   }
 
-  /** The names of the views that are shown, in their order. */
+  /** The names of the open views, in order. */
   get names() {
-    return [...this.places.keys()];
-  }
-
-  /** Shows these views and no others. Those that stay keep what they are. @param {string[]} names */
-  show(names) {
-    const known = names.filter((name) => VIEWS.has(name));
-    this.places = new Map(
-      known.map((name) => [
-        name,
-        this.places.get(name) ??
-          new Place(VIEWS.get(name), this.trace, () => this.handlers, () => this.toggle(name)),
-      ]),
-    );
-    const all = [...this.places.values()];
-    const picture = all.find(({ view }) => view.isStage);
-    const rest = all.filter((place) => place !== picture);
-    this.stage.classList.toggle("lk-no-stage", !picture || Boolean(this.other));
-    if (this.other) this._pair(picture, rest);
-    else {
-      for (const place of rest) this.heights.watch(place.element);
-      setChildren(this.stage, this.beside, picture?.element);
-      setChildren(this.element, ...rest.map((place) => place.element));
-    }
-    this.resize();
-    this._tick();
-    this.handlers.refresh();
-  }
-
-  /** Makes all views anew: a node has joined, and each has a row or a place for every node. */
-  renew() {
-    for (const place of this.places.values()) place.dispose();
-    this.places = new Map([...this.places.keys()].map((name) => [name, null]));
-    this.show(this.names);
-  }
-
-  /** Puts the views of another run beside these, or ends that.
-   * @param {import("./trace.js").Trace | null} trace @param {{own: string, name: string}} [names] @param
-   *   {(seq: number) => void} [goTo] to an event of that run */
-  compare(trace, { own, name } = { own: "", name: "" }, goTo = () => {}) {
-    const nothing = () => {};
-    this.twins = new Map();
-    this.other = trace && {
-      trace,
-      own,
-      name,
-      handlers: {
-        ...this.handlers,
-        goTo,
-        clickNode: (id) => this.handlers.select({ type: "node", id }),
-        fault: nothing,
-        stepBy: nothing,
-        whyNoFaults: () => "this is the other run",
-      },
-    };
-    this.show(this.names);
-  }
-
-  /** Lays every view beside its twin. @param {Place | undefined} picture @param {Place[]} rest */
-  _pair(picture, rest) {
-    const { trace, own, name, handlers } = this.other;
-    const both = picture ? [picture, ...rest] : rest;
-    this.twins = new Map(
-      both.map(({ view }) => [
-        view.name,
-        this.twins.get(view.name) ??
-          new Place(view, trace, () => handlers, () => this.toggle(view.name), true),
-      ]),
-    );
-    const pair = (place) =>
-      html(
-        "div",
-        { class: "lk-twins" },
-        html("div", { class: "lk-twin", "data-name": own }, place.element),
-        html(
-          "div",
-          { class: "lk-twin lk-other", "data-name": name, role: "group", "aria-label": name },
-          this.twins.get(place.view.name).element,
-        ),
-      );
-    const names = html(
-      "div",
-      { class: "lk-twins lk-twin-names" },
-      html("b", { class: "lk-run-name" }, own),
-      html("b", { class: "lk-run-name" }, name),
-    );
-    setChildren(this.stage, this.beside, names, picture ? pair(picture) : null);
-    setChildren(this.element, ...rest.map(pair));
-  }
-
-  /** Adds a view at the end, or removes it. @param {string} name */
-  toggle(name) {
-    this.show(
-      this.places.has(name) ? this.names.filter((other) => other !== name) : [...this.names, name],
-    );
-    this.onchange(this.names);
-    if (!this.element.parentElement?.contains(focusedElement(this.element))) this.opener.focus();
-  }
-
-  /** @param {boolean} [anyway] */
-  resize(anyway = false) {
-    for (const place of [...this.places.values(), ...this.twins.values()]) place.resize(anyway);
-  }
-
-  /** @param {import("./types.d.ts").Scene} scene @param {import("./types.d.ts").Emphasis} emphasis @param {boolean} all
-   * draw the slower views too
-   * @param {number} stamp @param
-   *   {{scene: import("./types.d.ts").Scene, emphasis: import("./types.d.ts").Emphasis, over: boolean} | null} [other]
-   *   the other run's, and whether
-   * it has not come that far @returns {boolean} whether all was drawn */
-  draw(scene, emphasis, all, stamp, other = null) {
-    const whole = all || stamp - (this.drawn ?? -1000) >= SLOW;
-    if (whole) this.drawn = stamp;
-    for (const place of this.places.values()) place.draw(scene, emphasis, whole);
-    if (other) {
-      for (const twin of this.twins.values()) twin.draw(other.scene, other.emphasis, whole);
-    }
-    for (const element of [this.stage, this.element]) {
-      element.classList.toggle("lk-over", Boolean(other?.over));
-    }
-    if (whole) this._doors();
-    return whole;
+    return [...this._boxes.keys()];
   }
 
   dispose() {
-    this._open(false);
-    this.heights.observer.disconnect();
-    for (const place of [...this.places.values(), ...this.twins.values()]) place.dispose();
+    this.menu.close();
+    this._heightKeeper.disconnect();
+    for (const box of this._allBoxes()) box.dispose();
   }
 
-  /** Takes the focus to a node, where one of the views can. @param {string} id */
-  focus(id) {
-    return [...this.places.values()].some(({ panel }) => panel?.focus?.(id));
+  /** Create the views again. This is needed when a node joins, since a view lists all nodes. */
+  rebuild() {
+    const { names } = this;
+    for (const box of this._boxes.values()) box.dispose();
+    this._boxes.clear();
+    this._show(names);
   }
 
-  /** Lights up what an event could know, in the view that can; false if it is not shown. */
-  light() {
-    const panel = [...this.places.values()].map((place) => place.panel).find((one) =>
-      one?.toggleCauses
-    );
-    panel?.toggleCauses();
-    return Boolean(panel);
+  /**
+   * Show the views of another run beside these.
+   * @param {Trace | null} trace Null ends the comparison.
+   * @param {{own: string, name: string}} runNames The names of the current run and of the other.
+   * @param {(seq: number) => void} goTo Moves the cursor to an event of the other run.
+   */
+  compare(trace, { own, name }, goTo) {
+    /** @type {Handlers} The other run can be inspected, but not changed. */
+    const handlers = {
+      ...this.handlers,
+      goTo,
+      clickNode: (id) => this.handlers.select({ type: "node", id }),
+      fault: () => {},
+      stepBy: () => {},
+      whyNoFaults: () => "this is the other run",
+    };
+    this._otherRun = trace ? { trace, handlers, name, currentName: own } : null;
+    this._twins = new Map();
+    this._show(this.names);
   }
 
-  /** A button for each view that is made for a run like this. */
-  _doors() {
-    if (this.doored === this.trace.length && this.doors.childElementCount) return;
-    this.doored = this.trace.length;
-    const offered = [...VIEWS.values()].filter(({ buttonOrder }) => buttonOrder).sort((a, b) =>
-      a.buttonOrder - b.buttonOrder
-    );
-    const fit = offered.filter(({ name, whyEmpty }) =>
-      this.places.has(name) || !whyEmpty(this.trace)
-    ).map(({ name }) => name);
-    if (`${fit}` === this.fit) return;
-    this.fit = `${fit}`;
-    this.buttons = new Map(fit.map((name) => [
-      name,
-      this.buttons.get(name) ??
-        button({ text: VIEWS.get(name).title, kind: "lk-plain", onclick: () => this.toggle(name) }),
-    ]));
-    setChildren(this.doors, ...this.buttons.values(), this.menu);
-    this._tick();
+  /** @param {{force?: boolean}} [options] As for `ViewBox.resize`. */
+  resize(options) {
+    for (const box of this._allBoxes()) box.resize(options);
   }
 
-  _menu() {
-    this.opener = button({
-      text: "More…",
-      title: "Choose what is shown",
-      kind: "lk-plain",
-      onclick: () => this._open(this.list.hidden),
-    });
-    setAttribute(this.opener, "aria-expanded", "false");
-    this.boxes = new Map(
-      [...VIEWS.values()].map(({ name }) => [
-        name,
-        html("input", { type: "checkbox", onchange: () => this.toggle(name) }),
-      ]),
-    );
-    this.reasons = new Map([...VIEWS.keys()].map((name) => [name, html("small", {})]));
-    this.list = html(
-      "div",
-      { class: "lk-menu", role: "group", "aria-label": "Views", tabindex: -1, hidden: true },
-      [...VIEWS.values()].map(({ name, title }) =>
-        html(
-          "label",
-          {},
-          this.boxes.get(name),
-          html("span", {}, title, html("code", {}, name), this.reasons.get(name)),
-        )
-      ),
-    );
-    const menu = html("div", { class: "lk-menu-holder" }, this.opener, this.list);
-    menu.addEventListener("keydown", (event) => this._key(event));
-    menu.addEventListener("focusout", (event) => {
-      if (event.relatedTarget && !menu.contains(/** @type {Node} */ (event.relatedTarget))) {
-        this._open(false);
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   * @param {object} options
+   * @param {boolean} options.drawAll Draw the slower views even if they are not due.
+   * @param {number} options.stamp The frame's timestamp in milliseconds.
+   * @param {{scene: Scene, emphasis: Emphasis, over: boolean} | null} options.otherRun What to draw
+   *   of the other run, and whether it has ended before the cursor.
+   * @returns {boolean} Whether the slower views were drawn.
+   */
+  draw(scene, emphasis, { drawAll, stamp, otherRun }) {
+    const isFullDraw = drawAll || stamp - this._lastFullDraw >= SLOW_DRAW_INTERVAL;
+    if (isFullDraw) this._lastFullDraw = stamp;
+
+    for (const box of this._boxes.values()) box.draw(scene, emphasis, isFullDraw);
+    if (otherRun) {
+      for (const twin of this._twins.values()) {
+        twin.draw(otherRun.scene, otherRun.emphasis, isFullDraw);
       }
-    });
-    return menu;
-  }
-
-  _open(open) {
-    this.list.hidden = !open;
-    setAttribute(this.opener, "aria-expanded", String(open));
-    document[open ? "addEventListener" : "removeEventListener"]("pointerdown", this.outside);
-    if (!open) return;
-    for (const [name, { whyEmpty }] of VIEWS) {
-      setText(this.reasons.get(name), (whyEmpty(this.trace) ?? "").split(/[:.]/)[0]);
     }
-    this.boxes.values().next().value.focus();
-  }
-
-  /** The arrows walk through the menu; the player's keys rest while it has the focus. @param {KeyboardEvent} event */
-  _key(event) {
-    if (event.ctrlKey || event.metaKey || event.altKey) return;
-    event.stopPropagation();
-    const boxes = [...this.boxes.values()];
-    const here = boxes.findIndex((box) => box === event.target);
-    const to =
-      { ArrowDown: here + 1, ArrowUp: here - 1, Home: 0, End: boxes.length - 1 }[event.key];
-    if (event.key === "Escape") {
-      this._open(false);
-      this.opener.focus();
-    } else if (to === undefined || this.list.hidden) return;
-    else boxes[(to + boxes.length) % boxes.length].focus();
-    event.preventDefault();
-  }
-
-  _tick() {
-    for (const [name, one] of this.buttons) {
-      setAttribute(one, "aria-pressed", String(this.places.has(name)));
+    for (const element of [this.stage, this.element]) {
+      element.classList.toggle("lk-over", Boolean(otherRun?.over));
     }
-    for (const [name, box] of this.boxes) box.checked = this.places.has(name);
+    if (isFullDraw) this.menu.updateButtons();
+    return isFullDraw;
+  }
+
+  /**
+   * Move the keyboard focus to a node, in the first view that shows it.
+   * @param {string} id
+   */
+  focusNode(id) {
+    for (const { panel } of this._boxes.values()) {
+      if (panel?.focus?.(id)) return;
+    }
+  }
+
+  /**
+   * Toggle the highlighting of an event's causal past and future.
+   * @returns {boolean} False if no open view can do that.
+   */
+  toggleCauses() {
+    const box = [...this._boxes.values()].find(({ panel }) => panel?.toggleCauses);
+    box?.panel.toggleCauses();
+    return Boolean(box);
+  }
+
+  _allBoxes() {
+    return [...this._boxes.values(), ...this._twins.values()];
+  }
+
+  /**
+   * Close a view, or open it below the others.
+   * @param {string} name
+   */
+  _toggle(name) {
+    const otherNames = this.names.filter((other) => other !== name);
+    this._show(this._boxes.has(name) ? otherNames : [...otherNames, name]);
+    this.onchange?.(this.names);
+
+    // The focus is lost if it was in the view that has just been closed.
+    const playerRoot = this.element.parentElement;
+    if (!playerRoot?.contains(focusedElement(this.element))) this.menu.opener.focus();
+  }
+
+  /**
+   * Show exactly these views. Those that are open already keep their state.
+   * @param {string[]} names
+   */
+  _show(names) {
+    const { trace, handlers } = this;
+    const knownNames = names.filter((name) => VIEWS.has(name));
+    this._boxes = this._boxesFor(knownNames, this._boxes, { trace, handlers });
+
+    const boxes = [...this._boxes.values()];
+    const picture = boxes.find(({ view }) => view.isStage);
+    const others = boxes.filter((box) => box !== picture);
+    this.stage.classList.toggle("lk-no-stage", !picture || Boolean(this._otherRun));
+    if (this._otherRun) {
+      this._layOutComparison(picture, others);
+    } else {
+      for (const box of others) this._heightKeeper.observe(box.element);
+      setChildren(this.stage, this.sidebar, picture?.element);
+      setChildren(this.element, others.map((box) => box.element));
+    }
+
+    this.resize();
+    this.menu.setOpenViews(knownNames);
+    handlers.refresh();
+  }
+
+  /**
+   * Return a box for each name, reusing the existing ones.
+   * @param {string[]} names
+   * @param {Map<string, ViewBox>} existing
+   * @param {{trace: Trace, handlers: Handlers, isTwin?: boolean}} options For new boxes.
+   */
+  _boxesFor(names, existing, options) {
+    /** @type {Map<string, ViewBox>} */
+    const boxes = new Map();
+    for (const name of names) {
+      const onclose = () => this._toggle(name);
+      boxes.set(name, existing.get(name) ?? new ViewBox(VIEWS.get(name), { ...options, onclose }));
+    }
+    return boxes;
+  }
+
+  /**
+   * Put every view beside its twin.
+   * @param {ViewBox | undefined} picture
+   * @param {ViewBox[]} others
+   */
+  _layOutComparison(picture, others) {
+    const { trace, handlers, name, currentName } = this._otherRun;
+    this._twins = this._boxesFor(this.names, this._twins, { trace, handlers, isTwin: true });
+
+    /** @param {ViewBox} box */
+    const withTwin = (box) => {
+      const left = html("div", { class: "lk-twin", "data-name": currentName }, box.element);
+      const right = html(
+        "div",
+        { class: "lk-twin lk-other", "data-name": name, role: "group", "aria-label": name },
+        this._twins.get(box.view.name).element,
+      );
+      return html("div", { class: "lk-twins" }, left, right);
+    };
+    const headings = html(
+      "div",
+      { class: "lk-twins lk-twin-names" },
+      html("b", { class: "lk-run-name" }, currentName),
+      html("b", { class: "lk-run-name" }, name),
+    );
+    setChildren(this.stage, this.sidebar, headings, picture && withTwin(picture));
+    setChildren(this.element, others.map(withTwin));
   }
 }

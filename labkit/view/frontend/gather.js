@@ -1,8 +1,13 @@
-/* What views read out of the trace: attributes by their meaning, and what is gathered from event to event as the
-   trace grows. */
+/* Helps views read a trace: finds attributes by their meaning, and builds incremental indexes. */
 
-/* The names under which public attributes are known. A node class with other names says so: `drawn =
-   {"log": "journal"}`. */
+/** @import { Trace } from "./trace.js" */
+/** @import { Value, Values } from "./types.d.ts" */
+
+/**
+ * For each meaning, the attribute names that are recognized, in order of preference. A node class
+ * that uses another name declares it: `drawn = {"log": "journal"}`.
+ * @type {Record<string, string[]>}
+ */
 export const CONVENTIONAL_NAMES = {
   role: ["role"],
   term: ["term", "current_term", "currentTerm", "epoch"],
@@ -35,39 +40,57 @@ export const CONVENTIONAL_NAMES = {
   space: ["ring_size", "space"],
 };
 
-/** The name of the attribute that holds something, among those a record has; null if none does.
- * @param {import("./trace.js").Trace} trace @param {string} id @param {Object<string, any>} record @param {string}
- *   what */
-export function attributeName(trace, id, record, what) {
-  const own = trace.drawn[id]?.[what];
-  if (own !== undefined) return own in record ? own : null;
-  return CONVENTIONAL_NAMES[what].find((name) => name in record) ?? null;
+/**
+ * Return the name of a node's attribute with a given meaning, or null if it has none.
+ * @param {Trace} trace
+ * @param {string} id The node.
+ * @param {Values} attributes Its attributes.
+ * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "commit".
+ */
+export function attributeName(trace, id, attributes, meaning) {
+  const declared = trace.drawn[id]?.[meaning];
+  if (declared !== undefined) return declared in attributes ? declared : null;
+  return CONVENTIONAL_NAMES[meaning].find((name) => name in attributes) ?? null;
 }
 
-/** The value of what an attribute stands for: `read(trace, "n1", state, "commit")`; undefined where there is none.
- * @param {import("./trace.js").Trace} trace @param {string} id @param {Object<string, any>} record @param {string}
- *   what @returns {any} */
-export function readAttribute(trace, id, record, what) {
-  const name = attributeName(trace, id, record, what);
-  return name === null ? undefined : record[name];
+/**
+ * Return the value of a node's attribute with a given meaning, or undefined if it has none.
+ * @param {Trace} trace
+ * @param {string} id The node.
+ * @param {Values} attributes Its attributes.
+ * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "commit".
+ * @returns {Value}
+ */
+export function readAttribute(trace, id, attributes, meaning) {
+  const name = attributeName(trace, id, attributes, meaning);
+  return name === null ? undefined : attributes[name];
 }
 
-/** @type {WeakMap<import("./trace.js").Trace, Map<Function, any>>} */
-const gathered = new WeakMap();
+/** @typedef {{take: (trace: Trace, seq: number) => void}} Index */
 
-/** One object of a class for each trace, which has been given every event once, in order, through its
- * `take(trace, seq)`. So a view
- * looks things up where it would have to search, and pays for new events only.
- * @template {{take: (trace: import("./trace.js").Trace, seq: number) => void}} T
- * @param {import("./trace.js").Trace} trace @param {new () => T} Kind @returns {T} */
-export function gather(trace, Kind) {
-  if (!gathered.has(trace)) gathered.set(trace, new Map());
-  const all = gathered.get(trace);
-  if (!all.has(Kind)) all.set(Kind, { one: new Kind(), taken: 0 });
-  const held = all.get(Kind);
-  while (held.taken < trace.length) {
-    held.one.take(trace, held.taken);
-    held.taken += 1;
+/**
+ * For each trace and each class of index, its instance and the number of events that it has taken.
+ * @type {WeakMap<Trace, Map<new () => Index, {index: Index, count: number}>>}
+ */
+const indexesByTrace = new WeakMap();
+
+/**
+ * Return a trace's instance of an index class, after passing any new events to its `take` method.
+ * The index sees each event once, in order, so a view never has to scan the trace while it draws.
+ * @template {Index} T
+ * @param {Trace} trace
+ * @param {new () => T} IndexClass
+ * @returns {T}
+ */
+export function gather(trace, IndexClass) {
+  if (!indexesByTrace.has(trace)) indexesByTrace.set(trace, new Map());
+  const indexes = indexesByTrace.get(trace);
+  if (!indexes.has(IndexClass)) indexes.set(IndexClass, { index: new IndexClass(), count: 0 });
+
+  const entry = indexes.get(IndexClass);
+  while (entry.count < trace.length) {
+    entry.index.take(trace, entry.count);
+    entry.count += 1;
   }
-  return held.one;
+  return /** @type {T} */ (entry.index);
 }

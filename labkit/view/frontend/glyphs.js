@@ -1,5 +1,6 @@
-/* A shape and a colour for each type of message, in order of first appearance. A reply has its request's shape,
-   hollow. */
+/* The symbols of message types, and the other shapes that several modules draw. */
+
+/** @import { Glyph } from "./types.d.ts" */
 
 export const SHAPES = [
   "circle",
@@ -11,66 +12,91 @@ export const SHAPES = [
   "star",
   "pill",
 ];
-const HUES = ["blue", "green", "pink", "sky", "amber", "ink"];
-const REPLY = /(Reply|Response|Result|Acknowledgement|Acknowledged|Ack|Ok|OK|ed)$/;
+const COLORS = ["blue", "green", "pink", "sky", "amber", "ink"];
 
-/** @typedef {{shape: string, color: string, hollow: boolean}} Glyph */
+/** The SVG path of a leader's crown, which stands on the origin. */
+export const CROWN_PATH = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z";
 
-/** The type that a type of replies answers, by its name: "GetReply" answers "Get". @param {string} name @param
- * {Iterable<string>} names @returns {string | null} */
+const REPLY_SUFFIX = /(Reply|Response|Result|Acknowledgement|Acknowledged|Ack|Ok|OK|ed)$/;
+/** A shorter stem would match the beginnings of unrelated names. */
+const MIN_STEM_LENGTH = 3;
+
+/**
+ * Guess from its name which request a message type answers: "GetReply" answers "Get".
+ * @param {string} name
+ * @param {Iterable<string>} names The message types to choose from.
+ * @returns {string | null} Null if the type does not look like a reply to any of them.
+ */
 export function requestOf(name, names) {
-  const stem = name.replace(REPLY, "");
-  return stem === name || stem.length < 3
-    ? null
-    : [...names].find((other) => other !== name && other.startsWith(stem)) ?? null;
+  const stem = name.replace(REPLY_SUFFIX, "");
+  if (stem === name || stem.length < MIN_STEM_LENGTH) return null;
+  return [...names].find((other) => other !== name && other.startsWith(stem)) ?? null;
 }
 
-/** @param {Iterable<string>} names types in order of first appearance @returns {Map<string, Glyph>} */
-export function glyphs(names) {
+/**
+ * Assign a symbol to each message type. A reply gets a hollow version of its request's symbol.
+ * @param {Iterable<string>} names The types, in order of first appearance.
+ */
+export function assignGlyphs(names) {
   /** @type {Map<string, Glyph>} */
-  const result = new Map();
-  let next = 0;
+  const glyphs = new Map();
+  let assigned = 0;
   for (const name of names) {
-    const request = requestOf(name, result.keys());
-    if (request) result.set(name, { ...result.get(request), hollow: true });
-    else {
-      result.set(name, {
-        shape: SHAPES[next % SHAPES.length],
-        color: HUES[next % HUES.length],
-        hollow: false,
-      });
-      next += 1;
+    const request = requestOf(name, glyphs.keys());
+    if (request) {
+      glyphs.set(name, { ...glyphs.get(request), hollow: true });
+    } else {
+      const shape = SHAPES[assigned % SHAPES.length];
+      const color = COLORS[assigned % COLORS.length];
+      glyphs.set(name, { shape, color, hollow: false });
+      assigned += 1;
     }
   }
-  return result;
+  return glyphs;
 }
 
-/** The outline of a shape around the origin. @param {string} shape @param {number} r @returns {string} */
-export function outline(shape, r) {
-  const polygon = (corners, radius, turn = -Math.PI / 2) =>
-    `M${
-      Array.from({ length: corners }, (_, i) => {
-        const size = Array.isArray(radius) ? radius[i % radius.length] : radius;
-        const angle = turn + (2 * Math.PI * i) / corners;
-        return `${(size * Math.cos(angle)).toFixed(2)} ${(size * Math.sin(angle)).toFixed(2)}`;
-      }).join("L")
-    }Z`;
+/**
+ * Return the SVG path of a shape that is centred on the origin.
+ * @param {string} shape One of SHAPES.
+ * @param {number} radius The radius of the circle. The other shapes are enlarged to look as big.
+ */
+export function outline(shape, radius) {
   switch (shape) {
     case "diamond":
-      return polygon(4, r * 1.2);
+      return polygon(4, [radius * 1.2]);
     case "triangle":
-      return polygon(3, r * 1.3);
+      return polygon(3, [radius * 1.3]);
     case "square":
-      return polygon(4, r * 1.25, Math.PI / 4);
+      return polygon(4, [radius * 1.25], Math.PI / 4);
     case "hexagon":
-      return polygon(6, r * 1.12);
+      return polygon(6, [radius * 1.12]);
     case "wedge":
-      return polygon(3, r * 1.3, Math.PI / 2);
+      return polygon(3, [radius * 1.3], Math.PI / 2);
     case "star":
-      return polygon(10, [r * 1.4, r * 0.65]);
-    case "pill":
-      return `M${-r * 1.3} ${-r * 0.6}H${r * 1.3}V${r * 0.6}H${-r * 1.3}Z`;
-    default:
-      return `M${-r} 0A${r} ${r} 0 1 1 ${r} 0A${r} ${r} 0 1 1 ${-r} 0Z`;
+      return polygon(10, [radius * 1.4, radius * 0.65]);
+    case "pill": {
+      const halfWidth = radius * 1.3;
+      const halfHeight = radius * 0.6;
+      return `M${-halfWidth} ${-halfHeight}H${halfWidth}V${halfHeight}H${-halfWidth}Z`;
+    }
+    default: {
+      const halfCircle = `A${radius} ${radius} 0 1 1`;
+      return `M${-radius} 0${halfCircle} ${radius} 0${halfCircle} ${-radius} 0Z`;
+    }
   }
+}
+
+/**
+ * Return the SVG path of a polygon whose corners are at equal angles around the origin.
+ * @param {number} cornerCount
+ * @param {number[]} radii The corners' distances from the origin, used in turn.
+ * @param {number} [firstAngle] By default the first corner points up.
+ */
+function polygon(cornerCount, radii, firstAngle = -Math.PI / 2) {
+  const corners = Array.from({ length: cornerCount }, (_, i) => {
+    const radius = radii[i % radii.length];
+    const angle = firstAngle + (2 * Math.PI * i) / cornerCount;
+    return `${(radius * Math.cos(angle)).toFixed(2)} ${(radius * Math.sin(angle)).toFixed(2)}`;
+  });
+  return `M${corners.join("L")}Z`;
 }

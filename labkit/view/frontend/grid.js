@@ -1,180 +1,255 @@
-/* A table with a line for each node and a column for each thing that comes one after another: log entries, terms,
-   ballots. It shows the
-   columns around the cursor, as many as have room; the rest are a click away, and counted. Cells are kept and changed
-   in place. */
-import { html, setAttribute, setChildren, setText } from "./dom.js";
+/*
+ * A table with a row for each node and a column for each item of a sequence, such as log entries,
+ * terms or ballots. It shows as many columns around the cursor as fit, with buttons to page to the
+ * others. Its cells are updated in place.
+ */
+import { classes, html, setAttribute, setChildren, setText } from "./dom.js";
+import { clamp } from "./numbers.js";
 
-const NAMES_WIDE = 126; /* pixels of the nodes' names, and of the space around the table */
+/** @import { Direction } from "./types.d.ts" */
+
+// In pixels.
+/** The column of node names and the margins around the table, together. */
+const RESERVED_WIDTH = 126;
+const COLUMN_GAP = 3;
+/** A narrower column is drawn in a condensed style. */
+const NARROW_COLUMN = 40;
+
+const MIN_COLUMNS = 2;
+/** A table with more rows than this is drawn with lower rows. */
+const MAX_SPACIOUS_ROWS = 12;
+/** The cursor's column stands at about this fraction of the table's width. */
+const CURSOR_ANCHOR = 0.75;
 
 /**
  * @typedef {object} Cell
- * @property {string} text
- * @property {string} [sign]  a mark before the text
- * @property {string} [kind]  its looks: classes that begin with lk-is-
- * @property {string} [title]  the whole of it
- * @property {boolean} [clickable]  a click on it leads somewhere
+ * @property {string} text In a column heading, each line after the first is set in small type.
+ * @property {string} [sign] A symbol before the text.
+ * @property {string} [kind] CSS classes, whose names begin with "lk-is-".
+ * @property {string} [title] The tooltip.
+ * @property {boolean} [clickable] Whether a click calls `onpick`.
  */
+
 /**
  * @typedef {object} Row
- * @property {string} id
- * @property {string} [subtitle]  a word below the name
- * @property {string} [kind]
+ * @property {string} id The node.
+ * @property {string} [subtitle] A few words below its name.
+ * @property {string} [kind] CSS classes.
  */
 
 export class Grid {
-  /** @param
-   * {{label: string, corner: string, columnWidth: number, onrow: (id: string) => void, onpick: (row: number, column: number)
-   *   => void, onpage: () => void}}
-   * options
-   * `columnWidth`: pixels of a column; `onpick`: a cell was clicked, of row -1 if it is a heading; `onpage`: the reader asks
-   * for other columns */
+  /** The available width. The default applies until `resize` is called. */
+  _width = 600;
+  /** How many columns are shown at once. */
+  pageSize = 6;
+  /** How many columns the reader has paged away from the cursor. */
+  pageOffset = 0;
+  /** @type {number | null} */
+  _cursorColumn = null;
+  _hasEarlierColumns = false;
+  _hasLaterColumns = false;
+
+  /**
+   * @param {object} options
+   * @param {string} options.label The table's name for screen readers.
+   * @param {string} options.corner The text of the top left cell.
+   * @param {number} options.columnWidth In pixels.
+   * @param {(id: string) => void} options.onrow A node's name was clicked.
+   * @param {(row: number, column: number) => void} options.onpick A cell was clicked. The row of
+   *   the headings is -1, and columns are counted from the first one shown.
+   * @param {() => void} options.onpage The reader has paged, so the table must be drawn again.
+   */
   constructor({ label, corner, columnWidth, onrow, onpick, onpage }) {
-    this.options = { columnWidth, onrow, onpage };
-    this.corner = html("th", { scope: "col", class: "lk-corner" }, corner);
-    this.head = html("tr", {}, this.corner);
+    this.defaultColumnWidth = columnWidth;
+    this.onrow = onrow;
+    this.onpage = onpage;
+
+    this.earlierButton = this._createPageButton(-1);
+    this.laterButton = this._createPageButton(1);
+    this.pager = html("div", { class: "lk-grid-bar" }, this.earlierButton, this.laterButton);
+
+    this.headRow = html("tr", {}, html("th", { scope: "col", class: "lk-corner" }, corner));
     this.body = html("tbody");
-    this.before = html("button", {
-      type: "button",
-      class: "lk-button lk-tiny",
-      onclick: () => this._turn(-1),
-    });
-    this.after = html("button", {
-      type: "button",
-      class: "lk-button lk-tiny",
-      onclick: () => this._turn(1),
-    });
-    this.bar = html("div", { class: "lk-grid-bar" }, this.before, this.after);
     this.table = html(
       "div",
       { class: "lk-grid", tabindex: 0, role: "region", "aria-label": label },
-      html("table", {}, html("thead", {}, this.head), this.body),
+      html("table", {}, html("thead", {}, this.headRow), this.body),
     );
-    this.element = html("div", { class: "lk-grid-holder" }, this.bar, this.table);
-    this.table.addEventListener("click", ({ target }) => {
-      const cell = /** @type {Element} */ (target).closest(".lk-goes")?.parentElement;
-      if (cell) {
-        onpick(
-          [...this.body.children].indexOf(cell.parentElement),
-          [...cell.parentElement.children].indexOf(cell) - 1,
-        );
-      }
+    this.table.addEventListener("click", (event) => {
+      const content = /** @type {Element} */ (event.target).closest(".lk-goes");
+      if (!content) return;
+      const cell = /** @type {HTMLTableCellElement} */ (content.parentElement);
+      onpick([...this.body.rows].indexOf(cell.closest("tr")), cell.cellIndex - 1);
     });
-    this.turned = 0;
-    this.room = 6;
+    this.element = html("div", { class: "lk-grid-holder" }, this.pager, this.table);
   }
 
   /** @param {number} width */
   resize(width) {
-    this.width = width;
-    this.setColumnWidth(this.options.columnWidth);
+    this._width = width;
+    this.setColumnWidth(this.defaultColumnWidth);
   }
 
-  /** How many columns of a width in pixels there is room for. @param {number} columnWidth */
+  /** @param {number} columnWidth In pixels. */
   columnsThatFit(columnWidth) {
-    return Math.max(2, Math.floor(((this.width ?? 600) - NAMES_WIDE) / (columnWidth + 3)));
+    const count = Math.floor((this._width - RESERVED_WIDTH) / (columnWidth + COLUMN_GAP));
+    return Math.max(MIN_COLUMNS, count);
   }
 
-  /** Makes the columns as wide as this, in pixels. @param {number} columnWidth */
+  /** @param {number} columnWidth In pixels. */
   setColumnWidth(columnWidth) {
-    this.room = this.columnsThatFit(columnWidth);
+    this.pageSize = this.columnsThatFit(columnWidth);
     this.table.style.setProperty("--lk-wide", `${columnWidth}px`);
-    this.table.classList.toggle("lk-narrow", columnWidth < 40);
+    this.table.classList.toggle("lk-narrow", columnWidth < NARROW_COLUMN);
   }
 
-  /** The columns to show: those that end a little after `at`, or where the reader has turned to.
-   * @param {number} count @param {number} at @returns {[number, number]} from the first on, up to the second */
-  visibleRange(count, at) {
-    if (at !== this.at) this.turned = 0;
-    this.at = at;
-    const from = Math.min(
-      Math.max(0, at - Math.floor(this.room * 0.75) + 1 + this.turned),
-      Math.max(0, count - this.room),
-    );
-    this.turnable = [from > 0, from + this.room < count];
-    return [from, Math.min(count, from + this.room)];
+  /**
+   * Choose the columns to show: those around the cursor, unless the reader has paged since it moved.
+   * @param {number} columnCount
+   * @param {number} cursorColumn
+   * @returns {[number, number]} The first column, and one past the last.
+   */
+  visibleRange(columnCount, cursorColumn) {
+    if (cursorColumn !== this._cursorColumn) this.pageOffset = 0;
+    this._cursorColumn = cursorColumn;
+
+    const columnsBeforeCursor = Math.floor(this.pageSize * CURSOR_ANCHOR) - 1;
+    const lastPageStart = Math.max(0, columnCount - this.pageSize);
+    const first = clamp(cursorColumn - columnsBeforeCursor + this.pageOffset, 0, lastPageStart);
+    const end = Math.min(columnCount, first + this.pageSize);
+    this._hasEarlierColumns = first > 0;
+    this._hasLaterColumns = end < columnCount;
+    return [first, end];
   }
 
-  _turn(direction) {
-    if (!this.turnable[direction > 0 ? 1 : 0]) return;
-    this.turned += direction * Math.max(1, this.room - 1);
-    this.options.onpage();
-  }
+  /**
+   * @param {Row[]} rows
+   * @param {Cell[]} headings One for each visible column.
+   * @param {(row: number, column: number) => Cell | null} cellAt
+   * @param {{before?: string, after?: string}} [omitted] The texts of the paging buttons, such as
+   *   "3 earlier terms". A button without a text is hidden.
+   */
+  draw(rows, headings, cellAt, { before = "", after = "" } = {}) {
+    this._setDimensions(rows.length, headings.length);
+    this.table.classList.toggle("lk-dense", rows.length > MAX_SPACIOUS_ROWS);
 
-  /** @param {Row[]} rows @param {Cell[]} columns @param {(row: number, column: number) => Cell | null} cell
-   * @param {{before?: string, after?: string}} [more]  what lies to the left and to the right, in words */
-  draw(rows, columns, cell, { before = "", after = "" } = {}) {
-    this._fit(rows.length, columns.length);
-    this.table.classList.toggle("lk-dense", rows.length > 12);
-    columns.forEach((column, j) => this._fill(this.head.children[j + 1].firstChild, column, true));
-    rows.forEach((row, i) => {
-      const line = this.body.children[i];
-      const name = line.firstChild;
-      setAttribute(line, "class", row.kind ?? "");
-      setAttribute(name, "data-row", row.id);
-      setText(name.firstChild, row.id);
-      setText(name.lastChild, row.subtitle ?? "");
-      setAttribute(name, "title", row.subtitle ? `${row.id}: ${row.subtitle}` : row.id);
-      for (let j = 0; j < columns.length; j += 1) {
-        this._fill(line.children[j + 1].firstChild, cell(i, j) ?? { text: "" }, false);
+    for (const [column, heading] of headings.entries()) {
+      drawHeading(cellContent(this.headRow, column), heading);
+    }
+    for (const [rowIndex, row] of rows.entries()) {
+      const tableRow = this.body.rows[rowIndex];
+      drawRowHeader(tableRow, row);
+      for (let column = 0; column < headings.length; column += 1) {
+        const content = cellContent(tableRow, column);
+        const cell = cellAt(rowIndex, column) ?? { text: "" };
+        decorateCell(content, cell);
+        setText(content.lastChild, cell.text);
       }
-    });
-    this.bar.hidden = !before && !after;
-    for (const [one, words, sign] of [[this.before, before, "‹ "], [this.after, after, " ›"]]) {
-      one.hidden = !words;
-      setText(one, sign.startsWith(" ") ? words + sign : sign + words);
+    }
+
+    this.pager.hidden = !before && !after;
+    this.earlierButton.hidden = !before;
+    this.laterButton.hidden = !after;
+    setText(this.earlierButton, `‹ ${before}`);
+    setText(this.laterButton, `${after} ›`);
+  }
+
+  /** @param {Direction} direction */
+  _createPageButton(direction) {
+    const onclick = () => this._turnPage(direction);
+    return html("button", { type: "button", class: "lk-button lk-tiny", onclick });
+  }
+
+  /** @param {Direction} direction */
+  _turnPage(direction) {
+    const hasMore = direction > 0 ? this._hasLaterColumns : this._hasEarlierColumns;
+    if (!hasMore) return;
+    this.pageOffset += direction * (this.pageSize - 1); // Two pages overlap by one column.
+    this.onpage();
+  }
+
+  /**
+   * Add or remove rows and cells.
+   * @param {number} rowCount
+   * @param {number} columnCount Not counting the column of names.
+   */
+  _setDimensions(rowCount, columnCount) {
+    const { body, headRow } = this;
+    while (body.rows.length > rowCount) body.lastChild.remove();
+    while (body.rows.length < rowCount) body.append(this._createRow());
+
+    for (const row of [headRow, ...body.rows]) {
+      const createCell = row === headRow ? createHeadingCell : createBodyCell;
+      while (row.cells.length > columnCount + 1) row.lastChild.remove();
+      while (row.cells.length < columnCount + 1) row.append(createCell());
     }
   }
 
-  /** Makes as many lines and columns as are needed. */
-  _fit(rows, columns) {
-    const { onrow } = this.options;
-    while (this.body.children.length > rows) this.body.lastChild.remove();
-    while (this.body.children.length < rows) {
-      this.body.append(
-        html(
-          "tr",
-          {},
-          html(
-            "th",
-            { scope: "row", onclick: (event) => onrow(event.currentTarget.dataset.row) },
-            html("span"),
-            html("small"),
-          ),
-        ),
-      );
-    }
-    for (const line of [this.head, ...this.body.children]) {
-      while (line.children.length > columns + 1) line.lastChild.remove();
-      while (line.children.length < columns + 1) {
-        line.append(
-          line === this.head
-            ? html(
-              "th",
-              { scope: "col" },
-              html("button", { type: "button", class: "lk-cell" }, html("i"), html("span")),
-            )
-            : html("td", {}, html("div", { class: "lk-cell" }, html("i"), html("span"))),
-        );
-      }
-    }
+  _createRow() {
+    const header = html("th", { scope: "row" }, html("span"), html("small"));
+    header.addEventListener("click", () => this.onrow(header.dataset.row));
+    return html("tr", {}, header);
   }
+}
 
-  /** @param {any} element @param {Cell} cell @param {boolean} head */
-  _fill(element, { text, sign = "", kind = "", title = "", clickable = false }, head) {
-    setAttribute(element, "class", `lk-cell ${kind}${clickable ? " lk-goes" : ""}`);
-    setText(element.firstChild, sign);
-    if (head && text.includes("\n")) {
-      if (element.dataset.text !== text) {
-        element.dataset.text = text;
-        setChildren(
-          element.lastChild,
-          ...text.split("\n").map((line, i) => html(i ? "small" : "b", {}, line)),
-        );
-      }
-    } else setText(element.lastChild, text);
-    setAttribute(element, "title", title);
-    if (!head) return;
-    setAttribute(element, "aria-disabled", String(!clickable));
-    setAttribute(element, "tabindex", clickable ? 0 : -1);
+function createHeadingCell() {
+  const content = html("button", { type: "button", class: "lk-cell" }, html("i"), html("span"));
+  return html("th", { scope: "col" }, content);
+}
+
+function createBodyCell() {
+  return html("td", {}, html("div", { class: "lk-cell" }, html("i"), html("span")));
+}
+
+/**
+ * Return the element in a cell that holds its sign and its text.
+ * @param {HTMLTableRowElement} row
+ * @param {number} column Not counting the column of names.
+ */
+function cellContent(row, column) {
+  return /** @type {HTMLElement} */ (row.cells[column + 1].firstChild);
+}
+
+/**
+ * @param {HTMLTableRowElement} tableRow
+ * @param {Row} row
+ */
+function drawRowHeader(tableRow, { id, subtitle, kind }) {
+  const [header] = tableRow.cells;
+  setAttribute(tableRow, "class", kind ?? "");
+  setAttribute(header, "data-row", id);
+  setAttribute(header, "title", subtitle ? `${id}: ${subtitle}` : id);
+  setText(header.firstChild, id);
+  setText(header.lastChild, subtitle ?? "");
+}
+
+/**
+ * Set everything of a cell except its text.
+ * @param {HTMLElement} content
+ * @param {Cell} cell
+ */
+function decorateCell(content, { sign = "", kind, title = "", clickable }) {
+  setAttribute(content, "class", classes("lk-cell", kind, clickable && "lk-goes"));
+  setAttribute(content, "title", title);
+  setText(content.firstChild, sign);
+}
+
+/**
+ * @param {HTMLElement} content
+ * @param {Cell} heading
+ */
+function drawHeading(content, heading) {
+  const { text, clickable } = heading;
+  decorateCell(content, heading);
+  setAttribute(content, "aria-disabled", !clickable);
+  setAttribute(content, "tabindex", clickable ? 0 : -1);
+
+  if (!text.includes("\n")) {
+    setText(content.lastChild, text);
+  } else if (content.dataset.text !== text) {
+    content.dataset.text = text;
+    const [firstLine, ...otherLines] = text.split("\n");
+    const smallLines = otherLines.map((line) => html("small", {}, line));
+    setChildren(content.lastElementChild, html("b", {}, firstLine), smallLines);
   }
 }

@@ -1,6 +1,10 @@
-/* The panel beside the picture: the node or message that was chosen, else what happens in this step. */
+/*
+ * The panel beside the picture. It shows the selected node, message or link, with its fault
+ * controls. While the reader steps and nothing is selected, it shows the latest step.
+ */
 import { button, focusedElement, html, setAttribute, setChildren, setText } from "./dom.js";
-import { linkDeeds, messageDeeds, nodeDeeds } from "./faults.js";
+import { linkFaultControls, messageFaultControls, nodeFaultControls } from "./faults.js";
+import { closeButton } from "./popover.js";
 import {
   brief,
   clip,
@@ -12,359 +16,482 @@ import {
   whyLost,
 } from "./words.js";
 
+/** @import { Player } from "./player.js" */
+/** @import { Trace } from "./trace.js" */
+/** @import { Child, Scene, SceneNode, Selection, Values } from "./types.d.ts" */
+
+const MAX_TIMERS = 4;
+/** A step has buttons for at most this many of the messages that it sent. */
+const MAX_SENT_MESSAGES = 6;
+
+// The most characters shown of a node's attribute, a message's field, and a field in a tooltip.
+const MAX_ATTRIBUTE_LENGTH = 900;
+const MAX_FIELD_LENGTH = 400;
+const MAX_TOOLTIP_FIELD_LENGTH = 40;
+
+/**
+ * A row in the details of a node.
+ * @typedef {object} NodeRow
+ * @property {string} name
+ * @property {string} text
+ * @property {boolean} [isAttribute] False for other rows, such as the timers.
+ * @property {boolean} [hasChanged]
+ */
+
 export class Inspector {
-  /** @param {import("./trace.js").Trace} trace
-   * @param
-   *   {{fault: (action: string, args: any[], options?: Object<string, any>) => void, past: () => boolean, onclose: ()
-   *   => void,
-   *   onlink: (link: string) => void, onchange: (name: string, node: string, direction: 1 | -1) => void,
-   *   onunit: (unit: import("./types.d.ts").Unit, direction: 1 | -1) => void,
-   *   onseek: (seq: number) => void, onmessage: (seq: number) => void, live: boolean}} handlers */
-  constructor(trace, handlers) {
-    this.trace = trace;
-    this.handlers = handlers;
+  // The panel is rebuilt as rarely as possible, because that loses the focus and anything typed
+  // into its forms. Each key identifies what one part of it was last drawn for.
+  _contentKey = "";
+  _controlsKey = "";
+  _nodeRowsKey = "";
+  _linkSettingsKey = "";
+
+  /** The part of a node's panel below its controls. */
+  _nodeDetails = html("div");
+  /** @type {Map<string, HTMLElement>} The value cells in it, by the name of their row. */
+  _nodeCells = new Map();
+
+  /** @param {Player} player */
+  constructor(player) {
+    this.player = player;
+    this.trace = player.trace;
+    this.isLive = Boolean(player.port);
     this.element = html("section", {
       class: "lk-inspector lk-panel",
       tabindex: -1,
       "aria-label": "Details",
     });
-    this.key = "";
   }
 
-  /** @param {import("./types.d.ts").Scene} scene @param {import("./types.d.ts").Selection | null} selected
-   * @param {boolean} stepping  the reader goes step by step, and wants to know each */
-  draw(scene, selected, stepping) {
-    this.element.hidden = !selected && !stepping;
+  /**
+   * @param {Scene} scene
+   * @param {Selection | null} selected
+   * @param {boolean} isStepping Whether the stepping toolbar is open.
+   */
+  draw(scene, selected, isStepping) {
+    this.element.hidden = !selected && !isStepping;
     if (this.element.hidden) return;
-    const past = this.handlers.live && this.handlers.past();
+
     const node = selected?.type === "node"
       ? scene.nodes.find(({ id }) => id === selected.id)
       : null;
-    const key = `${scene.count} ${past} ${selected?.type} ${selected?.id} ${
-      node ? this._timers(node, scene) : ""
-    }`;
-    if (key === this.key) return;
-    this.key = key;
+    const isPast = this.isLive && this.player.inPast();
+    const selectionKey = `${selected?.type} ${selected?.id} ${isPast}`;
+    const contentKey = `${selectionKey} ${scene.count} ${node ? describeTimers(node, scene) : ""}`;
+    if (contentKey === this._contentKey) return;
+    this._contentKey = contentKey;
+
+    const controlsKey = `${selectionKey} ${node?.look} ${node?.paused}`;
+    const needsNewControls = controlsKey !== this._controlsKey;
+    this._controlsKey = controlsKey;
+
     this.element.classList.toggle("lk-details", Boolean(selected));
-    const frame = `${selected?.type} ${selected?.id} ${past} ${node?.look} ${node?.paused}`;
-    const sameThing = this.shown === frame;
-    this.shown = frame;
-    if (node) {
-      const active =
-        /** @type {HTMLElement | null} */ (this.element.contains(focusedElement(this.element))
-          ? focusedElement(this.element)
-          : null);
-      const held = active?.dataset.attribute;
-      const word = active?.textContent;
-      if (!sameThing) {
-        this._frame(node, scene);
-      }
-      this._nodeDetails(node, scene);
-      if (active && !active.isConnected) {
-        this._focusAgain(held, word);
-      }
-    } else if (selected?.type === "message") this._message(Number(selected.id), scene);
-    else if (selected?.type === "link") this._link(String(selected.id), scene, sameThing);
-    else this._step(scene);
+    if (node) this._drawNode(node, scene, needsNewControls);
+    else if (selected?.type === "message") this._drawMessage(selected.id, scene);
+    else if (selected?.type === "link") this._drawLink(selected.id, scene, needsNewControls);
+    else if (scene.count) this._drawStep(scene);
+    else this._drawIntroduction();
   }
 
-  /** Where the focus was before its button was made anew. */
-  _focusAgain(attribute, word) {
-    const same = attribute
-      ? this.element.querySelector(`[data-attribute="${CSS.escape(attribute)}"]`)
-      : [...this.element.querySelectorAll("button, summary")].find((one) =>
-        one.textContent === word
-      ) ??
-        this.element.querySelector(".lk-row button");
-    /** @type {HTMLElement | null} */ (same ?? this.element)?.focus({ preventScroll: true });
+  /** Move the focus to the first fault button, or else to the close button. */
+  focusFirstButton() {
+    /** @type {HTMLElement | null} */
+    const firstButton = this.element.querySelector(".lk-row button, .lk-close");
+    firstButton?.focus({ preventScroll: true });
   }
 
-  _head(title, subtitle, closable) {
-    return html(
-      "header",
-      {},
-      html("b", {}, title),
-      html("span", {}, subtitle),
-      closable
-        ? button({
-          icon: "close",
-          title: "Close (Esc)",
-          kind: "lk-tiny lk-close",
-          onclick: this.handlers.onclose,
-        })
-        : null,
-    );
+  /** Return the element in the panel that has the focus, or null. */
+  _focusedChild() {
+    const focused = focusedElement(this.element);
+    return this.element.contains(focused) ? focused : null;
   }
 
-  /** The part of a node's panel that holds the buttons: kept while the details change, so the focus stays. */
-  _frame(node, scene) {
-    const { live, onlink } = this.handlers;
-    const others = scene.nodes.map(({ id }) => id).filter((id) => id !== node.id);
-    this.rowNames = "";
-    this.details = html("div");
-    const open = new Set(
-      [...this.element.querySelectorAll("details[open]")].map((fold) =>
-        fold.getAttribute("data-fold")
-      ),
-    );
-    const deeds = live ? nodeDeeds(node, others, this.handlers, onlink) : [];
-    setChildren(this.element, this._head(node.id, "", true), deeds, this.details);
-    for (const fold of this.element.querySelectorAll("details")) {
-      fold.open = open.has(fold.getAttribute("data-fold"));
+  /**
+   * Create the header of a selection, with a button that clears the selection.
+   * @param {string} title
+   * @param {string} [subtitle]
+   */
+  _closableHeader(title, subtitle = "") {
+    return header(title, subtitle, closeButton(() => this.player.select(null)));
+  }
+
+  /**
+   * Go to the next message from one node to another, and step by those from now on.
+   * @param {string} from
+   * @param {string} to
+   */
+  _stepByLink(from, to) {
+    this.player.stepBy({ kind: "message", from, to }, 1);
+  }
+
+  /* --- A node --- */
+
+  /**
+   * @param {SceneNode} node
+   * @param {Scene} scene
+   * @param {boolean} needsNewControls
+   */
+  _drawNode(node, scene, needsNewControls) {
+    const focused = this._focusedChild();
+    if (needsNewControls) this._drawNodeControls(node, scene);
+    setText(this.element.querySelector("header span"), nodeStatus(node));
+    this._drawNodeDetails(node, scene);
+    if (focused && !focused.isConnected) this._focusReplacementOf(focused);
+  }
+
+  /**
+   * @param {SceneNode} node
+   * @param {Scene} scene
+   */
+  _drawNodeControls(node, scene) {
+    const forms = () => [...this.element.querySelectorAll("details")];
+    const openTitles = forms().filter((form) => form.open).map((form) => form.dataset.fold);
+
+    const otherIds = scene.nodes.map(({ id }) => id).filter((id) => id !== node.id);
+    const controls = this.isLive && nodeFaultControls(this.player, node, otherIds);
+    this._nodeDetails = html("div");
+    this._nodeRowsKey = "";
+    setChildren(this.element, this._closableHeader(node.id), controls, this._nodeDetails);
+
+    for (const form of forms()) form.open = openTitles.includes(form.dataset.fold);
+  }
+
+  /**
+   * @param {SceneNode} node
+   * @param {Scene} scene
+   */
+  _drawNodeDetails(node, scene) {
+    const rows = nodeRows(node, scene);
+    const rowsKey = rows.map(({ name }) => name).join("\n") + (node.record.error?.seq ?? "");
+    if (rowsKey !== this._nodeRowsKey) {
+      this._nodeRowsKey = rowsKey;
+      this._nodeCells = new Map(rows.map(({ name }) => [name, html("dd")]));
+      const entries = rows.map(({ name, isAttribute }) => [
+        html("dt", {}, isAttribute ? this._attributeButton(name, node.id) : name),
+        this._nodeCells.get(name),
+      ]);
+      setChildren(this._nodeDetails, errorBox(node), html("dl", {}, entries));
+    }
+
+    for (const { name, text, hasChanged } of rows) {
+      const cell = this._nodeCells.get(name);
+      setText(cell, clip(text, MAX_ATTRIBUTE_LENGTH));
+      setAttribute(cell, "class", hasChanged ? "lk-changed" : "");
     }
   }
 
-  _timers(node, scene) {
-    return Object.values(node.record.timers).map((timer) =>
-      `${timer.name} in ${formatSeconds(Math.max(0, timer.due - scene.time), 2)}`
-    ).slice(0, 4).join(", ");
-  }
-
-  _nodeDetails(node, scene) {
-    setText(
-      this.element.querySelector("header span"),
-      { down: "crashed", new: "not started" }[node.look] ??
-        (node.paused ? "paused" : node.role ?? "up"),
-    );
-    const rows = Object.entries(node.attributes).map((
-      [name, value],
-    ) => [name, repr(value), node.changed.has(name), true]);
-    const add = (name, text) => {
-      if (text) rows.push([name, text, false, false]);
-    };
-    add("timers", this._timers(node, scene));
-    const { record } = node;
-    add(
-      "on disk",
-      Object.entries(record.disk).filter(([, value]) => value !== null).map(([name, value]) =>
-        `${name}=${repr(value)}`
-      )
-        .join("  "),
-    );
-    add("clock", record.clock ? repr(record.clock) : "");
-    add("slow", record.slow ? `${repr(record.slow)} s per event` : "");
-    add("disk settings", record.faulty ? repr(record.faulty) : "");
-    add("last note", record.note?.text);
-    const names = rows.map(([name]) => name).join("\n") + (node.error?.seq ?? "");
-    if (names !== this.rowNames) {
-      this.rowNames = names;
-      this.cells = new Map(
-        rows.map(([name]) => [name, html("dd", {})]),
-      );
-      setChildren(
-        this.details,
-        node.error
-          ? html(
-            "div",
-            { class: "lk-error", role: "alert" },
-            html("b", {}, node.error.error),
-            html("div", {}, node.error.where),
-          )
-          : null,
-        html(
-          "dl",
-          {},
-          rows.map((
-            [name, , , variable],
-          ) => [
-            html("dt", {}, variable ? this._variable(name, node.id) : name),
-            this.cells.get(name),
-          ]),
-        ),
-      );
-    }
-    for (const [name, value, changed] of rows) {
-      const cell = this.cells.get(name);
-      const text = clip(value, 900);
-      if (cell.textContent !== text) cell.textContent = text;
-      setAttribute(cell, "class", changed ? "lk-changed" : "");
-    }
-  }
-
-  /** The name of a variable leads to its next change. */
-  _variable(name, node) {
+  /**
+   * Create a button that goes to the next change of a node's attribute.
+   * @param {string} name
+   * @param {string} node
+   */
+  _attributeButton(name, node) {
     return html("button", {
       type: "button",
       class: "lk-head",
       "data-attribute": name,
       title: `To the next change of ${name} of ${node} (with Shift: the previous one)`,
-      onclick: (event) => this.handlers.onchange(name, node, event.shiftKey ? -1 : 1),
+      onclick: (event) =>
+        this.player.stepBy({ kind: "change", name, node }, event.shiftKey ? -1 : 1),
     }, name);
   }
 
-  /** A link, or all of them: how it is set, and what can be done to it. */
-  _link(link, scene, sameThing) {
+  /**
+   * Give the focus to the control that has replaced a removed one.
+   * @param {HTMLElement} removed
+   */
+  _focusReplacementOf(removed) {
+    const { attribute } = removed.dataset;
+    let replacement;
+    if (attribute) {
+      replacement = this.element.querySelector(`[data-attribute="${CSS.escape(attribute)}"]`);
+    } else {
+      const controls = [...this.element.querySelectorAll("button, summary")];
+      replacement = controls.find((control) => control.textContent === removed.textContent);
+      replacement ??= this.element.querySelector(".lk-row button");
+    }
+    /** @type {HTMLElement} */ (replacement ?? this.element).focus({ preventScroll: true });
+  }
+
+  /* --- A link --- */
+
+  /**
+   * @param {string} link "from>to", or "*>*" for all links.
+   * @param {Scene} scene
+   * @param {boolean} needsNewControls
+   */
+  _drawLink(link, { links }, needsNewControls) {
     const [from, to] = link.split(">");
-    const now = {
-      ...scene.links.get("*>*"),
-      ...scene.links.get(`${from}>*`),
-      ...scene.links.get(`*>${to}`),
-      ...scene.links.get(link),
+    // A more specific setting overrides a more general one.
+    const forward = {
+      ...links.get("*>*"),
+      ...links.get(`${from}>*`),
+      ...links.get(`*>${to}`),
+      ...links.get(link),
     };
-    const back = from === "*"
-      ? now
-      : { ...scene.links.get("*>*"), ...scene.links.get(`${to}>${from}`) };
-    const state = (settings) =>
-      Object.entries(settings).filter(([name, value]) => value && name !== "one_way").map((
-        [name, value],
-      ) => (value === true ? name : `${name} ${repr(value)}`)).join(", ") || "default settings";
-    const key = JSON.stringify([now, back]);
-    if (sameThing && key === this.linkKey) return;
-    this.linkKey = key;
-    const open = this.element.querySelector("details")?.open;
-    const held = this.element.contains(focusedElement(this.element))
-      ? focusedElement(this.element).textContent
-      : null;
-    setChildren(
-      this.element,
-      this._head(from === "*" ? "All links" : `${from} – ${to}`, "", true),
-      this.handlers.live ? linkDeeds(from, to, now, this.handlers) : null,
-      html(
-        "dl",
-        {},
-        from === "*" ? [html("dt", {}, "set to"), html("dd", {}, state(now))] : [
-          html("dt", {}, `${from} → ${to}`),
-          html("dd", {}, state(now)),
-          html("dt", {}, `${to} → ${from}`),
-          html("dd", {}, state(back)),
-        ],
-      ),
-      from === "*" ? null : html(
-        "div",
-        { class: "lk-row" },
-        button({
-          text: `Next message ${from} → ${to}`,
-          onclick: () => this.handlers.onunit({ kind: "message", from, to }, 1),
-        }),
-        button({
-          text: `${to} → ${from}`,
-          title: `Next message ${to} → ${from}`,
-          onclick: () => this.handlers.onunit({ kind: "message", from: to, to: from }, 1),
-        }),
-      ),
-    );
-    const fold = this.element.querySelector("details");
-    if (fold && open) fold.open = true;
-    if (held) {
-      [...this.element.querySelectorAll("button")].find((one) => one.textContent === held)?.focus({
+    const backward = { ...links.get("*>*"), ...links.get(`${to}>${from}`) };
+    const settingsKey = JSON.stringify([forward, backward]);
+    if (!needsNewControls && settingsKey === this._linkSettingsKey) return;
+    this._linkSettingsKey = settingsKey;
+
+    const wasFormOpen = this.element.querySelector("details")?.open;
+    const focusedText = this._focusedChild()?.textContent;
+
+    const controls = this.isLive && linkFaultControls(this.player, { from, to }, forward);
+    if (from === "*") {
+      const settings = definitionList([["set to", describeLinkSettings(forward)]]);
+      setChildren(this.element, this._closableHeader("All links"), controls, settings);
+    } else {
+      const settings = definitionList([
+        [`${from} → ${to}`, describeLinkSettings(forward)],
+        [`${to} → ${from}`, describeLinkSettings(backward)],
+      ]);
+      const title = this._closableHeader(`${from} – ${to}`);
+      setChildren(this.element, title, controls, settings, this._linkButtons(from, to));
+    }
+
+    const form = this.element.querySelector("details");
+    if (form && wasFormOpen) form.open = true;
+    if (focusedText) {
+      const buttons = [...this.element.querySelectorAll("button")];
+      buttons.find(({ textContent }) => textContent === focusedText)?.focus({
         preventScroll: true,
       });
     }
   }
 
-  _message(seq, scene) {
-    const { trace } = this;
-    const arrival = trace.match[seq];
-    const seen = arrival >= 0 && arrival < scene.count;
-    const lost = arrival >= 0 && trace.kind[arrival] === "drop";
-    const rows = [["sent", formatSeconds(trace.time[seq])]];
-    if (seen && lost) {
-      rows.push(["lost", `${formatSeconds(trace.time[arrival])}: ${whyLost(trace.data[arrival])}`]);
-    } else if (arrival >= 0 && !lost) {
-      rows.push([
-        seen ? "arrived" : "arrives",
-        `${formatSeconds(trace.time[arrival])}, after ${
-          formatSeconds(trace.time[arrival] - trace.time[seq])
-        }`,
-      ]);
-    } else if (trace.due[seq] != null) rows.push(["due", formatSeconds(trace.due[seq])]);
-    if (trace.kind[seq] === "duplicate") rows.push(["a copy", "created by the network"]);
-    const flying = this.handlers.live && trace.world(scene.count).flying.has(seq);
-    const [from, to] = [trace.node[seq], trace.peer[seq]];
-    setChildren(
-      this.element,
-      this._head(trace.name(seq), `${from} → ${to}`, true),
-      flying ? messageDeeds(trace.id[seq], this.handlers) : null,
-      html(
-        "dl",
-        { class: "lk-fields" },
-        messageFields(trace.data[seq]).map((
-          [name, value],
-        ) => [html("dt", {}, name), html("dd", {}, clip(repr(value), 400))]),
-      ),
-      html("dl", {}, rows.map(([name, value]) => [html("dt", {}, name), html("dd", {}, value)])),
-      html(
-        "div",
-        { class: "lk-row" },
-        button({
-          text: `Next on ${from} → ${to}`,
-          title: "Step by the messages of this link",
-          onclick: () => this.handlers.onunit({ kind: "message", from, to }, 1),
-        }),
-        trace.nodes.includes(from) && trace.nodes.includes(to)
-          ? button({
-            text: "The link",
-            title: `Inject a fault into ${from} – ${to}`,
-            onclick: () => this.handlers.onlink(`${from}>${to}`),
-          })
-          : null,
-        button({ text: "Go to when it was sent", onclick: () => this.handlers.onseek(seq) }),
-        arrival >= 0
-          ? button({
-            text: lost ? "Go to when it was lost" : "Go to when it arrived",
-            onclick: () => this.handlers.onseek(arrival),
-          })
-          : null,
-      ),
+  /**
+   * @param {string} from
+   * @param {string} to
+   */
+  _linkButtons(from, to) {
+    return html(
+      "div",
+      { class: "lk-row" },
+      button({ text: `Next message ${from} → ${to}`, onclick: () => this._stepByLink(from, to) }),
+      button({
+        text: `${to} → ${from}`,
+        title: `Next message ${to} → ${from}`,
+        onclick: () => this._stepByLink(to, from),
+      }),
     );
   }
 
-  _step(scene) {
+  /* --- A message --- */
+
+  /**
+   * @param {number} send
+   * @param {Scene} scene
+   */
+  _drawMessage(send, scene) {
     const { trace } = this;
-    const [from, to] = scene.step;
-    if (!scene.count) {
-      setChildren(
-        this.element,
-        this._head("Nothing has happened yet", "", false),
-        html(
-          "p",
-          {},
-          this.handlers.live ? "Press play to run the cluster." : "This trace is empty.",
-        ),
-        this.handlers.live
-          ? html(
-            "p",
-            {},
-            "Click a node to inspect or crash it. Click a link or a message in flight to inject a fault. Draw a line between nodes to partition the network.",
-          )
-          : null,
-      );
-      return;
-    }
-    const sends = [];
-    for (let seq = from; seq < to && sends.length < 6; seq += 1) {
-      if (trace.kind[seq] === "send" || trace.kind[seq] === "duplicate") sends.push(seq);
-    }
-    const cause = ["deliver", "drop"].includes(trace.kind[from]) ? trace.match[from] : -1;
-    const chip = (seq, text) =>
-      button({
-        text,
-        kind: "lk-chip",
-        title: `${trace.name(seq)}(${
-          messageFields(trace.data[seq]).map(([name, value]) => `${name}=${brief(value, 40)}`).join(
-            ", ",
-          )
-        })`,
-        onclick: () => this.handlers.onmessage(seq),
-      });
+    const canInjectFault = this.isLive && trace.world(scene.count).flying.has(send);
+    const fields = messageFields(trace.data[send])
+      .map(([name, value]) => [name, clip(repr(value), MAX_FIELD_LENGTH)]);
     setChildren(
       this.element,
-      this._head(
-        `At ${formatSeconds(trace.time[to - 1])}`,
-        `event ${to} of ${trace.length}`,
-        false,
-      ),
-      html(
-        "p",
-        {},
-        describeStep(trace, scene.step) || describeEvent(trace, to - 1) || "a timer is set",
-      ),
-      html(
-        "div",
-        { class: "lk-row" },
-        cause >= 0 ? chip(cause, `${trace.name(cause)} from ${trace.node[cause]}`) : null,
-        sends.map((seq) => chip(seq, `${trace.name(seq)} to ${trace.peer[seq]}`)),
-      ),
+      this._closableHeader(trace.name(send), `${trace.node[send]} → ${trace.peer[send]}`),
+      canInjectFault && messageFaultControls(this.player, trace.id[send]),
+      definitionList(fields, "lk-fields"),
+      definitionList(messageHistory(trace, send, scene.count)),
+      html("div", { class: "lk-row" }, this._messageButtons(send)),
     );
   }
+
+  /** @param {number} send */
+  _messageButtons(send) {
+    const { trace, player } = this;
+    const from = trace.node[send];
+    const to = trace.peer[send];
+    const arrival = trace.match[send];
+
+    const buttons = [button({
+      text: `Next on ${from} → ${to}`,
+      title: "Step by the messages of this link",
+      onclick: () => this._stepByLink(from, to),
+    })];
+    if (trace.nodes.includes(from) && trace.nodes.includes(to)) {
+      buttons.push(button({
+        text: "The link",
+        title: `Inject a fault into ${from} – ${to}`,
+        onclick: () => player.select({ type: "link", id: `${from}>${to}` }),
+      }));
+    }
+    buttons.push(button({ text: "Go to when it was sent", onclick: () => player.goTo(send) }));
+    if (arrival >= 0) {
+      const text = trace.kind[arrival] === "drop"
+        ? "Go to when it was lost"
+        : "Go to when it arrived";
+      buttons.push(button({ text, onclick: () => player.goTo(arrival) }));
+    }
+    return buttons;
+  }
+
+  /* --- No selection --- */
+
+  _drawIntroduction() {
+    let paragraphs = ["This trace is empty."];
+    if (this.isLive) {
+      paragraphs = [
+        "Press play to run the cluster.",
+        "Click a node to inspect or crash it. Click a link or a message in flight to inject a fault. " +
+        "Draw a line between nodes to partition the network.",
+      ];
+    }
+    const content = paragraphs.map((text) => html("p", {}, text));
+    setChildren(this.element, header("Nothing has happened yet", ""), content);
+  }
+
+  /** @param {Scene} scene */
+  _drawStep({ step }) {
+    const { trace } = this;
+    const [first, end] = step;
+
+    const messageButtons = [];
+    const isArrival = trace.kind[first] === "deliver" || trace.kind[first] === "drop";
+    const received = isArrival ? trace.match[first] : -1;
+    if (received >= 0) {
+      messageButtons.push(this._messageChip(received, `from ${trace.node[received]}`));
+    }
+
+    const sends = [];
+    for (let seq = first; seq < end && sends.length < MAX_SENT_MESSAGES; seq += 1) {
+      if (trace.kind[seq] === "send" || trace.kind[seq] === "duplicate") sends.push(seq);
+    }
+    for (const send of sends) {
+      messageButtons.push(this._messageChip(send, `to ${trace.peer[send]}`));
+    }
+
+    const description = describeStep(trace, step) || describeEvent(trace, end - 1) ||
+      "a timer is set";
+    setChildren(
+      this.element,
+      header(`At ${formatSeconds(trace.time[end - 1])}`, `event ${end} of ${trace.length}`),
+      html("p", {}, description),
+      html("div", { class: "lk-row" }, messageButtons),
+    );
+  }
+
+  /**
+   * Create a small button that selects a message.
+   * @param {number} send
+   * @param {string} otherParty Such as "to n2".
+   */
+  _messageChip(send, otherParty) {
+    const type = this.trace.name(send);
+    const fields = messageFields(this.trace.data[send])
+      .map(([name, value]) => `${name}=${brief(value, MAX_TOOLTIP_FIELD_LENGTH)}`);
+    return button({
+      text: `${type} ${otherParty}`,
+      kind: "lk-chip",
+      title: `${type}(${fields.join(", ")})`,
+      onclick: () => this.player.select({ type: "message", id: send }),
+    });
+  }
+}
+
+/**
+ * @param {string} title
+ * @param {string} subtitle
+ * @param {Child} [extra]
+ */
+function header(title, subtitle, extra) {
+  return html("header", {}, html("b", {}, title), html("span", {}, subtitle), extra);
+}
+
+/**
+ * @param {string[][]} rows Pairs of a name and a value.
+ * @param {string} [className]
+ */
+function definitionList(rows, className) {
+  const entries = rows.map(([name, value]) => [html("dt", {}, name), html("dd", {}, value)]);
+  return html("dl", { class: className }, entries);
+}
+
+/** @param {SceneNode} node */
+function nodeStatus(node) {
+  if (node.look === "down") return "crashed";
+  if (node.look === "new") return "not started";
+  if (node.paused) return "paused";
+  return node.role ?? "up";
+}
+
+/** @param {SceneNode} node */
+function errorBox({ error }) {
+  if (!error) return null;
+  const content = [html("b", {}, error.error), html("div", {}, error.where)];
+  return html("div", { class: "lk-error", role: "alert" }, content);
+}
+
+/**
+ * Return a row for each attribute, followed by those of the other facts that apply.
+ * @param {SceneNode} node
+ * @param {Scene} scene
+ * @returns {NodeRow[]}
+ */
+function nodeRows(node, scene) {
+  const attributes = Object.entries(node.attributes).map(([name, value]) => ({
+    name,
+    text: repr(value),
+    isAttribute: true,
+    hasChanged: node.changed.has(name),
+  }));
+
+  const { disk, clock, slow, faulty, note } = node.record;
+  const diskEntries = Object.entries(disk)
+    .filter(([, value]) => value !== null)
+    .map(([key, value]) => `${key}=${repr(value)}`);
+  const facts = [
+    { name: "timers", text: describeTimers(node, scene) },
+    { name: "on disk", text: diskEntries.join("  ") },
+    { name: "clock", text: clock ? repr(clock) : "" },
+    { name: "slow", text: slow ? `${repr(slow)} s per event` : "" },
+    { name: "disk settings", text: faulty ? repr(faulty) : "" },
+    { name: "last note", text: note?.text },
+  ];
+  return [...attributes, ...facts.filter(({ text }) => text)];
+}
+
+/**
+ * @param {SceneNode} node
+ * @param {Scene} scene
+ */
+function describeTimers(node, scene) {
+  return Object.values(node.record.timers)
+    .slice(0, MAX_TIMERS)
+    .map(({ name, due }) => `${name} in ${formatSeconds(Math.max(0, due - scene.time), 2)}`)
+    .join(", ");
+}
+
+/** @param {Values} settings */
+function describeLinkSettings(settings) {
+  const activeSettings = Object.entries(settings)
+    .filter(([name, value]) => value && name !== "one_way")
+    .map(([name, value]) => (value === true ? name : `${name} ${repr(value)}`));
+  return activeSettings.join(", ") || "default settings";
+}
+
+/**
+ * Return rows that say when a message was sent and what became of it. A loss is not revealed before
+ * it has happened.
+ * @param {Trace} trace
+ * @param {number} send
+ * @param {number} count The cursor's event count.
+ */
+function messageHistory(trace, send, count) {
+  const arrival = trace.match[send];
+  const hasEnded = arrival >= 0 && arrival < count;
+  const rows = [["sent", formatSeconds(trace.time[send])]];
+
+  if (trace.kind[arrival] === "deliver") {
+    const latency = formatSeconds(trace.time[arrival] - trace.time[send]);
+    const text = `${formatSeconds(trace.time[arrival])}, after ${latency}`;
+    rows.push([hasEnded ? "arrived" : "arrives", text]);
+  } else if (hasEnded) {
+    rows.push(["lost", `${formatSeconds(trace.time[arrival])}: ${whyLost(trace.data[arrival])}`]);
+  } else if (trace.due[send] != null) {
+    rows.push(["due", formatSeconds(trace.due[send])]);
+  }
+  if (trace.kind[send] === "duplicate") rows.push(["a copy", "created by the network"]);
+  return rows;
 }

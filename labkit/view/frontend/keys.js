@@ -1,143 +1,168 @@
-/* The keys of the player, as data: what is done, and what the help says. */
+/* The player's keyboard shortcuts. One table drives both the keys and their help. */
 import { html } from "./dom.js";
-import { closePopover, popover } from "./popover.js";
+import { closePopover, togglePopover } from "./popover.js";
 
-export const HELP =
+/** @import { Player } from "./player.js" */
+
+export const KEY_SUMMARY =
   "Space plays and pauses, the arrow keys step, N and P jump to the next and previous change, Home and End go to the start and to now. The question mark shows all keys.";
 
-/** @typedef {{keys: string[], shown: string, words: string, act: (player: any, event: KeyboardEvent) => void}} Key */
-/** @type {Key[]} */
-export const KEYS = [
-  { keys: [" "], shown: "Space", words: "play, pause", act: (player) => player.toggle() },
+/**
+ * @typedef {object} Shortcut
+ * @property {string[]} keys Values of `KeyboardEvent.key`, with letters in lower case.
+ * @property {string} label How the help writes the keys.
+ * @property {string} description
+ * @property {(player: Player, event: KeyboardEvent) => void} run
+ */
+
+/** @type {Shortcut[]} */
+const SHORTCUTS = [
+  { keys: [" "], label: "Space", description: "play, pause", run: (player) => player.togglePlay() },
   {
     keys: ["ArrowRight"],
-    shown: "→",
-    words: "step forward (with Shift: to the next notable change)",
-    act: (player, event) => (event.shiftKey ? player.jump(1) : player.step(1)),
+    label: "→",
+    description: "step forward (with Shift: to the next notable change)",
+    run: (player, event) => (event.shiftKey ? player.jump(1) : player.step(1)),
   },
   {
     keys: ["ArrowLeft"],
-    shown: "←",
-    words: "step back (with Shift: to the previous one)",
-    act: (player, event) => (event.shiftKey ? player.jump(-1) : player.step(-1)),
+    label: "←",
+    description: "step back (with Shift: to the previous one)",
+    run: (player, event) => (event.shiftKey ? player.jump(-1) : player.step(-1)),
   },
   {
     keys: ["e"],
-    shown: "E",
-    words: "step by events",
-    act: (player) => player.stepBy({ kind: "event" }),
+    label: "E",
+    description: "step by events",
+    run: (player) => player.stepBy({ kind: "event" }),
   },
   {
     keys: ["m"],
-    shown: "M",
-    words: "step by messages",
-    act: (player) => player.stepBy({ kind: "message" }),
+    label: "M",
+    description: "step by messages",
+    run: (player) => player.stepBy({ kind: "message" }),
   },
   {
     keys: ["n"],
-    shown: "N",
-    words: "next notable change: leader, fault, error, violation",
-    act: (player) => player.jump(1),
+    label: "N",
+    description: "next notable change: leader, fault, error, violation",
+    run: (player) => player.jump(1),
   },
-  { keys: ["p"], shown: "P", words: "previous notable change", act: (player) => player.jump(-1) },
+  {
+    keys: ["p"],
+    label: "P",
+    description: "previous notable change",
+    run: (player) => player.jump(-1),
+  },
   {
     keys: ["v"],
-    shown: "V",
-    words: "next violation (with Shift: the previous one)",
-    act: (player, event) => player.stepOnce({ kind: "violation" }, event.shiftKey ? -1 : 1),
+    label: "V",
+    description: "next violation (with Shift: the previous one)",
+    run: (player, event) => player.stepOnce({ kind: "violation" }, event.shiftKey ? -1 : 1),
   },
   {
     keys: ["b"],
-    shown: "B",
-    words: "bookmarks: name this moment, or go to one",
-    act: (player) => player.bookmarks.open(),
+    label: "B",
+    description: "bookmarks: name this moment, or go to one",
+    run: (player) => player.bookmarks.openDialog(),
   },
   {
     keys: ["]"],
-    shown: "]",
-    words: "next bookmark",
-    act: (player) => player.stepOnce({ kind: "bookmark" }, 1),
+    label: "]",
+    description: "next bookmark",
+    run: (player) => player.stepOnce({ kind: "bookmark" }, 1),
   },
   {
     keys: ["["],
-    shown: "[",
-    words: "previous bookmark",
-    act: (player) => player.stepOnce({ kind: "bookmark" }, -1),
+    label: "[",
+    description: "previous bookmark",
+    run: (player) => player.stepOnce({ kind: "bookmark" }, -1),
   },
   {
     keys: ["Home"],
-    shown: "Home",
-    words: "the start",
-    act: (player) => {
+    label: "Home",
+    description: "the start",
+    run: (player) => {
       player.pause();
       player.seek(0, 0);
     },
   },
   {
     keys: ["End", "l"],
-    shown: "End, L",
-    words: "now, or the end",
-    act: (player) => player.goNow(),
+    label: "End, L",
+    description: "now, or the end",
+    run: (player) => player.goNow(),
   },
-  { keys: ["+", "="], shown: "+", words: "faster", act: (player) => player.controls.faster(1) },
-  { keys: ["-"], shown: "−", words: "slower", act: (player) => player.controls.faster(-1) },
+  {
+    keys: ["+", "="],
+    label: "+",
+    description: "faster",
+    run: (player) => player.controls.changePace(1),
+  },
+  {
+    keys: ["-"],
+    label: "−",
+    description: "slower",
+    run: (player) => player.controls.changePace(-1),
+  },
   {
     keys: ["r"],
-    shown: "R",
-    words: "next run, if there are several",
-    act: (player) => player.runs?.next(),
+    label: "R",
+    description: "next run, if there are several",
+    run: (player) => player.runs?.next(),
   },
   {
     keys: ["c"],
-    shown: "C",
-    words: "in the space-time diagram: the causal past and future of the current event",
-    act: (player) => {
-      if (!player.frame.light()) player.tell("The space-time diagram is not shown");
+    label: "C",
+    description: "in the space-time diagram: the causal past and future of the current event",
+    run: (player) => {
+      if (!player.frame.toggleCauses()) player.announce("The space-time diagram is not shown");
     },
   },
   {
     keys: ["f"],
-    shown: "F",
-    words: "go to the fault buttons of the selection",
-    act: (player) => player.controls.toFaults(),
+    label: "F",
+    description: "go to the fault buttons of the selection",
+    run: (player) => player.controls.focusFaultButtons(),
   },
-  { keys: ["?"], shown: "?", words: "these keys", act: (player) => showKeys(player.root) },
+  { keys: ["?"], label: "?", description: "these keys", run: (player) => showKeyHelp(player.root) },
   {
     keys: ["Escape"],
-    shown: "Esc",
-    words: "close, or clear the selection",
-    act: (player) => {
-      if (!closePopover(player.root)) player.escape();
+    label: "Esc",
+    description: "close, or clear the selection",
+    run: (player) => {
+      if (!closePopover(player.root)) player.dismiss();
     },
   },
 ];
 
-/** @param {HTMLElement} root */
-export function showKeys(root) {
-  popover(
-    root,
-    "keys",
-    "Keys",
-    html(
-      "dl",
-      { class: "lk-keys" },
-      KEYS.map((
-        { shown, words },
-      ) => [html("dt", {}, html("kbd", {}, shown)), html("dd", {}, words)]),
-    ),
-  );
+/** @param {HTMLElement} root The player's root element. */
+export function showKeyHelp(root) {
+  const rows = SHORTCUTS.map(({ label, description }) => [
+    html("dt", {}, html("kbd", {}, label)),
+    html("dd", {}, description),
+  ]);
+  const content = html("dl", { class: "lk-keys" }, rows);
+  togglePopover(root, { name: "keys", title: "Keys", content });
 }
 
-/** @param {any} player @param {KeyboardEvent} event */
-export function press(player, event) {
+/**
+ * @param {Player} player
+ * @param {KeyboardEvent} event
+ */
+export function handleKey(player, event) {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
+  // The notebook must not see the key, because it has single-letter shortcuts of its own.
   event.stopPropagation();
-  const tag = /** @type {HTMLElement} */ (event.target).tagName;
-  if (/^(SELECT|INPUT)$/.test(tag) && event.key !== "Escape") return;
-  if (event.key === " " && tag === "BUTTON") return;
-  const pressed = event.key.length === 1 ? event.key.toLowerCase() : event.key;
-  const found = KEYS.find(({ keys }) => keys.includes(pressed));
-  if (!found) return;
+
+  // Form controls keep the keys that they need.
+  const { tagName } = /** @type {HTMLElement} */ (event.target);
+  if ((tagName === "SELECT" || tagName === "INPUT") && event.key !== "Escape") return;
+  if (tagName === "BUTTON" && event.key === " ") return;
+
+  const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
+  const shortcut = SHORTCUTS.find(({ keys }) => keys.includes(key));
+  if (!shortcut) return;
   event.preventDefault();
-  found.act(player, event);
+  shortcut.run(player, event);
 }

@@ -1,132 +1,186 @@
-/* What messages say, as labels that fly with them. Only the messages that the story is about have one. */
-import { setAttribute, svg } from "./dom.js";
+/* The labels that fly with messages and say what they contain. Only those in the story have one. */
+import { classes, setAttribute, setText, svg } from "./dom.js";
+import { direction, formatPoint } from "./layout.js";
+import { clamp } from "./numbers.js";
 import { clip, textWidth } from "./words.js";
 
-const HIGH = 27;
-const LETTER = 7.9; /* pixels of a letter */
-const SCALES = [[20, 0.7], [
-  34,
-  0.85,
-]]; /* how large a label is among nodes of less than this radius */
-const LONGEST = 26; /* letters */
-const CLEAR_OF_NODES = 18; /* pixels: votes and a crown stand around a node */
-const CLEAR = 4; /* pixels between two labels */
+/** @import { Geometry } from "./layout.js" */
+/** @import { Emphasis, Flight, Glyph, Point } from "./types.d.ts" */
 
-/** @typedef {{x: number, y: number, half: number, scale: number}} Box  a label's middle, and half its width */
+const MAX_TEXT_LENGTH = 26;
+/** A lost message's label stops at this fraction of the way, so that it does not seem to arrive. */
+const MAX_LOST_PROGRESS = 0.9;
+
+// In pixels.
+const HEIGHT = 27;
+const LETTER_WIDTH = 7.9;
+const PADDING = 24;
+/** The distance from a node, which leaves room for its votes and its crown. */
+const NODE_CLEARANCE = 18;
+/** The distance between two labels. */
+const LABEL_CLEARANCE = 4;
+
+/**
+ * A label's centre and size. `halfWidth` includes the scale.
+ * @typedef {{x: number, y: number, halfWidth: number, scale: number}} Box
+ */
 
 export class Labels {
+  /** @type {Map<number, SVGGElement>} The visible labels, by the seq of the message's send. */
+  _elements = new Map();
+
   /** @param {SVGElement} layer */
   constructor(layer) {
     this.layer = layer;
-    /** @type {Map<number, any>} seq of the send -> its element */
-    this.shown = new Map();
   }
 
-  /** @param {import("./types.d.ts").Flight[]} flights @param {Map<number, string>} words  seq of a send -> what it says
-   * @param {Map<string, import("./layout.js").Point>} at @param {number} r @param
-   *   {Map<string, import("./types.d.ts").Glyph>} glyphs
-   * @param {{width: number, height: number}} size @param {boolean} reducedMotion
-   * @returns {Set<number>} the messages that have a label now */
-  draw(flights, words, at, r, glyphs, size, reducedMotion) {
-    const candidates = flights.filter(({ seq, from, to }) =>
-      words.has(seq) && from !== to && at.has(from) && at.has(to)
-    );
-    /** @type {Box[]} */
-    const taken = [];
-    const said = new Set();
-    const now = new Set();
-    const first = (flight) => Number(this.shown.has(flight.seq)); /* who has a label keeps it */
-    for (const flight of candidates.sort((a, b) => first(b) - first(a) || a.seq - b.seq)) {
-      const text = clip(words.get(flight.seq), LONGEST);
-      const key = `${flight.from} ${text}`;
-      if (said.has(key)) continue;
-      const box = this._place(flight, text, at, r, size, reducedMotion);
-      if (
-        !box || [...at.values()].some((node) => onNode(box, node, r)) ||
-        taken.some((other) => covers(other, box))
-      ) {
-        continue;
-      }
-      said.add(key);
-      taken.push(box);
-      now.add(flight.seq);
+  /**
+   * Show each label that covers neither a node nor another label.
+   * @param {Flight[]} flights
+   * @param {Map<number, string>} texts By the seq of the send.
+   * @param {Geometry} geometry
+   * @param {Emphasis} emphasis
+   * @returns {Set<number>} The sends whose labels are shown.
+   */
+  draw(flights, texts, geometry, { glyphs, reducedMotion }) {
+    const { centres, radius } = geometry;
+    const candidates = flights
+      .filter(({ seq, from, to }) =>
+        texts.has(seq) && from !== to && centres.has(from) && centres.has(to)
+      )
+      .sort((a, b) => a.seq - b.seq);
+    // Labels that are visible already are placed first, so that they do not flicker.
+    const visible = candidates.filter(({ seq }) => this._elements.has(seq));
+    const others = candidates.filter(({ seq }) => !this._elements.has(seq));
+
+    /** @type {Map<number, Box>} */
+    const boxes = new Map();
+    const sendersAndTexts = new Set();
+    for (const flight of [...visible, ...others]) {
+      const text = clip(texts.get(flight.seq), MAX_TEXT_LENGTH);
+      const senderAndText = `${flight.from} ${text}`;
+      if (sendersAndTexts.has(senderAndText)) continue; // A broadcast needs only one label.
+
+      const box = placeLabel(flight, text, geometry, reducedMotion);
+      if (!box) continue;
+      if ([...centres.values()].some((centre) => coversNode(box, centre, radius))) continue;
+      if ([...boxes.values()].some((other) => overlap(box, other))) continue;
+
+      sendersAndTexts.add(senderAndText);
+      boxes.set(flight.seq, box);
       this._show(flight, text, box, glyphs.get(flight.name));
     }
-    for (const [seq, element] of this.shown) {
-      if (now.has(seq)) continue;
+
+    for (const [seq, element] of this._elements) {
+      if (boxes.has(seq)) continue;
       element.remove();
-      this.shown.delete(seq);
+      this._elements.delete(seq);
     }
-    return now;
+    return new Set(boxes.keys());
   }
 
-  /** On the way from one node to the other, and never on one of them. */
-  _place({ from, to, progress, lost }, text, at, r, { width, height }, reducedMotion) {
-    const [a, b] = [at.get(from), at.get(to)];
-    const scale = SCALES.find(([radius]) => r < radius)?.[1] ?? 1;
-    const half = scale * (textWidth(text) * LETTER + 24) / 2;
-    const length = Math.hypot(b.x - a.x, b.y - a.y) || 1;
-    const [ux, uy] = [(b.x - a.x) / length, (b.y - a.y) / length];
-    const reach = Math.min(
-      half / Math.max(Math.abs(ux), 1e-6),
-      scale * HIGH / 2 / Math.max(Math.abs(uy), 1e-6),
-    );
-    const edge = r + Math.min(CLEAR_OF_NODES, r * 0.5) + reach;
-    if (2 * edge > length) return null;
-    const along = edge +
-      (length - 2 * edge) * (reducedMotion ? 0.5 : lost ? Math.min(progress, 0.9) : progress);
-    const kept = (value, most, margin) => Math.min(Math.max(value, margin + 2), most - margin - 2);
-    return {
-      x: kept(a.x + ux * along, width, half),
-      y: kept(a.y + uy * along, height, HIGH / 2),
-      half,
-      scale,
-    };
-  }
+  /**
+   * @param {Flight} flight
+   * @param {string} text
+   * @param {Box} box
+   * @param {Glyph | undefined} glyph
+   */
+  _show({ seq, lost, fading }, text, { x, y, halfWidth, scale }, glyph) {
+    if (!this._elements.has(seq)) this._create(seq);
+    const element = this._elements.get(seq);
+    const [background, textElement] = element.children;
 
-  /** @param {import("./types.d.ts").Flight} flight @param {string} text @param {Box} box @param
-   * {import("./types.d.ts").Glyph} glyph */
-  _show({ seq, lost, fading }, text, { x, y, half, scale }, glyph) {
-    let element = this.shown.get(seq);
-    if (!element) {
-      element = svg(
-        "g",
-        { "data-seq": seq },
-        svg("rect", { height: HIGH, y: -HIGH / 2, rx: HIGH / 2 }),
-        svg("text", { dy: "0.35em" }),
-      );
-      this.shown.set(seq, element);
-      this.layer.append(element);
-    }
-    setAttribute(
-      element,
-      "class",
-      `lk-label lk-${glyph?.color ?? "ink"}${glyph?.hollow ? " lk-reply" : ""}${
-        lost ? " lk-lost" : ""
-      }`,
+    const colorClass = `lk-${glyph?.color ?? "ink"}`;
+    const labelClasses = classes(
+      "lk-label",
+      colorClass,
+      glyph?.hollow && "lk-reply",
+      lost && "lk-lost",
     );
-    setAttribute(
-      element,
-      "transform",
-      `translate(${x.toFixed(1)} ${y.toFixed(1)}) scale(${scale})`,
-    );
+    setAttribute(element, "class", labelClasses);
+    setAttribute(element, "transform", `translate(${formatPoint(x, y)}) scale(${scale})`);
     setAttribute(element, "opacity", (1 - fading).toFixed(2));
-    setAttribute(element.firstChild, "x", (-half / scale).toFixed(1));
-    setAttribute(element.firstChild, "width", (2 * half / scale).toFixed(1));
-    if (element.lastChild.textContent !== text) element.lastChild.textContent = text;
+    setAttribute(background, "x", (-halfWidth / scale).toFixed(1));
+    setAttribute(background, "width", (2 * halfWidth / scale).toFixed(1));
+    setText(textElement, text);
+  }
+
+  /** @param {number} seq */
+  _create(seq) {
+    const element = svg(
+      "g",
+      { "data-seq": seq },
+      svg("rect", { height: HEIGHT, y: -HEIGHT / 2, rx: HEIGHT / 2 }),
+      svg("text", { dy: "0.35em" }),
+    );
+    this._elements.set(seq, element);
+    this.layer.append(element);
   }
 }
 
-/** @param {Box} box @param {import("./layout.js").Point} node @param {number} r */
-function onNode({ x, y, half, scale }, node, r) {
-  const [dx, dy] = [
-    Math.max(0, Math.abs(node.x - x) - half),
-    Math.max(0, Math.abs(node.y - y) - (scale * HIGH) / 2),
-  ];
-  return Math.hypot(dx, dy) < r + 2;
+/**
+ * Return the scale of labels, which are smaller among small nodes.
+ * @param {number} nodeRadius
+ */
+function labelScale(nodeRadius) {
+  if (nodeRadius < 20) return 0.7;
+  if (nodeRadius < 34) return 0.85;
+  return 1;
 }
 
-/** @param {Box} a @param {Box} b */
-function covers(a, b) {
-  return Math.abs(a.x - b.x) < a.half + b.half + CLEAR && Math.abs(a.y - b.y) < HIGH + CLEAR;
+/**
+ * Place a label between its message's sender and receiver, clear of both.
+ * @param {Flight} flight
+ * @param {string} text
+ * @param {Geometry} geometry
+ * @param {boolean} reducedMotion
+ * @returns {Box | null} Null if the two are too close together.
+ */
+function placeLabel(flight, text, { size, centres, radius }, reducedMotion) {
+  const sender = centres.get(flight.from);
+  const { length, ux, uy } = direction(sender, centres.get(flight.to));
+  const scale = labelScale(radius);
+  const halfWidth = scale * (textWidth(text) * LETTER_WIDTH + PADDING) / 2;
+  const halfHeight = scale * HEIGHT / 2;
+
+  // The distance from the label's centre to its edge, in the direction of flight.
+  const extent = Math.min(halfWidth / Math.abs(ux), halfHeight / Math.abs(uy));
+  const inset = radius + Math.min(NODE_CLEARANCE, radius * 0.5) + extent;
+  if (2 * inset > length) return null;
+
+  let { progress } = flight;
+  if (reducedMotion) progress = 0.5;
+  else if (flight.lost) progress = Math.min(progress, MAX_LOST_PROGRESS);
+  const distance = inset + (length - 2 * inset) * progress;
+
+  const marginX = halfWidth + 2;
+  const marginY = HEIGHT / 2 + 2;
+  return {
+    x: clamp(sender.x + ux * distance, marginX, size.width - marginX),
+    y: clamp(sender.y + uy * distance, marginY, size.height - marginY),
+    halfWidth,
+    scale,
+  };
+}
+
+/**
+ * @param {Box} box
+ * @param {Point} node
+ * @param {number} radius
+ */
+function coversNode({ x, y, halfWidth, scale }, node, radius) {
+  const dx = Math.max(0, Math.abs(node.x - x) - halfWidth);
+  const dy = Math.max(0, Math.abs(node.y - y) - (scale * HEIGHT) / 2);
+  return Math.hypot(dx, dy) < radius + 2;
+}
+
+/**
+ * @param {Box} first
+ * @param {Box} second
+ */
+function overlap(first, second) {
+  const overlapsInX =
+    Math.abs(first.x - second.x) < first.halfWidth + second.halfWidth + LABEL_CLEARANCE;
+  const overlapsInY = Math.abs(first.y - second.y) < HEIGHT + LABEL_CLEARANCE;
+  return overlapsInX && overlapsInY;
 }

@@ -1,132 +1,224 @@
-/* Where nodes stand in a picture of a given size, and the shapes that enclose groups of them. */
+/* The geometry of the cluster picture: where nodes stand, the lanes between them, and hulls. */
 
-/** @typedef {{x: number, y: number}} Point */
+/** @import { Point, Position } from "./types.d.ts" */
 
-const LARGEST = 46; /* pixels of a node's radius */
-const SMALLEST = 8;
-const WIDE = 560; /* pixels of a picture that has room to spare */
+// All lengths are in pixels.
+const MAX_RADIUS = 46;
+const MIN_RADIUS = 8;
+/** A node with a larger radius has room for words below it, and gets wider margins. */
+export const LARGE_RADIUS = 26;
+/** A picture that is wider than this gets wider margins. */
+const WIDE_PICTURE = 560;
+/** The nodes' arrangement is stretched to at most this many times its height. */
+const MAX_ASPECT_RATIO = 1.9;
+const MIN_SCALE = 20;
+/** Clients stand in a column at this x. */
+const CLIENT_X = 34;
 
 /**
- * @param {[number, number][]} positions  in the square from -1 to 1
- * @param {number} width @param {number} height
- * @param {number} clients  how many clients need a place at the left
- * @returns {{places: Point[], clientPlaces: Point[], r: number, gap: number}} `gap`: the least distance between two
- *   nodes
+ * Where the nodes of a picture are, which is what its parts need to know in order to draw.
+ * @typedef {object} Geometry
+ * @property {{width: number, height: number}} size Of the picture.
+ * @property {Map<string, Point>} centres Of the nodes and clients.
+ * @property {number} radius Of a node.
  */
-export function place(positions, width, height, clients) {
-  const spare = width > WIDE;
-  const left = clients ? (spare ? 118 : 70) : 0;
-  /* Above a node stands a crown, below it what it carries. */
-  const frame = (r) => {
-    const [top, bottom, side] = r > 26
-      ? [r + 29, r + 38, r + (spare ? 48 : 22)]
-      : [r + 10, r + 18, r + 12];
-    const high = Math.max(20, (height - top - bottom) / 2);
-    const wide = Math.max(20, (width - left) / 2 - side);
-    return {
-      cx: left + (width - left) / 2,
-      cy: top + high,
-      sx: Math.min(wide, high * 1.9),
-      sy: high,
-    };
-  };
-  const closest = ({ sx, sy }) => {
-    let least = Infinity;
-    for (let i = 0; i < positions.length; i += 1) {
-      for (let j = i + 1; j < positions.length; j += 1) {
-        const [dx, dy] = [
-          (positions[i][0] - positions[j][0]) * sx,
-          (positions[i][1] - positions[j][1]) * sy,
-        ];
-        least = Math.min(least, Math.hypot(dx, dy));
-      }
-    }
-    return least;
-  };
-  let r = Math.min(LARGEST, Math.max(26, height / 9));
-  while (r > SMALLEST && closest(frame(r)) < r * (r > 26 ? 3.1 : 2.5)) r -= 1;
-  const found = frame(r);
-  return {
-    places: positions.map(([x, y]) => ({ x: found.cx + x * found.sx, y: found.cy + y * found.sy })),
-    clientPlaces: Array.from(
-      { length: clients },
-      (_, i) => ({ x: 34, y: (height * (i + 1)) / (clients + 1) }),
-    ),
-    r,
-    gap: closest(found),
-  };
-}
 
-/** The corners of the convex hull. @param {Point[]} points @returns {Point[]} */
-export function hull(points) {
-  const sorted = [...points].sort((a, b) => a.x - b.x || a.y - b.y);
-  const cross = (o, a, b) => (a.x - o.x) * (b.y - o.y) - (a.y - o.y) * (b.x - o.x);
-  const half = (list) => {
-    const chain = [];
-    for (const point of list) {
-      while (
-        chain.length > 1 && cross(chain[chain.length - 2], chain[chain.length - 1], point) <= 0
-      ) chain.pop();
-      chain.push(point);
-    }
-    return chain.slice(0, -1);
-  };
-  return sorted.length < 3 ? sorted : [...half(sorted), ...half(sorted.reverse())];
-}
+/**
+ * Maps positions between -1 and 1 to pixels.
+ * @typedef {{centreX: number, centreY: number, scaleX: number, scaleY: number}} Transform
+ */
 
-/** A rounded path at distance `margin` around a group. @param {Point[]} points @param {number} margin @returns
- * {string} */
-export function enclose(points, margin) {
-  const corners = hull(points);
-  if (corners.length === 1) {
-    const [{ x, y }] = corners;
-    return `M${x - margin} ${y}a${margin} ${margin} 0 1 1 ${
-      2 * margin
-    } 0a${margin} ${margin} 0 1 1 ${-2 * margin} 0Z`;
+/**
+ * Place the nodes and clients in a picture, and choose the largest radius at which the nodes are
+ * well apart.
+ * @param {Position[]} positions
+ * @param {{width: number, height: number}} size
+ * @param {number} clientCount
+ * @returns {{nodes: Point[], clients: Point[], radius: number, spacing: number}} `spacing` is the
+ *   smallest distance between the centres of two nodes.
+ */
+export function placeNodes(positions, size, clientCount) {
+  const hasClients = clientCount > 0;
+  let radius = Math.min(MAX_RADIUS, Math.max(LARGE_RADIUS, size.height / 9));
+  let transform = fitTransform(size, radius, hasClients);
+  while (radius > MIN_RADIUS && smallestDistance(positions, transform) < requiredSpacing(radius)) {
+    radius -= 1;
+    transform = fitTransform(size, radius, hasClients);
   }
-  const parts = corners.map((corner, i) => {
-    const next = corners[(i + 1) % corners.length];
-    const length = Math.hypot(next.x - corner.x, next.y - corner.y) || 1;
-    const [nx, ny] = [
-      ((next.y - corner.y) / length) * margin,
-      (-(next.x - corner.x) / length) * margin,
-    ];
-    return [corner.x + nx, corner.y + ny, next.x + nx, next.y + ny].map((value) =>
-      value.toFixed(1)
-    );
-  });
-  return `${
-    parts.map(([x1, y1, x2, y2], i) =>
-      `${i ? `A${margin} ${margin} 0 0 1 ${x1} ${y1}` : `M${x1} ${y1}`}L${x2} ${y2}`
-    )
-      .join("")
-  }A${margin} ${margin} 0 0 1 ${parts[0][0]} ${parts[0][1]}Z`;
+
+  const { centreX, centreY, scaleX, scaleY } = transform;
+  const nodes = positions.map(([x, y]) => ({ x: centreX + x * scaleX, y: centreY + y * scaleY }));
+  const clients = Array.from({ length: clientCount }, (_, i) => ({
+    x: CLIENT_X,
+    y: (size.height * (i + 1)) / (clientCount + 1),
+  }));
+  return { nodes, clients, radius, spacing: smallestDistance(positions, transform) };
 }
 
-/** Whether a point lies within the hull of a group. @param {Point} point @param {Point[]} group */
-export function within(point, group) {
-  const corners = hull(group);
-  return corners.length > 2 && corners.every((corner, i) => {
-    const next = corners[(i + 1) % corners.length];
-    return (next.x - corner.x) * (point.y - corner.y) -
-        (next.y - corner.y) * (point.x - corner.x) >= 0;
-  });
+/**
+ * Return how far apart the centres of two nodes must be.
+ * @param {number} radius
+ */
+function requiredSpacing(radius) {
+  return radius * (radius > LARGE_RADIUS ? 3.1 : 2.5);
 }
 
-/** The line from one node's edge to another's, a little to its right, so that the two directions do not cover each
- * other.
- * @param {Point} from @param {Point} to @param {number} r */
-export function lane(from, to, r) {
-  const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
-  const [ux, uy] = [(to.x - from.x) / length, (to.y - from.y) / length];
-  const edge = Math.min(r + (r > 19 ? 13 : 9), length * 0.4);
-  const side = Math.min(4, r * 0.2);
+/**
+ * Return the transform that fills the picture. Its margins leave room for a crown above a node, for
+ * blocks below it, and for the clients on the left.
+ * @param {{width: number, height: number}} size
+ * @param {number} radius
+ * @param {boolean} hasClients
+ * @returns {Transform}
+ */
+function fitTransform({ width, height }, radius, hasClients) {
+  const isWide = width > WIDE_PICTURE;
+  const clientColumnWidth = isWide ? 118 : 70;
+  const left = hasClients ? clientColumnWidth : 0;
+  let margin = { top: 10, bottom: 18, side: 12 };
+  if (radius > LARGE_RADIUS) margin = { top: 29, bottom: 38, side: isWide ? 48 : 22 };
+
+  const top = radius + margin.top;
+  const bottom = radius + margin.bottom;
+  const halfWidth = (width - left) / 2;
+  const scaleY = Math.max(MIN_SCALE, (height - top - bottom) / 2);
+  const widestScaleX = Math.max(MIN_SCALE, halfWidth - (radius + margin.side));
   return {
-    x1: from.x + ux * edge - uy * side,
-    y1: from.y + uy * edge + ux * side,
-    x2: to.x - ux * edge - uy * side,
-    y2: to.y - uy * edge + ux * side,
+    centreX: left + halfWidth,
+    centreY: top + scaleY,
+    scaleX: Math.min(widestScaleX, scaleY * MAX_ASPECT_RATIO),
+    scaleY,
+  };
+}
+
+/**
+ * @param {Position[]} positions
+ * @param {Transform} transform
+ */
+function smallestDistance(positions, { scaleX, scaleY }) {
+  let smallest = Infinity;
+  for (let i = 0; i < positions.length; i += 1) {
+    for (let j = i + 1; j < positions.length; j += 1) {
+      const dx = (positions[i][0] - positions[j][0]) * scaleX;
+      const dy = (positions[i][1] - positions[j][1]) * scaleY;
+      smallest = Math.min(smallest, Math.hypot(dx, dy));
+    }
+  }
+  return smallest;
+}
+
+/**
+ * Return the distance between two points, and the unit vector (ux, uy) from one to the other.
+ * @param {Point} from
+ * @param {Point} to
+ */
+export function direction(from, to) {
+  const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
+  return { length, ux: (to.x - from.x) / length, uy: (to.y - from.y) / length };
+}
+
+/**
+ * Return the line along which messages fly between two nodes, with its unit vector (ux, uy). It is
+ * shifted a little to its right, so that the two directions do not overlap.
+ * @param {Point} from
+ * @param {Point} to
+ * @param {number} radius Of the nodes.
+ */
+export function lane(from, to, radius) {
+  const { length, ux, uy } = direction(from, to);
+  const clearance = radius > 19 ? 13 : 9;
+  const inset = Math.min(radius + clearance, length * 0.4);
+  const shift = Math.min(4, radius * 0.2);
+  return {
+    x1: from.x + ux * inset - uy * shift,
+    y1: from.y + uy * inset + ux * shift,
+    x2: to.x - ux * inset - uy * shift,
+    y2: to.y - uy * inset + ux * shift,
     ux,
     uy,
   };
+}
+
+/**
+ * Return the cross product of the vectors from `origin` to `a` and to `b`. Its sign says on which
+ * side of the line through `origin` and `a` the point `b` lies.
+ * @param {Point} origin
+ * @param {Point} a
+ * @param {Point} b
+ */
+export function cross(origin, a, b) {
+  return (a.x - origin.x) * (b.y - origin.y) - (a.y - origin.y) * (b.x - origin.x);
+}
+
+/**
+ * Return the corners of the convex hull, by Andrew's monotone chain algorithm.
+ * @param {Point[]} points
+ */
+function convexHull(points) {
+  const sorted = [...points].sort((a, b) => a.x - b.x || a.y - b.y);
+  if (sorted.length < 3) return sorted;
+  return [...halfHull(sorted), ...halfHull([...sorted].reverse())];
+}
+
+/**
+ * Return one side of the hull, without its last corner, which begins the other side.
+ * @param {Point[]} sortedPoints
+ */
+function halfHull(sortedPoints) {
+  /** @type {Point[]} */
+  const chain = [];
+  for (const point of sortedPoints) {
+    while (chain.length > 1 && cross(chain.at(-2), chain.at(-1), point) <= 0) chain.pop();
+    chain.push(point);
+  }
+  return chain.slice(0, -1);
+}
+
+/**
+ * Return whether a point lies within the convex hull of a group.
+ * @param {Point} point
+ * @param {Point[]} group
+ */
+export function isWithinHull(point, group) {
+  const corners = convexHull(group);
+  if (corners.length < 3) return false;
+  return corners.every((corner, i) => cross(corner, corners[(i + 1) % corners.length], point) >= 0);
+}
+
+/**
+ * Return an SVG path that runs around a group at a constant distance from its convex hull.
+ * @param {Point[]} points
+ * @param {number} margin
+ */
+export function hullPath(points, margin) {
+  const corners = convexHull(points);
+  if (corners.length === 1) {
+    const [{ x, y }] = corners;
+    const halfCircle = `a${margin} ${margin} 0 1 1`;
+    return `M${x - margin} ${y}${halfCircle} ${2 * margin} 0${halfCircle} ${-2 * margin} 0Z`;
+  }
+
+  // Each edge of the hull is moved outwards, and an arc joins it to the next.
+  const edges = corners.map((corner, i) => {
+    const next = corners[(i + 1) % corners.length];
+    const { ux, uy } = direction(corner, next);
+    return {
+      start: formatPoint(corner.x + uy * margin, corner.y - ux * margin),
+      end: formatPoint(next.x + uy * margin, next.y - ux * margin),
+    };
+  });
+  const segments = edges.map(({ end }, i) => {
+    const next = edges[(i + 1) % edges.length];
+    return `L${end}A${margin} ${margin} 0 0 1 ${next.start}`;
+  });
+  return `M${edges[0].start}${segments.join("")}Z`;
+}
+
+/**
+ * Format coordinates for an SVG path or transform.
+ * @param {number} x
+ * @param {number} y
+ */
+export function formatPoint(x, y) {
+  return `${x.toFixed(1)} ${y.toFixed(1)}`;
 }

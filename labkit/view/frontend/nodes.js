@@ -1,29 +1,302 @@
-/* One node of the picture: its role by shape and word, its term, its timer's arc, its note, its badge. */
-import { setAttribute, setText, svg } from "./dom.js";
-import { CarryShape, holds } from "./carry.js";
-import { brief, clip, textWidth } from "./words.js";
+/* One node of the picture: its circle, name, status, timer, votes and badge. */
+import { Bubble } from "./bubble.js";
+import { CarryShape, isFilled } from "./carry.js";
+import { classes, setAttribute, setText, svg } from "./dom.js";
+import { CROWN_PATH } from "./glyphs.js";
+import { formatPoint, LARGE_RADIUS } from "./layout.js";
+import { brief, formatSeconds, textWidth } from "./words.js";
 
-const CROWN = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z";
-const INSIDE =
-  11; /* letters of a watched state that fit into a node; a longer text stands below it */
+/** @import { Appearance } from "./colours.js" */
+/** @import { Carry, Point, SceneNode, Tally } from "./types.d.ts" */
 
-/** A piece of a circle, clockwise from the top. @param {number} r @param {number} from @param {number} to parts of a
- * turn */
-function arcPath(r, from, to) {
-  const point = (part) =>
-    `${(r * Math.sin(2 * Math.PI * part)).toFixed(2)} ${
-      (-r * Math.cos(2 * Math.PI * part)).toFixed(2)
-    }`;
-  return `M${point(from)}A${r} ${r} 0 ${to - from > 0.5 ? 1 : 0} 1 ${point(to)}`;
+/** A node with a smaller radius, in pixels, shows only its name: no status and no timer. */
+const MIN_RADIUS_FOR_DETAILS = 20;
+
+// A watched text goes inside the node if it is short enough and the node large enough. Otherwise
+// it goes below.
+const MAX_LETTERS_INSIDE = 11;
+const RADIUS_PER_LETTER = 2.9;
+
+/** The average width of a letter, relative to the font size. */
+const LETTER_ASPECT = 0.57;
+// Text that would be smaller than this, in pixels, is omitted.
+const MIN_NAME_SIZE = 7.5;
+const MIN_DETAIL_SIZE = 8.4;
+
+// A timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full turn as one arc.
+const MIN_ARC = 0.004;
+const MAX_ARC = 0.9999;
+
+/**
+ * What the picture knows about a node besides its state.
+ * @typedef {object} NodeContext
+ * @property {boolean} isSelected
+ * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
+ * @property {boolean} isMarked Whether the violation is about it.
+ * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
+ * @property {string | undefined} pendingText Such as "crashing…".
+ * @property {string} sideLetter Its side of the partition, if the sides' hulls overlap.
+ * @property {Tally | undefined} tally Its votes, if it is collecting any.
+ * @property {number} voterCount
+ * @property {string | undefined} votedFor
+ * @property {Appearance} appearance
+ * @property {Carry | undefined} carry
+ */
+
+export class NodeShape {
+  radius = 0;
+  /** The width available to the text and blocks below the node. */
+  width = 0;
+  /** How far below the node's centre the blocks may reach. */
+  depth = 0;
+  _votesKey = "";
+
+  /**
+   * @param {string} id
+   * @param {(id: string) => void} onactivate Called for a click or the Enter key.
+   */
+  constructor(id, onactivate) {
+    this.id = id;
+    this.tooltip = svg("title");
+    this.focusRing = svg("circle", { class: "lk-focus" });
+    this.timerArc = svg("path", { class: "lk-arc", fill: "none" });
+    this.voteRing = svg("g", { class: "lk-pips" });
+    this.circle = svg("circle", { class: "lk-ring" });
+    this.crown = svg("path", { class: "lk-crown", d: CROWN_PATH });
+    this.cross = svg("path", { class: "lk-cross" });
+    this.name = svg("text", { class: "lk-name", dy: "0.35em" });
+    this.detailLines = [
+      svg("text", { class: "lk-sub", dy: "0.35em" }),
+      svg("text", { class: "lk-third", dy: "0.35em" }),
+    ];
+    this.carry = new CarryShape();
+    this.textBelow = svg("text", { class: "lk-state", dy: "0.35em" });
+    this.badgeCircle = svg("circle", { r: 8 });
+    this.badgeText = svg("text", { dy: "0.35em" });
+    this.badge = svg("g", { class: "lk-badge" }, this.badgeCircle, this.badgeText);
+    this.checkMark = svg(
+      "g",
+      { class: "lk-tick" },
+      svg("circle", { r: 8 }),
+      svg("path", { d: "M-4 0l3 3l5 -6" }),
+    );
+    this.bubble = new Bubble();
+
+    this.body = svg(
+      "g",
+      { class: "lk-node", tabindex: 0, role: "button", "data-node": id },
+      [this.tooltip, this.focusRing, this.timerArc, this.voteRing],
+      [this.circle, this.crown, this.cross, this.name, this.detailLines],
+      [this.carry.element, this.textBelow, this.badge, this.checkMark],
+    );
+    this.body.addEventListener("click", (event) => {
+      event.stopPropagation();
+      onactivate(id);
+    });
+    this.body.addEventListener("keydown", (event) => {
+      if (event.key !== "Enter") return;
+      event.preventDefault();
+      onactivate(id);
+    });
+  }
+
+  /** @param {{centre: Point, radius: number, width: number, depth: number}} placement */
+  place({ centre, radius, width, depth }) {
+    this.radius = radius;
+    this.width = width;
+    this.depth = depth;
+    setAttribute(this.body, "transform", `translate(${formatPoint(centre.x, centre.y)})`);
+    setAttribute(this.circle, "r", radius);
+    setAttribute(this.focusRing, "r", radius + 8);
+
+    const arm = radius * 0.72;
+    setAttribute(this.cross, "d", `M${-arm} ${-arm}L${arm} ${arm}M${arm} ${-arm}L${-arm} ${arm}`);
+    const crownScale = (radius / 30 + 0.1).toFixed(2);
+    setAttribute(this.crown, "transform", `translate(0 ${-radius - 2}) scale(${crownScale})`);
+    const corner = radius * 0.78;
+    setAttribute(this.badge, "transform", `translate(${formatPoint(corner, -corner)})`);
+    setAttribute(this.checkMark, "transform", `translate(${formatPoint(-corner, -corner)})`);
+  }
+
+  /**
+   * @param {SceneNode} node
+   * @param {NodeContext} context
+   */
+  draw(node, context) {
+    this.body.style.display = node.record.member ? "" : "none";
+    setAttribute(this.body, "class", nodeClasses(node, context));
+    setAttribute(this.body, "data-colour", context.appearance.colour ?? "");
+
+    const status = statusOf(node, context);
+    this._drawDescriptions(node, context, status);
+    this._drawTimer(node, context);
+    this._drawVotes(context);
+    this._drawContents(node, context, status);
+    this._drawBadge(node, context);
+  }
+
+  /**
+   * Set the tooltip and the text for screen readers.
+   * @param {SceneNode} node
+   * @param {NodeContext} context
+   * @param {string} status
+   */
+  _drawDescriptions(node, { pendingText, tally, votedFor, appearance }, status) {
+    const description = describeNode(node);
+    const extra = pendingText || tally || votedFor ? status : appearance.text;
+    setAttribute(this.body, "aria-label", extra ? `${description}, ${extra}` : description);
+
+    const { timer } = node;
+    const timerLine = timer ? `\n${timer.name} in ${formatSeconds(timer.left)}` : "";
+    setText(this.tooltip, description + timerLine);
+  }
+
+  /**
+   * Draw the remaining part of the timer as an arc, unless the votes need its place.
+   * @param {SceneNode} node
+   * @param {NodeContext} context
+   */
+  _drawTimer({ timer }, { tally }) {
+    const hasRoom = !tally && this.radius >= MIN_RADIUS_FOR_DETAILS;
+    let path = "";
+    if (hasRoom && timer && timer.fraction > MIN_ARC) {
+      path = arcPath(this.radius + 5, 0, Math.min(timer.fraction, MAX_ARC));
+    }
+    setAttribute(this.timerArc, "d", path);
+  }
+
+  /**
+   * Draw a ring with one segment per voter: solid for a vote, dotted for one that is still needed.
+   * @param {NodeContext} context
+   */
+  _drawVotes({ tally, voterCount }) {
+    const key = tally ? `${tally.from} ${tally.need} ${voterCount} ${this.radius}` : "";
+    if (key === this._votesKey) return;
+    this._votesKey = key;
+    this.voteRing.replaceChildren();
+    if (!tally) return;
+
+    const segmentCount = Math.max(voterCount, tally.need);
+    const gap = Math.min(0.022, 0.25 / segmentCount); // In turns, at each end of a segment.
+    for (let i = 0; i < segmentCount; i += 1) {
+      let segmentClass = "lk-pip";
+      if (i < tally.from.length) segmentClass = "lk-pip-has";
+      else if (i < tally.need) segmentClass = "lk-pip-needs";
+      const path = arcPath(this.radius + 9, i / segmentCount + gap, (i + 1) / segmentCount - gap);
+      this.voteRing.append(svg("path", { class: segmentClass, d: path }));
+    }
+  }
+
+  /**
+   * Draw the text inside the node, and either the watched text or the blocks below it.
+   * @param {SceneNode} node
+   * @param {NodeContext} context
+   * @param {string} status
+   */
+  _drawContents(node, { appearance, carry }, status) {
+    const { radius, width } = this;
+    const watchedText = appearance.text ?? "";
+    const fitsInside = watchedText.length <= MAX_LETTERS_INSIDE &&
+      radius >= RADIUS_PER_LETTER * watchedText.length;
+    const textBelow = fitsInside ? "" : watchedText;
+
+    // A watched text replaces the node's own label, but not its term.
+    const isLabelReplaced = watchedText && !node.label.startsWith("term");
+    const details = [];
+    if (status && status !== textBelow) details.push(status);
+    if (node.up && node.label && node.label !== status && !isLabelReplaced) {
+      details.push(node.label);
+    }
+    this._drawTextInside(details, watchedText ? "" : node.short);
+
+    const sizeBelow = textBelow ? Math.max(10, fittingFontSize(textBelow, 14, width)) : 0;
+    drawTextLine(this.textBelow, textBelow, { size: sizeBelow, y: radius + 14 });
+
+    const blocksTop = radius + (radius > LARGE_RADIUS ? 13 : 7);
+    this.carry.draw(node, textBelow ? undefined : carry, {
+      top: blocksTop,
+      width,
+      height: this.depth - blocksTop,
+      isSmall: radius < LARGE_RADIUS + 1,
+    });
+  }
+
+  /**
+   * Draw the name, and below it the details that fit at a readable size.
+   * @param {string[]} details At most two.
+   * @param {string} fallback A shorter text, which is drawn if no detail fits.
+   */
+  _drawTextInside(details, fallback) {
+    const { radius } = this;
+    /** @param {string} text */
+    const detailSize = (text) => fittingFontSize(text, Math.min(13, radius * 0.31), radius * 1.66);
+
+    /** @type {string[]} */
+    let lines = [];
+    if (radius >= MIN_RADIUS_FOR_DETAILS) {
+      lines = details.filter((text) => detailSize(text) >= MIN_DETAIL_SIZE);
+      if (!lines.length && fallback) lines = [fallback];
+    }
+
+    // The name moves up by this many line heights for no, one or two details.
+    const nameShift = [0, 0.45, 0.85][lines.length];
+    const lineHeight = radius * 0.36;
+    const nameY = -lineHeight * nameShift;
+    const nameSize = fittingFontSize(this.id, Math.min(20, radius * 0.46), radius * 1.72);
+    drawTextLine(this.name, this.id, { size: nameSize >= MIN_NAME_SIZE ? nameSize : 0, y: nameY });
+
+    for (const [i, element] of this.detailLines.entries()) {
+      const text = lines[i] ?? "";
+      const y = nameY + lineHeight * (i + 1.08);
+      drawTextLine(element, text, { size: text ? detailSize(text) : 0, y });
+    }
+  }
+
+  /**
+   * @param {SceneNode} node
+   * @param {NodeContext} context
+   */
+  _drawBadge(node, { sideLetter }) {
+    const text = node.error ? "!" : sideLetter || node.badge;
+    const isOwnBadge = !node.error && !sideLetter;
+    const badgeClasses = classes("lk-badge", node.error && "lk-alarm", isOwnBadge && "lk-own");
+    this.badge.style.display = text ? "" : "none";
+    setAttribute(this.badge, "class", badgeClasses);
+    setAttribute(this.badgeCircle, "r", 5 + 3 * Math.max(1, text.length));
+    setText(this.badgeText, text);
+  }
 }
 
-/** How a node is told aloud. @param {import("./types.d.ts").SceneNode} node */
-export function spoken(node) {
+/**
+ * @param {SceneNode} node
+ * @param {NodeContext} context
+ */
+function nodeClasses(node, context) {
+  const { carry } = context;
+  return classes(
+    `lk-node lk-${node.look}`,
+    context.isSelected && "lk-selected",
+    context.isMarked && "lk-marked",
+    context.isCause && "lk-lit",
+    context.isPicked && "lk-ticked",
+    context.pendingText && "lk-pending",
+    node.error && "lk-failed",
+    context.tally && "lk-standing",
+    carry?.kind === "fill" && node.up && isFilled(node.attributes, carry) && "lk-holding",
+  );
+}
+
+/**
+ * Describe a node for screen readers and for its tooltip.
+ * @param {SceneNode} node
+ */
+function describeNode(node) {
   const parts = [node.id];
   if (node.look === "down") {
     parts.push(node.error ? `crashed with an error: ${node.error.error}` : "crashed");
-  } else if (node.look === "new") parts.push("not started");
-  else {
+  } else if (node.look === "new") {
+    parts.push("not started");
+  } else {
     if (node.role) parts.push(node.role);
     if (node.label) parts.push(node.label);
     if (node.badge) parts.push(`badge ${node.badge}`);
@@ -33,309 +306,73 @@ export function spoken(node) {
   return parts.join(", ");
 }
 
-/** What a node does now, in a word or two. @param {import("./types.d.ts").SceneNode} node @param {Extra} extra */
-function statusOf(node, { ballot, voted, carry, state }) {
+/**
+ * Say in a word or two what a node is doing.
+ * @param {SceneNode} node
+ * @param {NodeContext} context
+ */
+function statusOf(node, { pendingText, tally, votedFor, carry, appearance }) {
+  if (pendingText) return pendingText;
   if (node.look === "down") return node.error ? "error" : "crashed";
   if (node.look === "new") return "";
   if (node.paused) return "paused";
-  if (state.text) return state.text.length > INSIDE ? "" : state.text;
-  if (ballot) return `${ballot.from.length} of ${ballot.need} votes`;
-  if (voted) return `voted ${voted}`;
-  if (
-    carry?.kind === "text" && carry.of !== "term" &&
-    ![null, undefined, ""].includes(node.attributes[carry.of])
-  ) {
-    const [name, value] = [carry.of.replaceAll("_", " "), node.attributes[carry.of]];
-    return typeof value === "boolean"
-      ? `${name}: ${value ? "yes" : "no"}`
-      : `${name} ${brief(value, 10)}`;
-  }
-  return node.role ?? "";
+  if (appearance.text) return appearance.text.length > MAX_LETTERS_INSIDE ? "" : appearance.text;
+  if (tally) return `${tally.from.length} of ${tally.need} votes`;
+  if (votedFor) return `voted ${votedFor}`;
+  return carriedText(node, carry) ?? node.role ?? "";
 }
 
 /**
- * @typedef {object} Extra  what the picture knows of a node beside its state
- * @property {boolean} selected
- * @property {boolean} ticked
- * @property {string | undefined} pending  the word for what was asked of it
- * @property {boolean} marked  the violation is about it
- * @property {boolean} lit  it is among the causes that are shown
- * @property {string} side  its side of a partition, where they overlap
- * @property {{from: string[], need: number} | undefined} ballot  the votes that it has
- * @property {string | undefined} voted  for whom it voted
- * @property {import("./colours.js").State} state
- * @property {number} voters
- * @property {import("./types.d.ts").Carry | undefined} carry
+ * Return the attribute that a node shows as text, such as "round 3", or null if it has none. The
+ * term does not count, because the node's label shows it.
+ * @param {SceneNode} node
+ * @param {Carry | undefined} carry
  */
+function carriedText(node, carry) {
+  if (carry?.kind !== "text" || carry.of === "term") return null;
+  const attribute = String(carry.of);
+  const value = node.attributes[attribute];
+  if (value == null || value === "") return null;
 
-export class NodeShape {
-  /** @param {string} id @param {{onopen: (id: string) => void}} handlers */
-  constructor(id, { onopen }) {
-    this.id = id;
-    this.arc = svg("path", { class: "lk-arc", fill: "none" });
-    this.pips = svg("g", { class: "lk-pips" });
-    this.ring = svg("circle", { class: "lk-ring" });
-    this.focus = svg("circle", { class: "lk-focus" });
-    this.crown = svg("path", { class: "lk-crown", d: CROWN });
-    this.cross = svg("path", { class: "lk-cross" });
-    this.name = svg("text", { class: "lk-name", dy: "0.35em" });
-    this.sub = svg("text", { class: "lk-sub", dy: "0.35em" });
-    this.third = svg("text", { class: "lk-third", dy: "0.35em" });
-    this.state = svg("text", { class: "lk-state", dy: "0.35em" });
-    this.carry = new CarryShape();
-    this.badge = svg(
-      "g",
-      { class: "lk-badge" },
-      svg("circle", { r: 8 }),
-      svg("text", { dy: "0.35em" }),
-    );
-    this.tick = svg(
-      "g",
-      { class: "lk-tick" },
-      svg("circle", { r: 8 }),
-      svg("path", { d: "M-4 0l3 3l5 -6" }),
-    );
-    this.title = svg("title");
-    this.body = svg(
-      "g",
-      {
-        class: "lk-node",
-        tabindex: 0,
-        role: "button",
-        "data-node": id,
-        onclick: (event) => {
-          event.stopPropagation();
-          onopen(id);
-        },
-        onkeydown: (event) => {
-          if (event.key === "Enter") {
-            event.preventDefault();
-            onopen(id);
-          }
-        },
-      },
-      [
-        this.title,
-        this.focus,
-        this.arc,
-        this.pips,
-        this.ring,
-        this.crown,
-        this.cross,
-        this.name,
-        this.sub,
-        this.third,
-      ],
-      [this.carry.element, this.state, this.badge, this.tick],
-    );
-    this.bubble = svg(
-      "g",
-      { class: "lk-bubble", "pointer-events": "none" },
-      svg("path"),
-      svg("text", { dy: "0.35em" }),
-    );
-    this.bubble.style.display = "none";
-  }
+  const name = attribute.replaceAll("_", " ");
+  if (typeof value === "boolean") return `${name}: ${value ? "yes" : "no"}`;
+  return `${name} ${brief(value, 10)}`;
+}
 
-  /** @param {{x: number, y: number}} at @param {number} r @param {number} room pixels that it may be wide, with what
-   * it carries
-   * @param {number} reach  pixels from its middle that it may reach down */
-  move(at, r, room, reach) {
-    this.room = room;
-    this.reach = reach;
-    this.r = r;
-    this.at = at;
-    setAttribute(this.body, "transform", `translate(${at.x.toFixed(1)} ${at.y.toFixed(1)})`);
-    setAttribute(this.ring, "r", r);
-    setAttribute(this.focus, "r", r + 8);
-    const k = r * 0.72;
-    setAttribute(this.cross, "d", `M${-k} ${-k}L${k} ${k}M${k} ${-k}L${-k} ${k}`);
-    setAttribute(
-      this.crown,
-      "transform",
-      `translate(0 ${-r - 2}) scale(${(r / 30 + 0.1).toFixed(2)})`,
-    );
-    setAttribute(
-      this.badge,
-      "transform",
-      `translate(${(r * 0.78).toFixed(1)} ${(-r * 0.78).toFixed(1)})`,
-    );
-    setAttribute(
-      this.tick,
-      "transform",
-      `translate(${(-r * 0.78).toFixed(1)} ${(-r * 0.78).toFixed(1)})`,
-    );
-  }
+/**
+ * Return the largest font size, up to `maxSize`, at which a text fits into a width.
+ * @param {string} text
+ * @param {number} maxSize
+ * @param {number} width
+ */
+function fittingFontSize(text, maxSize, width) {
+  return Math.min(maxSize, width / (LETTER_ASPECT * textWidth(text)));
+}
 
-  /** @param {import("./types.d.ts").SceneNode} node @param {Extra} extra */
-  draw(node, extra) {
-    const { selected, ticked, pending, marked, lit, side, ballot, carry, state } = extra;
-    const { r } = this;
-    const flags = [
-      selected && "selected",
-      marked && "marked",
-      lit && "lit",
-      ticked && "ticked",
-      pending && "pending",
-      node.error && "failed",
-      ballot && "standing",
-      carry?.kind === "fill" && node.up && holds(node.attributes, carry) && "holding",
-    ];
-    setAttribute(
-      this.body,
-      "class",
-      `lk-node lk-${node.look} ${flags.filter(Boolean).map((flag) => `lk-${flag}`).join(" ")}`,
-    );
-    setAttribute(this.body, "data-colour", state.colour ?? "");
-    const status = pending ?? statusOf(node, extra);
-    const aloud = pending || ballot || extra.voted ? status : state.text;
-    setAttribute(this.body, "aria-label", `${spoken(node)}${aloud ? `, ${aloud}` : ""}`);
-    setText(
-      this.title,
-      `${spoken(node)}${
-        node.timer ? `\n${node.timer.name} in ${node.timer.left.toFixed(3)} s` : ""
-      }`,
-    );
-    this._arc(ballot || r < 20 ? 0 : node.timer?.fraction ?? 0);
-    this._pips(ballot, extra.voters);
-    const below = state.text && (state.text.length > INSIDE || r < 2.9 * state.text.length)
-      ? state.text
-      : "";
-    const label = node.up && node.label !== status && (!state.text || node.label.startsWith("term"))
-      ? node.label
-      : "";
-    this._words(below && status === below ? "" : status, label, state.text ? "" : node.short);
-    this._line(
-      this.state,
-      below,
-      below ? Math.max(10, this._size(below, 14, this.room)) : 0,
-      r + 14,
-    );
-    const y = r + (r > 26 ? 13 : 7);
-    this.carry.draw(node, below ? undefined : carry, {
-      y,
-      room: this.room,
-      deep: this.reach - y,
-      small: r < 27,
-    });
-    const badge = node.error ? "!" : side || node.badge;
-    this.badge.style.display = badge ? "" : "none";
-    setAttribute(this.badge, "class", `lk-badge ${node.error ? "lk-alarm" : side ? "" : "lk-own"}`);
-    setAttribute(this.badge.children[0], "r", badge.length > 1 ? 5 + 3 * badge.length : 8);
-    setText(this.badge.children[1], badge);
-    this.note = node.note;
-  }
+/**
+ * @param {SVGTextElement} element
+ * @param {string} text
+ * @param {{size: number, y: number}} options A font size of 0 hides the line.
+ */
+function drawTextLine(element, text, { size, y }) {
+  element.toggleAttribute("hidden", !size);
+  setText(element, size ? text : "");
+  setAttribute(element, "y", y.toFixed(1));
+  setAttribute(element, "font-size", size.toFixed(1));
+}
 
-  /** The name, and below it as much as there is room for. @param {string} status @param {string} label @param
-   * {string} short */
-  _words(status, label, short) {
-    const { r } = this;
-    const name = this._size(this.id, Math.min(20, r * 0.46), r * 1.72);
-    const below = r < 20 ? [] : [status, label].filter(Boolean);
-    const sizes = below.map((text) => this._size(text, Math.min(13, r * 0.31), r * 1.66));
-    const lines = below.filter((_, i) => sizes[i] >= 8.4);
-    if (!lines.length && short && r >= 20) lines.push(short);
-    const step = r * 0.36;
-    const top = lines.length ? -step * (lines.length === 1 ? 0.45 : 0.85) : 0;
-    this._line(this.name, this.id, name >= 7.5 ? name : 0, top);
-    [this.sub, this.third].forEach((element, i) => {
-      const text = lines[i] ?? "";
-      const size = text ? this._size(text, Math.min(13, r * 0.31), r * 1.66) : 0;
-      this._line(element, text, size, top + step * (i + 1.08));
-    });
-  }
-
-  /** The size at which a text fits. @param {string} text @param {number} most @param {number} room  pixels */
-  _size(text, most, room) {
-    return Math.min(most, room / (0.57 * textWidth(text)));
-  }
-
-  /** @param {Element} element @param {string} text @param {number} size  pixels; 0: not at all @param {number} y */
-  _line(element, text, size, y) {
-    element.toggleAttribute("hidden", !size);
-    setText(element, size ? text : "");
-    setAttribute(element, "y", y.toFixed(1));
-    setAttribute(element, "font-size", size.toFixed(1));
-  }
-
-  /** @param {number} fraction of the timer that is left */
-  _arc(fraction) {
-    setAttribute(
-      this.arc,
-      "d",
-      fraction <= 0.004
-        ? ""
-        : arcPath(this.r + (this.r < 20 ? 3 : 5), 0, Math.min(fraction, 0.9999)),
-    );
-  }
-
-  /** A piece of a ring for each voter: filled with a vote, dotted where one is still needed. @param {Extra["ballot"]}
-   * ballot @param {number} voters */
-  _pips(ballot, voters) {
-    const key = ballot ? `${ballot.from} ${ballot.need} ${voters} ${this.r}` : "";
-    if (key === this.pipsKey) return;
-    this.pipsKey = key;
-    const count = Math.max(voters, ballot?.need ?? 0);
-    const gap = Math.min(0.022, 0.25 / Math.max(1, count));
-    this.pips.replaceChildren(...Array.from({ length: ballot ? count : 0 }, (_, i) => {
-      const kind = i < ballot.from.length
-        ? "lk-pip-has"
-        : i < ballot.need
-        ? "lk-pip-needs"
-        : "lk-pip";
-      return svg("path", {
-        class: kind,
-        d: arcPath(this.r + 9, i / count + gap, (i + 1) / count - gap),
-      });
-    }));
-  }
-
-  /** Says the note, where the bubble covers the least. @param {{x: number, y: number}[]} others @param {number} width
-   * @param {number} height */
-  say(others, width, height) {
-    this.bubble.style.display = this.note ? "" : "none";
-    if (!this.note) return;
-    const text = clip(this.note, 34);
-    const key = `${text} ${this.at.x} ${this.at.y} ${width}`;
-    if (key === this.said) return;
-    this.said = key;
-    const half = (text.length * 6.1 + 16) / 2;
-    const { x, y } = this.at;
-    const kept = (value) => Math.min(Math.max(value, half + 2), width - half - 2);
-    const spots = [[0, -this.r - 32], [0, this.r + 34], [half + this.r + 10, 0], [
-      -half - this.r - 10,
-      0,
-    ], [
-      half * 0.8,
-      -this.r - 32,
-    ], [-half * 0.8, -this.r - 32]];
-    const covered = (/** @type {number[]} */ [dx, dy]) => {
-      const [bx, by] = [kept(x + dx), y + dy];
-      const outside =
-        Math.abs(bx - x) > half + this.r + 12 || (dy === 0 && Math.abs(bx - x) < half + this.r) ||
-          by < 12 ||
-          by > height - 12
-          ? 3
-          : 0;
-      return outside +
-        others.filter((other) =>
-          Math.abs(other.x - bx) < half + this.r && Math.abs(other.y - by) < 12 + this.r
-        ).length;
-    };
-    const [dx, dy] = spots.reduce((best, spot) => (covered(spot) < covered(best) ? spot : best));
-    const bx = kept(x + dx);
-    const by = y + dy;
-    setText(this.bubble.lastChild, text);
-    setAttribute(this.bubble, "transform", `translate(${bx.toFixed(1)} ${by.toFixed(1)})`);
-    const to = Math.min(Math.max(x - bx, -half + 12), half - 12);
-    const above = dy > 0 ? `H${to - 5}L${to} -17L${to + 5} -10` : "";
-    const below = dy < 0 ? `H${to + 5}L${to} 17L${to - 5} 10` : "";
-    setAttribute(
-      this.bubble.firstChild,
-      "d",
-      `M${-half + 6} -10${above}H${half - 6}q6 0 6 6v8q0 6 -6 6${below}H${
-        -half + 6
-      }q-6 0 -6 -6v-8q0 -6 6 -6Z`,
-    );
-  }
+/**
+ * Return the SVG path of an arc around the origin.
+ * @param {number} radius
+ * @param {number} from In turns, clockwise from the top.
+ * @param {number} to
+ */
+function arcPath(radius, from, to) {
+  /** @param {number} turns */
+  const pointAt = (turns) => {
+    const angle = 2 * Math.PI * turns;
+    return `${(radius * Math.sin(angle)).toFixed(2)} ${(-radius * Math.cos(angle)).toFixed(2)}`;
+  };
+  const largeArcFlag = to - from > 0.5 ? 1 : 0;
+  return `M${pointAt(from)}A${radius} ${radius} 0 ${largeArcFlag} 1 ${pointAt(to)}`;
 }

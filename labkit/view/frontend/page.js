@@ -1,7 +1,10 @@
-/* What the page tells the player: its colours, light or dark, and its size. */
+/* Observes the surrounding page: its theme, an element's size, and whether it is on the screen. */
 import { html } from "./dom.js";
 
-const COLORS = [
+/** @import { Palette } from "./types.d.ts" */
+
+/** The style sheet defines a variable --lk-<name> for each of these. */
+const COLOR_NAMES = [
   "text",
   "muted",
   "line",
@@ -16,48 +19,64 @@ const COLORS = [
   "fault",
 ];
 
-/** The colours of the theme for a canvas, kept up with the page's theme.
- * @param {HTMLElement} root @param {() => void} onchange */
-export function keepFresh(root, onchange) {
+/**
+ * Provide the theme's colours for drawing on a canvas, which cannot use CSS variables.
+ * @param {HTMLElement} root
+ * @param {() => void} onchange Called when the theme may have changed.
+ * @returns {{palette: () => Palette, dispose: () => void}}
+ */
+export function watchTheme(root, onchange) {
   const probe = html("span", { hidden: true });
   root.append(probe);
-  let colors = null;
-  const stale = () => {
-    colors = null;
+
+  /** @param {string} name */
+  const resolveColor = (name) => {
+    probe.style.color = `var(--lk-${name})`;
+    return getComputedStyle(probe).color;
+  };
+
+  /** @type {Palette | null} */
+  let cachedPalette = null;
+  const invalidate = () => {
+    cachedPalette = null;
     onchange();
   };
-  const media = matchMedia("(prefers-color-scheme: dark)");
-  media.addEventListener("change", stale);
-  root.addEventListener("themechange", stale);
-  const observer = new MutationObserver(stale);
+
+  // The theme comes from the system, from the host of a replay (replay.js), or from the notebook.
+  const darkMode = matchMedia("(prefers-color-scheme: dark)");
+  darkMode.addEventListener("change", invalidate);
+  root.addEventListener("themechange", invalidate);
+  const observer = new MutationObserver(invalidate);
   observer.observe(document.body, {
     attributes: true,
     attributeFilter: ["data-jp-theme-light", "data-jp-theme-name", "class"],
   });
-  const palette = () => {
-    colors ??= Object.fromEntries(COLORS.map((name) => {
-      probe.style.color = `var(--lk-${name})`;
-      return [name, getComputedStyle(probe).color];
-    }));
-    return colors;
-  };
+
   return {
-    palette,
-    dispose: () => {
-      media.removeEventListener("change", stale);
+    palette() {
+      cachedPalette ??= Object.fromEntries(COLOR_NAMES.map((name) => [name, resolveColor(name)]));
+      return cachedPalette;
+    },
+    dispose() {
+      darkMode.removeEventListener("change", invalidate);
       observer.disconnect();
     },
   };
 }
 
-/** @param {HTMLElement} element @param {() => void} onchange @returns {() => void} */
+/**
+ * Report when an element's size changes by a whole pixel, unless it has no width.
+ * @param {HTMLElement} element
+ * @param {() => void} onchange
+ * @returns {() => void} A function that stops watching.
+ */
 export function watchSize(element, onchange) {
-  let last = "";
+  let previousSize = "";
   const observer = new ResizeObserver(([entry]) => {
     const { width, height } = entry.contentRect;
     const size = `${Math.round(width)} ${Math.round(height)}`;
-    if (size !== last && width > 0) {
-      last = size;
+    if (size !== previousSize && width > 0) {
+      previousSize = size;
       onchange();
     }
   });
@@ -65,12 +84,19 @@ export function watchSize(element, onchange) {
   return () => observer.disconnect();
 }
 
-/** Tells when an element comes into sight and when it leaves. @param {HTMLElement} element @param
- * {(seen: boolean) => void} onchange @returns {() => void} */
-export function watchSight(element, onchange) {
-  const observer = new IntersectionObserver((entries) =>
-    onchange(entries[entries.length - 1].isIntersecting)
-  );
+/**
+ * Report when an element enters or leaves the viewport.
+ * @param {HTMLElement} element
+ * @param {(isVisible: boolean) => void} onchange
+ * @returns {() => void} A function that stops watching.
+ */
+export function watchVisibility(element, onchange) {
+  const observer = new IntersectionObserver((entries) => onchange(entries.at(-1).isIntersecting));
   observer.observe(element);
   return () => observer.disconnect();
+}
+
+/** Return the canvas pixels per CSS pixel. It is at most 2, because larger canvases draw slowly. */
+export function canvasScale() {
+  return Math.min(2, globalThis.devicePixelRatio || 1);
 }

@@ -1,56 +1,79 @@
-/* What was asked of the cluster by hand, and is not seen on the picture yet. */
+/* Tracks the faults that the reader has requested but that the picture does not show yet. */
 
-const WORDS = { crash: "crashing…", restart: "starting…" };
+/** @import { Trace } from "./trace.js" */
+/** @import { Value } from "./types.d.ts" */
 
-export class Pending {
-  constructor() {
-    /** @type {Map<string, {action: string, id: string | null, seq: number | undefined}>} `seq`: the event that did
-     * it, once it is known */
-    this.asked = new Map();
-  }
+/** @type {Record<string, string>} The text on a node while an action on it is pending. */
+const NODE_TEXTS = { crash: "crashing…", restart: "starting…" };
+
+/**
+ * @typedef {object} FaultRequest
+ * @property {string} action
+ * @property {string | null} node The node to crash or restart. Null for other actions.
+ * @property {number | null} seq The event that carried it out, once the kernel has sent it.
+ */
+
+export class PendingFaults {
+  /** @type {Map<string, FaultRequest>} By action and node, so that a repeated request counts once. */
+  _requests = new Map();
 
   get size() {
-    return this.asked.size;
+    return this._requests.size;
   }
 
-  /** @param {string} action @param {any[]} args */
+  /**
+   * @param {string} action
+   * @param {Value[]} args
+   */
   add(action, args) {
-    const id = action === "crash" || action === "restart" ? args[0] : null;
-    this.asked.set(`${action} ${id ?? ""}`, { action, id, seq: undefined });
+    const node = action in NODE_TEXTS ? args[0] : null;
+    this._requests.set(`${action} ${node ?? ""}`, { action, node, seq: null });
+  }
+
+  /** @param {string} action Such as "partition". */
+  has(action) {
+    return [...this._requests.values()].some((request) => request.action === action);
   }
 
   clear() {
-    this.asked.clear();
+    this._requests.clear();
   }
 
-  /** Whether something is being done, such as "partition". @param {string} action */
-  has(action) {
-    return [...this.asked.values()].some((one) => one.action === action);
-  }
-
-  /** Looks for what was asked among new events. @param {import("./trace.js").Trace} trace @param {number} from */
-  find(trace, from) {
-    for (const one of this.asked.values()) {
-      for (let seq = from; seq < trace.length && one.seq === undefined; seq += 1) {
-        const kind = trace.kind[seq] === "start" ? "restart" : trace.kind[seq];
-        if (kind === one.action && (one.id === null || trace.node[seq] === one.id)) one.seq = seq;
+  /**
+   * Look among new events for those that carry out the requests.
+   * @param {Trace} trace
+   * @param {number} firstNewSeq
+   */
+  matchEvents(trace, firstNewSeq) {
+    for (const request of this._requests.values()) {
+      for (let seq = firstNewSeq; seq < trace.length && request.seq === null; seq += 1) {
+        const action = trace.kind[seq] === "start" ? "restart" : trace.kind[seq];
+        const isSameNode = request.node === null || trace.node[seq] === request.node;
+        if (action === request.action && isSameNode) request.seq = seq;
       }
     }
   }
 
-  /** The cluster has done what was asked, or had nothing to do. */
-  settle() {
-    for (const [key, { seq }] of this.asked) if (seq === undefined) this.asked.delete(key);
+  /** Forget the requests that caused no event. Call this once the kernel has answered. */
+  dropUnmatched() {
+    for (const [key, { seq }] of this._requests) {
+      if (seq === null) this._requests.delete(key);
+    }
   }
 
-  /** What the picture has come to is pending no more. Returns the words for the nodes that still wait. @param
-   * {number} count events that have happened */
-  words(count) {
-    for (const [key, { seq }] of this.asked) {
-      if (seq !== undefined && seq < count) this.asked.delete(key);
+  /**
+   * Forget the requests whose events the cursor has passed.
+   * @param {number} count
+   */
+  dropShown(count) {
+    for (const [key, { seq }] of this._requests) {
+      if (seq !== null && seq < count) this._requests.delete(key);
     }
-    return new Map(
-      [...this.asked.values()].filter(({ id }) => id).map(({ action, id }) => [id, WORDS[action]]),
-    );
+  }
+
+  /** Return a text such as "crashing…" for each node with a pending request. */
+  nodeTexts() {
+    const requests = [...this._requests.values()].filter(({ node }) => node);
+    return new Map(requests.map(({ action, node }) => [node, NODE_TEXTS[action]]));
   }
 }

@@ -1,76 +1,108 @@
-/* The time cursor: where it stands, how it goes on, and when the cluster is asked to run on. */
-import { isGap } from "./film.js";
+/* Moves the cursor while the run plays, and keeps a live cluster running a little ahead of it. */
+import { eventTime, isGap } from "./film.js";
+import { clamp, TIME_EPSILON } from "./numbers.js";
+import { PendingFaults } from "./pending.js";
 import { Steps } from "./steps.js";
 
-const LEAD =
-  0.12; /* virtual seconds that a running cluster is ahead of the picture, so that the film knows what comes */
-const HURRY =
-  5; /* how much faster it goes while something that was asked for is still to be shown */
-const SLOW =
-  0.4; /* the part of its time that the picture waits for the cluster before it says so */
+/** @import { KernelPort } from "./port.js" */
+/** @import { Trace } from "./trace.js" */
 
-/**
- * @typedef {object} Port  the way to a running cluster; a recording has none
- * @property {(to: number) => void} advance  asks for the run to go on to this virtual time
- * @property {number} run  which of the view's runs
- * @property {(action: string, args: any[], options: Object<string, any>) => void} fault
- * @property {() => void} settled  play has paused or ended, or a fault was done while paused
- * @property {string} faults  everything done by hand, as Python
- * @property {number} faultCount
- */
+// A live cluster runs ahead of the cursor, because a caption's pace depends on what happens next.
+// Its lead is the larger of these two.
+const MIN_LEAD_VIRTUAL_SECONDS = 0.12;
+const MIN_LEAD_REAL_SECONDS = 0.25;
+/** A request asks for more than the lead, so that the next frame does not need another. */
+const LEAD_OVERSHOOT = 1.5;
+
+/** Playback is this much faster until the cursor reaches a fault that the reader has requested. */
+const PENDING_FAULT_SPEEDUP = 5;
+
+// The cluster counts as lagging once playback stalls for this fraction of the time. It recovers at
+// a lower fraction, so that the notice does not flicker.
+const LAG_BEGINS_AT = 0.4;
+const LAG_ENDS_AT = 0.1;
 
 export class Playback extends Steps {
-  /** @param {import("./trace.js").Trace} trace @param {Port | null} port @param {number | null} speed of even time;
-   * null: the film's own pace */
+  playing = false;
+  disposed = false;
+  /** Whether playback asks the live cluster to run on, instead of stopping at the trace's end. */
+  drivesCluster = false;
+  /** Whether the reader paused while playback drove the cluster, and has not moved the cursor. */
+  pausedWhileDriving = false;
+  /** Whether the cluster is too slow for the playback speed. */
+  isLagging = false;
+  /** Whether the cursor jumps from caption to caption instead of moving continuously. */
+  reducedMotion = false;
+  /** Multiplies the film's own pace. */
+  paceFactor = 1;
+  /** The latest time that the cursor has reached. */
+  furthestTime = 0;
+  /** @type {number | null} The timestamp of the previous animation frame since playback began. */
+  lastFrameStamp = null;
+  pendingFaults = new PendingFaults();
+
+  /** @type {number | null} The continuous time. With reduced motion, the cursor trails it. */
+  _smoothTime = null;
+  /** @type {number | null} The film position that corresponds to `_smoothTime`. */
+  _position = null;
+  /** The version of the film for which `_position` holds. */
+  _positionVersion = -1;
+
+  /** The fraction of recent real time in which playback had to wait for the cluster. */
+  _stalledFraction = 0;
+  /** How many virtual seconds the cluster has recently produced per real second. */
+  _clusterRate = 0;
+  /** The value of `trace.now` in the previous frame. */
+  _previousNow = 0;
+
+  /**
+   * @param {Trace} trace
+   * @param {KernelPort | null} port
+   * @param {number | null} speed As for `setPace`.
+   */
   constructor(trace, port, speed) {
     super(trace, port);
     this.film = trace.film;
     this.speed = speed;
-    this.paceFactor = 1; /* how much faster than its own pace the film goes */
-    this.playing = false;
-    this.asking = false;
-    this.seen = 0; /* how far the run has been shown */
-    /** @type {number | undefined} how far time has flowed: further than the cursor, where nothing shall move */ this
-      .flow = undefined;
-    /** @type {number | undefined} the same in real seconds of the film */ this.position =
-      undefined;
-    this.waited = this.supply = this.supplied = 0; /* see _measure */
-    this.waiting = false;
-    this.reducedMotion = false;
-    this.disposed = false;
-    /** @type {import("./pending.js").Pending} */ this.pending = undefined;
   }
 
+  /** Whether the cursor is at the end of the trace. */
   get atNow() {
-    return this.count >= this.trace.length && this.time >= this.trace.now - 1e-9;
+    return this.count >= this.trace.length && this.time >= this.trace.now - TIME_EPSILON;
   }
 
-  /** Virtual seconds in a real one, here. */
+  /** The playback speed at the cursor, in virtual seconds per real second. */
   get rate() {
     return this.speed ?? this.film.rate(this.time) * this.paceFactor;
   }
 
-  /** Whether the cursor stands in the past, so that whatever is done begins another run. A running cluster is a
-   * little ahead of
-   * the picture. While it plays, what is done happens there, in a moment; who has paused means the moment that is
-   * shown, and it is
-   * past if something has happened since. */
+  /**
+   * Return whether the cursor is in the past, where injecting a fault forks a new run.
+   *
+   * The cluster's small lead does not count while playing: the fault then takes effect a moment
+   * later. A reader who has paused means the moment shown, so the lead counts if it contains a
+   * captioned event.
+   */
   inPast() {
-    if (this.atNow || this.asking) return false;
-    return !this.pausedLive || this.film.tellsBetween(this.time, this.trace.now);
+    if (this.atNow || this.drivesCluster) return false;
+    return !this.pausedWhileDriving || this.film.hasEventBetween(this.time, this.trace.now);
   }
 
-  /** @param {number} time @param {number} [count] events that have happened, when the cursor stops within an instant
-   * @override */
+  /**
+   * Move the cursor.
+   * @param {number} time
+   * @param {number} [count] How many events have happened, to stop between the steps of one
+   *   instant. Only with a count can the cursor go to a time before the film starts.
+   * @override
+   */
   seek(time, count) {
-    const start = count
-      ? 0
-      : this.film.start; /* only a step to an event leads to what precedes the film */
-    this.time = Math.min(Math.max(start, time), this.trace.now);
-    this.count = (time < start ? undefined : count) ?? this.trace.countAt(this.time);
-    this.flow = this.position = undefined;
-    this.seen = Math.max(this.seen, this.time);
-    this.pausedLive = false;
+    const earliest = count ? 0 : this.film.start;
+    this.time = clamp(time, earliest, this.trace.now);
+    this.count = count == null || time < earliest ? this.trace.countAt(this.time) : count;
+    this.furthestTime = Math.max(this.furthestTime, this.time);
+    this.pausedWhileDriving = false;
+    this._smoothTime = null;
+    this._position = null;
     this.refresh();
   }
 
@@ -79,128 +111,155 @@ export class Playback extends Steps {
     this.seek(this.trace.now, this.trace.length);
   }
 
+  /** Start playing, from the beginning if the animation is over. */
   play() {
     if (this.playing || this.disposed) return;
     const outcome = this.film.outcomeAt(this.time);
-    if (this.port ? outcome && outcome.to === undefined : this.atNow) this.seek(0, 0);
-    this.say(null);
-    this._start(Boolean(this.port));
+    const isOver = this.port ? outcome && outcome.to === undefined : this.atNow;
+    if (isOver) this.seek(0, 0);
+    this.showAlert(null);
+    this._start({ drivesCluster: Boolean(this.port) });
   }
 
-  /** Plays what was recorded, and asks for no more. */
-  follow() {
+  /** Play to the end of the trace, without asking the cluster to run on. */
+  catchUp() {
     if (this.playing || this.disposed) return;
     if (this.reducedMotion) this.goNow();
-    else this._start(false);
-  }
-
-  /** @param {boolean} asking */
-  _start(asking) {
-    this.playing = true;
-    this.asking = asking;
-    this.waited = this.supply = 0;
-    this.supplied = this.trace.now;
-    this.stamp = undefined;
-    this.film.roll(this.asking);
-    this.ask();
-    this.refresh();
+    else this._start({ drivesCluster: false });
   }
 
   /** @override */
   pause() {
     if (!this.playing) return;
-    this.pausedLive = this.asking;
+    this.pausedWhileDriving = this.drivesCluster;
     this.playing = false;
-    this.asking = false;
-    this.port?.settled();
+    this.drivesCluster = false;
+    this.port?.reportSettled();
     this.refresh();
   }
 
-  toggle() {
+  togglePlay() {
     if (this.playing) this.pause();
     else this.play();
   }
 
-  /** @param {number | null} speed  of even time; null: the film's own pace @param {number} [paceFactor] */
+  /**
+   * @param {number | null} speed A constant speed in virtual seconds per real second, or null for
+   *   the film's own pace.
+   * @param {number} [paceFactor] Multiplies the film's own pace.
+   */
   setPace(speed, paceFactor = 1) {
     this.speed = speed;
     this.paceFactor = paceFactor;
     this.refresh();
   }
 
-  get lead() {
-    return Math.max(LEAD, 0.25 * this.rate);
+  /** Ask the cluster to run on if its lead over the cursor has become too small. */
+  keepClusterAhead() {
+    if (!this.playing || !this.drivesCluster) return;
+    const lead = Math.max(MIN_LEAD_VIRTUAL_SECONDS, MIN_LEAD_REAL_SECONDS * this.rate);
+    if (this.trace.now - this.time < lead) this.port.advance(this.time + lead * LEAD_OVERSHOOT);
   }
 
-  ask() {
-    if (!this.playing || !this.asking) return;
-    if (this.trace.now - this.time < this.lead) this.port.advance(this.time + this.lead * 1.5);
-  }
+  /**
+   * Implemented by Player.
+   * @param {string | null} _text
+   */
+  showAlert(_text) {}
 
-  /** @param {number} elapsed real seconds */
-  _go(elapsed) {
-    this.film.roll(this.asking);
+  /**
+   * Move the cursor on by one animation frame.
+   * @param {number} elapsed Real seconds since the previous frame.
+   */
+  advanceCursor(elapsed) {
     const { film, trace } = this;
-    const flow = this._flow(elapsed * (this.pending.size ? HURRY : 1));
-    const wanted = this.waiting
-      ? Math.min(flow, (this.flow ?? this.time) + elapsed * this.supply)
-      : flow; /* no jumps */
-    this.flow = Math.min(wanted, trace.now);
-    const time = this.reducedMotion ? this._stop(this.flow) : this.flow;
-    this._measure(this.asking && wanted >= trace.now - elapsed * this.supply, elapsed);
-    const end = film.outcome && this.time < film.outcome.from ? film.outcome.from : Infinity;
-    if (this.port && this.flow >= end) {
-      this.seek(end);
+    film.setOpenEnded(this.drivesCluster);
+
+    const speedup = this.pendingFaults.size ? PENDING_FAULT_SPEEDUP : 1;
+    const previousTime = this._smoothTime ?? this.time;
+    let targetTime = this._timeAfter(previousTime, elapsed * speedup);
+    // A lagging cluster sends its events in bursts. Playing at its average rate hides them.
+    const clusterProgress = elapsed * this._clusterRate;
+    if (this.isLagging) targetTime = Math.min(targetTime, previousTime + clusterProgress);
+    const smoothTime = Math.min(targetTime, trace.now);
+    this._smoothTime = smoothTime;
+    this._measureLag(this.drivesCluster && targetTime >= trace.now - clusterProgress, elapsed);
+
+    // A live animation pauses when it reaches its outcome.
+    const outcomeTime = film.outcome?.from ?? Infinity;
+    if (this.port && this.time < outcomeTime && smoothTime >= outcomeTime) {
+      this.seek(outcomeTime);
       this.pause();
       return;
     }
-    this.time = Math.max(this.time, time);
+
+    const shownTime = this.reducedMotion ? this._lastCaptionTime(smoothTime) : smoothTime;
+    this.time = Math.max(this.time, shownTime);
     this.count = trace.countAt(this.time);
-    this.seen = Math.max(this.seen, this.time);
-    this.ask();
-    if (this.flow >= trace.now - 1e-9 && !this.asking) {
+    this.furthestTime = Math.max(this.furthestTime, this.time);
+    this.keepClusterAhead();
+
+    if (smoothTime >= trace.now - TIME_EPSILON && !this.drivesCluster) {
       this.goNow();
       this.pause();
     }
-    if (this.version !== film.version) this.position = undefined;
+    if (this._positionVersion !== film.version) this._position = null;
   }
 
-  /** How far time flows. A caption may take real time and no virtual time, so it is the film's position that goes on.
-   * @param {number} elapsed real seconds @returns {number} virtual seconds */
-  _flow(elapsed) {
+  /** @param {{drivesCluster: boolean}} options */
+  _start({ drivesCluster }) {
+    this.playing = true;
+    this.drivesCluster = drivesCluster;
+    this.lastFrameStamp = null;
+    this._stalledFraction = 0;
+    this._clusterRate = 0;
+    this._previousNow = this.trace.now;
+    this.film.setOpenEnded(drivesCluster);
+    this.keepClusterAhead();
+    this.refresh();
+  }
+
+  /**
+   * Return the virtual time after some real time of playback. At the film's own pace this advances
+   * `_position`, because a caption may take real time but no virtual time.
+   * @param {number} time The virtual time before.
+   * @param {number} elapsed Real seconds.
+   */
+  _timeAfter(time, elapsed) {
     const { film } = this;
-    const from = this.flow ?? this.time;
-    if (this.speed !== null && !this.reducedMotion) return from + elapsed * this.speed;
-    if (this.position === undefined || this.version !== film.version) {
-      this.position = film.position(from);
+    if (this.speed !== null && !this.reducedMotion) return time + elapsed * this.speed;
+
+    if (this._position === null || this._positionVersion !== film.version) {
+      this._position = film.position(time);
+      this._positionVersion = film.version;
     }
-    this.version = film.version;
-    this.position += elapsed * this.paceFactor;
-    return this.position >= film.seconds
-      ? Math.max(from, this.trace.now)
-      : film.timeAt(this.position);
+    this._position += elapsed * this.paceFactor;
+    if (this._position >= film.duration) return Math.max(time, this.trace.now);
+    return film.timeAt(this._position);
   }
 
-  /** Where nothing shall move, the picture stands still at one thing that happens after the other. @param {number}
-   * time */
-  _stop(time) {
-    const moments = this.film.captions.filter((caption) => !isGap(caption)).map(({ at, from }) =>
-      at ?? from
-    );
-    return moments.findLast((moment) => moment <= time) ?? 0;
+  /**
+   * Return the time of the last captioned event at or before a time.
+   * @param {number} time
+   */
+  _lastCaptionTime(time) {
+    const eventTimes = this.film.captions.filter((caption) => !isGap(caption)).map(eventTime);
+    return eventTimes.findLast((candidate) => candidate <= time) ?? 0;
   }
 
-  /** Measures how much time the cluster gives, and whether the picture has to wait for it.
-   * @param {boolean} waits @param {number} elapsed real seconds */
-  _measure(waits, elapsed) {
-    const part = Math.min(1, elapsed); /* the last second counts */
-    this.waited += (Number(waits) - this.waited) * part;
-    this.supply +=
-      (Math.max(0, this.trace.now - this.supplied) / Math.max(elapsed, 1e-3) - this.supply) * part;
-    this.supplied = this.trace.now;
-    this.waiting = this.waited > (this.waiting ? SLOW / 4 : SLOW);
-  }
+  /**
+   * Update `isLagging`, using exponential moving averages over about one real second.
+   * @param {boolean} isStalled Whether playback has caught up with the cluster in this frame.
+   * @param {number} elapsed Real seconds since the previous frame.
+   */
+  _measureLag(isStalled, elapsed) {
+    const weight = Math.min(1, elapsed);
+    const produced = Math.max(0, this.trace.now - this._previousNow);
+    const currentRate = produced / Math.max(elapsed, 0.001); // The first frame has no duration.
+    this._previousNow = this.trace.now;
 
-  /** @param {string | null} _text */
-  say(_text) {}
+    this._clusterRate += (currentRate - this._clusterRate) * weight;
+    this._stalledFraction += ((isStalled ? 1 : 0) - this._stalledFraction) * weight;
+    this.isLagging = this._stalledFraction > (this.isLagging ? LAG_ENDS_AT : LAG_BEGINS_AT);
+  }
 }

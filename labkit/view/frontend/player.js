@@ -1,4 +1,4 @@
-/* The player: one time cursor that drives the picture, its caption, the chapters and all views. */
+/* The player: one time cursor that drives the picture, the caption, the timeline and all views. */
 import { Banner, findMarked } from "./banner.js";
 import { Bookmarks } from "./bookmarks.js";
 import { CaptionPanel } from "./caption.js";
@@ -6,158 +6,390 @@ import { Comparison } from "./compare.js";
 import { Controls } from "./controls.js";
 import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { Frame } from "./frame.js";
-import { glyphs } from "./glyphs.js";
+import { assignGlyphs } from "./glyphs.js";
+import { Header } from "./header.js";
 import { Inspector } from "./inspector.js";
-import { HELP, press } from "./keys.js";
-import { formatPhrase } from "./words.js";
-import { keepFresh, watchSight, watchSize } from "./page.js";
-import { legend, pillRow } from "./legend.js";
-import { Pending } from "./pending.js";
+import { handleKey, KEY_SUMMARY } from "./keys.js";
+import { Legend } from "./legend.js";
+import { upperBound } from "./numbers.js";
+import { watchSize, watchTheme, watchVisibility } from "./page.js";
 import { Playback } from "./playback.js";
 import { RunStrip } from "./runs.js";
 import { scene } from "./scene.js";
 import { Timeline } from "./timeline.js";
-import { upperBound } from "./trace.js";
-import { facts, formatSeconds, pills } from "./words.js";
+import { formatPhrase } from "./words.js";
 
-const ON_MESSAGES = new Set(["drop", "delay", "duplicate", "deliver"]);
+/** @import { KernelPort } from "./port.js" */
+/** @import { Session } from "./session.js" */
+/** @import { Trace } from "./trace.js" */
+/** @import { RunTree } from "./tree.js" */
+/** @import { Bookmark, Cause, Direction, Emphasis, EventColumns, Glyph } from "./types.d.ts" */
+/** @import { Handlers, Scene, Selection, Unit, Value, Values } from "./types.d.ts" */
+
+/** The faults whose first argument is the id of a message. */
+const MESSAGE_FAULTS = new Set(["drop", "delay", "duplicate", "deliver"]);
+
+/** A frame advances playback by at most this many real seconds, so a late frame skips nothing. */
+const MAX_FRAME_SECONDS = 0.1;
+
+// For how many real seconds short-lived details stay visible.
+const LOSS_FADE_SECONDS = 0.4;
+const CHANGE_HIGHLIGHT_SECONDS = 0.35;
+const NOTE_SECONDS = 1.3;
+
+/**
+ * @typedef {object} PlayerOptions
+ * @property {KernelPort | null} [port] The connection to a live cluster. A recording has none.
+ * @property {RunTree | null} [session] The tree of runs to which this run belongs.
+ * @property {number} [run] This run's number in that tree.
+ * @property {number | null} [speed] As for `setPace`.
+ * @property {string[] | null} [views] The names of the views to open.
+ * @property {(names: string[]) => void} [onviews] Called when the reader opens or closes a view.
+ * @property {Bookmark[]} [bookmarks] The bookmarks of all runs. The player modifies this list.
+ * @property {() => void} [onbookmarks] Called when the reader adds or deletes a bookmark.
+ */
 
 export class Player extends Playback {
-  /**
-   * @param {HTMLElement} root
-   * @param {import("./trace.js").Trace} trace
-   * @param {{port?: import("./playback.js").Port | null, run?: number, session?: any, speed?: number | null,
-   *   reducedMotion?: boolean, views?: string[] | null, onviews?: (names: string[]) => void,
-   *   bookmarks?: import("./types.d.ts").Bookmark[],
-   *   onbookmarks?: (list: import("./types.d.ts").Bookmark[]) => void}} [options]
-   */
-  constructor(
-    root,
-    trace,
-    {
-      port = null,
-      run = 0,
-      session = null,
-      speed = null,
-      reducedMotion,
-      views = null,
-      onviews = () => {},
-      bookmarks = [],
-      onbookmarks = () => {},
-    } = {},
-  ) {
-    super(trace, port, speed);
-    this.root = root;
-    this.session = session;
-    this.runNumber = run;
-    this.bookmarks = new Bookmarks(this, bookmarks, onbookmarks);
-    this.selected = null;
-    this.partitionSide = new Set();
-    this.splitting = false;
-    /** @type {import("./types.d.ts").Cause[]} what led to the caption at the cursor, if the reader asked */
-    this.causes = [];
-    this.turn = this.index = -1; /* what the last drawing showed: see _turned */
-    this.pending = new Pending();
-    this.reducedMotion = reducedMotion ?? matchMedia("(prefers-reduced-motion: reduce)").matches;
-    this.disposals = [];
-    this._parts(views, onviews);
-    const { palette, dispose } = keepFresh(root, () => this.refresh());
-    this.palette = palette;
-    this.disposals.push(
-      dispose,
-      watchSize(this.root, () => this._resize()),
-      watchSight(root, (seen) => {
-        this.outOfSight = !seen;
-        if (seen) this.refresh();
-      }),
-    );
-    this._resize();
-    this.refresh();
-  }
+  /** @type {Scene | null} The scene that was drawn last. */
+  scene = null;
+  /** @type {Selection | null} What the inspector shows. */
+  selected = null;
+  /** Whether a click on a node picks it for a new partition, instead of selecting it. */
+  isChoosingPartition = false;
+  /** @type {Set<string>} The nodes picked so far. */
+  partitionSide = new Set();
+  /** @type {Cause[]} The steps that led to the caption, if the reader has asked for them. */
+  causes = [];
 
-  _parts(views, onviews) {
-    const { trace } = this;
-    const palette = () => this.palette();
-    this.inspector = new Inspector(trace, {
-      live: Boolean(this.port),
-      fault: (action, args, options) => this.fault(action, args, options),
-      past: () => this.inPast(),
-      onclose: () => this.select(null),
-      onlink: (link) => this.select({ type: "link", id: link }),
-      onchange: (name, node, direction) => this.stepBy({ kind: "change", name, node }, direction),
-      onunit: (unit, direction) => this.stepBy(unit, direction),
-      onseek: (seq) => this.goTo(seq),
-      onmessage: (seq) => this.select({ type: "message", id: seq }),
-    });
-    this.timeline = new Timeline(this.film, { onseek: (time) => this.seek(time) });
+  /** @type {Map<string, Glyph> | null} */
+  _glyphs = null;
+  _isVisible = true;
+  /** The id of the requested animation frame, or 0. */
+  _frameRequest = 0;
+  /** Identifies the roles and the caption of the last drawing. See `_hasStoryMovedOn`. */
+  _storyKey = "";
+  /** The caption that was last announced to screen readers. */
+  _announcedPhrase = "";
+
+  /**
+   * @param {HTMLElement} root The element that the player fills.
+   * @param {Trace} trace
+   * @param {PlayerOptions} [options]
+   */
+  constructor(root, trace, options = {}) {
+    super(trace, options.port ?? null, options.speed ?? null);
+    this.root = root;
+    this.session = options.session ?? null;
+    this.runNumber = options.run ?? 0;
+    this.reducedMotion = matchMedia("(prefers-reduced-motion: reduce)").matches;
+    this.bookmarks = new Bookmarks(this, options.bookmarks ?? [], options.onbookmarks);
+
+    this.header = new Header(trace);
+    this.alert = html("div", { class: "lk-alert", role: "alert", hidden: true });
+    this.banner = new Banner(trace, (seq) => this.goTo(seq));
+    /** @type {CaptionPanel} */
     this.captionPanel = new CaptionPanel(this);
+    /** @type {Inspector} */
+    this.inspector = new Inspector(this);
+    this.timeline = new Timeline(this.film, (time) => this.seek(time));
+    /** @type {Controls} */
     this.controls = new Controls(this);
+    /** @type {Comparison} */
     this.comparison = new Comparison(this);
     this.runs = this.session ? new RunStrip(this.session) : null;
-    this.frame = new Frame(trace, {
+    this.legend = new Legend(trace);
+    this.liveRegion = html("div", { class: "lk-aloud", "aria-live": "polite" });
+    this.frame = new Frame(trace, this._viewHandlers(), {
+      names: options.views,
+      sidebar: [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
+      onchange: options.onviews,
+    });
+    this._assemblePage();
+
+    this._theme = watchTheme(root, () => this.refresh());
+    /** @type {(() => void)[]} The functions that remove the player's listeners. */
+    this._cleanups = [
+      this._theme.dispose,
+      this._listenToKeys(),
+      watchSize(root, () => this._resize()),
+      watchVisibility(root, (isVisible) => {
+        this._isVisible = isVisible;
+        if (isVisible) this.refresh();
+      }),
+    ];
+    this._resize();
+  }
+
+  /** @returns {Handlers} */
+  _viewHandlers() {
+    return {
       seek: (time) => this.seek(time),
       goTo: (seq) => this.goTo(seq),
       select: (selected) => this.select(selected),
       refresh: () => this.refresh(),
-      palette,
-      clickNode: (id) => this._node(id),
+      palette: () => this._theme.palette(),
+      clickNode: (id) => this._clickNode(id),
       fault: (action, args) => this.fault(action, args),
       whyNoFaults: () => this.whyNoFaults(),
       stepBy: (unit, direction) => this.stepBy(unit, direction),
-    }, {
-      names: views,
-      beside: [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
-      onchange: onviews,
-    });
-    this.title = html(
-      "b",
-      { class: "lk-title", title: trace.title },
-      trace.title || "Cluster",
-    );
-    this.facts = html("span", { class: "lk-facts" });
-    this.pills = html("span", { class: "lk-pills" });
-    this.clock = html("span", { class: "lk-clock" });
-    this.banner = new Banner(trace, (seq) => this.goTo(seq));
-    this.alert = html("div", { class: "lk-alert", role: "alert", hidden: true });
-    this.aloud = html("div", { class: "lk-aloud", "aria-live": "polite" });
-    this.legend = html("div", { class: "lk-legend" });
+    };
+  }
+
+  _assemblePage() {
+    const { root, trace, frame, controls } = this;
     setChildren(
-      this.root,
-      html("div", { class: "lk-header" }, this.title, this.facts, this.pills, this.clock),
+      root,
+      this.header.element,
       this.alert,
       this.banner.element,
       this.comparison.words,
-      this.frame.stage,
-      html("div", { class: "lk-bar" }, this.controls.playButton, this.timeline.element),
-      html("div", { class: "lk-doors" }, this.frame.doors, this.controls.door, this.controls.pace),
-      this.controls.element,
-      this.runs?.element ?? "",
-      this.frame.element,
-      this.legend,
-      this.aloud,
+      frame.stage,
+      html("div", { class: "lk-bar" }, controls.playButton, this.timeline.element),
+      html(
+        "div",
+        { class: "lk-doors" },
+        frame.menu.element,
+        controls.stepToggle,
+        controls.paceMenu,
+      ),
+      controls.stepToolbar,
+      this.runs?.element,
+      frame.element,
+      this.legend.element,
+      this.liveRegion,
     );
-    this.root.dataset.layout = trace.layout;
-    this.root.setAttribute("role", "group");
-    setAttribute(
-      this.root,
-      "aria-label",
-      `${trace.title || "Cluster"}: the run, moment by moment. ${HELP}`,
-    );
-    this.root.setAttribute("data-lm-suppress-shortcuts", "true");
-    this.root.tabIndex = -1;
-    this._keydown = (event) => press(this, event);
-    this.root.addEventListener("keydown", this._keydown);
-    this.disposals.push(() => this.root.removeEventListener("keydown", this._keydown));
+
+    const label = `${trace.title || "Cluster"}: the run, moment by moment. ${KEY_SUMMARY}`;
+    root.dataset.layout = trace.layout;
+    root.tabIndex = -1;
+    setAttribute(root, "role", "group");
+    setAttribute(root, "aria-label", label);
+    setAttribute(root, "data-lm-suppress-shortcuts", "true");
   }
 
-  /** Takes everything down. */
+  /** @returns {() => void} A function that stops listening. */
+  _listenToKeys() {
+    /** @param {KeyboardEvent} event */
+    const listener = (event) => handleKey(this, event);
+    this.root.addEventListener("keydown", listener);
+    return () => this.root.removeEventListener("keydown", listener);
+  }
+
+  /** Stop the player and empty its root element. */
   dispose() {
     this.disposed = true;
     this.playing = false;
-    cancelAnimationFrame(this.request);
+    cancelAnimationFrame(this._frameRequest);
     this.frame.dispose();
-    for (const dispose of this.disposals) dispose();
+    for (const cleanup of this._cleanups) cleanup();
     this.root.replaceChildren();
+  }
+
+  /* --- The live cluster --- */
+
+  /**
+   * Add events from the kernel. The parameters are those of `Trace.append`.
+   * @param {EventColumns} columns
+   * @param {number | undefined} now
+   * @param {number} skip
+   */
+  appendEvents(columns, now, skip) {
+    const { trace, pendingFaults } = this;
+    const wasAtPresent = this.atNow || this.pausedWhileDriving;
+    const previousLength = trace.length;
+    const previousNodeCount = trace.nodes.length;
+
+    trace.append(columns, now, skip);
+    if (trace.nodes.length > previousNodeCount) this.frame.rebuild();
+
+    // A fault that was injected while paused is shown at once.
+    pendingFaults.matchEvents(trace, previousLength);
+    if (wasAtPresent && !this.playing && pendingFaults.size) this.goNow();
+
+    this.resumeWaitingStep(previousLength);
+    this.refresh();
+  }
+
+  /** Return why no fault can be injected, or null if one can. */
+  whyNoFaults() {
+    return this.port ? null : "this is a recording";
+  }
+
+  /**
+   * Inject a fault into the live cluster. In the past, this forks a new run.
+   * @param {string} action
+   * @param {Value[]} args
+   * @param {Values} [options]
+   */
+  fault(action, args, options = {}) {
+    const reason = this.whyNoFaults();
+    if (reason) {
+      this.showAlert(`No action was taken: ${reason}.`);
+    } else if (this._needsFork(action, args)) {
+      this._fork({ action, args, options }, { compare: false });
+    } else {
+      this.pendingFaults.add(action, args);
+      this.port.fault(action, args, options);
+      this.stopChoosingPartition();
+    }
+  }
+
+  /**
+   * Return whether the cluster has moved on too far for a fault: the cursor is in the past, or the
+   * fault's message is still shown in flight but has arrived in the cluster.
+   * @param {string} action
+   * @param {Value[]} args
+   */
+  _needsFork(action, args) {
+    if (this.inPast()) return true;
+    if (!MESSAGE_FAULTS.has(action)) return false;
+    const send = this.trace.sendOf.get(args[0]);
+    return send !== undefined && this.trace.match[send] >= this.count;
+  }
+
+  /**
+   * Fork a new run at the cursor, which begins with a fault.
+   * @param {{action: string, args: Value[], options: Values}} fault
+   * @param {{compare: boolean}} options Whether to play the two runs side by side.
+   */
+  _fork(fault, { compare }) {
+    this.pause();
+    this.stopChoosingPartition();
+    this.announce("A new run branches off here");
+    const session = /** @type {Session} */ (this.session); // Every live player belongs to one.
+    session.fork({ time: this.time, count: this.count, ...fault }, { compare });
+  }
+
+  /* --- The reader's requests --- */
+
+  /**
+   * Show another run beside this one.
+   * @param {Trace | null} other Null ends the comparison.
+   * @param {Parameters<Comparison["with"]>[1]} [details]
+   */
+  compare(other, details) {
+    this.comparison.with(other, details);
+    this._glyphs = null;
+    if (!other && this.session) this.session.compared = null;
+    this.frame.resize({ force: true });
+    this.refresh();
+  }
+
+  /** Show or hide the steps that led to the current caption. */
+  toggleCauses() {
+    this._showCauses(this.causes.length ? [] : this.captionPanel.findCauses());
+  }
+
+  /** @param {Cause[]} causes */
+  _showCauses(causes) {
+    if (!causes.length && !this.causes.length) return;
+    this.causes = causes;
+    this.captionPanel.listCauses(causes);
+    if (causes.length) {
+      this.pause();
+      this.announce([...causes].reverse().map((cause) => cause.words).join("; "));
+    }
+    this.refresh();
+  }
+
+  /**
+   * Show what would happen if a message were lost. A live cluster tries it in a fork. A recording
+   * can only list the events that may depend on the message.
+   * @param {number} seq The send, or -1 for none.
+   */
+  whatIfLost(seq) {
+    if (seq < 0) return;
+    this.pause();
+    if (this.port) {
+      this._fork({ action: "drop", args: [this.trace.id[seq]], options: {} }, { compare: true });
+    } else {
+      this.captionPanel.listConsequences(seq);
+    }
+  }
+
+  /**
+   * Show a sentence above the picture.
+   * @param {string | null} text Null hides it.
+   * @override
+   */
+  showAlert(text) {
+    this.alert.hidden = !text;
+    setText(this.alert, text ?? "");
+  }
+
+  /**
+   * Have screen readers read out a text.
+   * @param {string} text
+   * @override
+   */
+  announce(text) {
+    setText(this.liveRegion, text);
+  }
+
+  /**
+   * @param {Unit} unit
+   * @param {Direction} [direction]
+   * @override
+   */
+  stepBy(unit, direction) {
+    this.controls.setStepping(true); // The toolbar shows the new unit.
+    super.stepBy(unit, direction);
+  }
+
+  /**
+   * Show something in the inspector.
+   * @param {Selection | null} selected
+   * @override
+   */
+  select(selected) {
+    // A message would otherwise arrive before the reader could do anything with it.
+    if (selected?.type === "message") this.pause();
+    this.selected = selected;
+    this.refresh();
+  }
+
+  startChoosingPartition() {
+    this.isChoosingPartition = true;
+    this.refresh();
+  }
+
+  stopChoosingPartition() {
+    this.isChoosingPartition = false;
+    this.partitionSide.clear();
+    this.refresh();
+  }
+
+  /** Cancel the choice of a partition, hide the causes and clear the selection. */
+  dismiss() {
+    const { selected } = this;
+    this.stopChoosingPartition();
+    this._showCauses([]);
+    this.select(null);
+    if (selected?.type === "node") this.frame.focusNode(selected.id);
+  }
+
+  /** @param {string} id */
+  _clickNode(id) {
+    if (this.isChoosingPartition) {
+      if (this.partitionSide.has(id)) this.partitionSide.delete(id);
+      else this.partitionSide.add(id);
+      this.refresh();
+      return;
+    }
+    this.select({ type: "node", id });
+    this.draw(true); // The inspector's buttons must exist before one can take the focus.
+    this.inspector.focusFirstButton();
+  }
+
+  /* --- Drawing --- */
+
+  /**
+   * Request a drawing in the next animation frame.
+   * @override
+   */
+  refresh() {
+    if (this.disposed || this._frameRequest) return;
+    this._frameRequest = requestAnimationFrame((stamp) => this._onAnimationFrame(stamp));
   }
 
   _resize() {
@@ -165,249 +397,130 @@ export class Player extends Playback {
     this.refresh();
   }
 
-  /** Why faults cannot be done, or null. */
-  whyNoFaults() {
-    return this.port ? null : "this is a recording";
-  }
-
-  /* --- the cluster's side --- */
-
-  /** New events came. @param {Object<string, any[]>} columns @param {number} now @param {number} skip */
-  grow(columns, now, skip) {
-    const end = this.atNow || (this.pausedLive && this.pending.size > 0);
-    const before = this.trace.length;
-    const members = this.trace.nodes.length;
-    this.trace.append(columns, now, skip);
-    if (this.trace.nodes.length > members) this.frame.renew();
-    this.pending.find(this.trace, before);
-    if (end && !this.playing && this.pending.size) this.goNow();
-    if (this.stepsTried) this._tryOn(before);
-    this.refresh();
-  }
-
-  /** The cluster has done what was asked, or had nothing to do. */
-  settlePending() {
-    this.pending.settle();
-    this.refresh();
-  }
-
-  /** Does something to the cluster; in the past, to another run that begins there.
-   * @param {string} action @param {any[]} args @param {Object<string, any>} [options] */
-  fault(action, args, options = {}) {
-    const off = this.whyNoFaults();
-    if (off) {
-      this.say(`No action was taken: ${off}.`);
-      return;
-    }
-    if (this._tooLate(action, args)) {
-      this.fork(action, args, options);
-      return;
-    }
-    this.pending.add(action, args);
-    this.splitting = false;
-    this.partitionSide.clear();
-    this.port.fault(action, args, options);
-    this.refresh();
-  }
-
-  /** Whether something can no longer be done to this run as it is shown. @param {string} action @param {any[]} args */
-  _tooLate(action, args) {
-    if (this.inPast()) return true;
-    const send = ON_MESSAGES.has(action) ? this.trace.sendOf.get(args[0]) : undefined;
-    return send !== undefined && this.trace.match[send] >= this.count;
-  }
-
-  /** Begins another run here, with something done to it.
-   * @param {string} action @param {any[]} args @param {Object<string, any>} [options] @param {boolean} [both] plays
-   *   the two side by side */
-  fork(action, args, options = {}, both = false) {
-    this.pause();
-    this.splitting = false;
-    this.partitionSide.clear();
-    this.tell("A new run branches off here");
-    this.session.fork({ time: this.time, count: this.count, action, args, options }, both);
-  }
-
-  /** Puts another run beside this one, or ends that. @param {import("./trace.js").Trace | null} other @param {any}
-   * [about] */
-  compare(other, about) {
-    this.comparison.with(other, about);
-    this.glyphCount = -1;
-    if (!other && this.session) this.session.compared = null;
-    this.frame.resize(true);
-    this.refresh();
-  }
-
-  /* --- what a reader asks --- */
-
-  /** Lights up what led to this caption, or no longer. @param {import("./types.d.ts").Cause[]} [causes] */
-  explain(causes = this.causes.length ? [] : this.captionPanel.causes()) {
-    if (!causes.length && !this.causes.length) return;
-    if (causes.length) this.pause();
-    this.causes = causes;
-    this.captionPanel.explain(causes);
-    if (causes.length) this.tell([...causes].reverse().map(({ words }) => words).join("; "));
-    this.refresh();
-  }
-
-  /** What would be without a message: a running cluster tries it; a recording tells what came of it. @param {number}
-   * seq of its send */
-  lose(seq) {
-    if (seq < 0) return;
-    this.pause();
-    if (this.port) this.fork("drop", [this.trace.id[seq]], {}, true);
-    else this.captionPanel.without(seq);
-  }
-
-  /** A sentence for the reader, above the picture. @param {string | null} text @override */
-  say(text) {
-    this.alert.hidden = !text;
-    setText(this.alert, text ?? "");
-  }
-
-  /** Says something to those who listen. @param {string} text @override */
-  tell(text) {
-    this.spokenAt = performance.now();
-    setText(this.aloud, text);
-  }
-
-  /* --- choosing --- */
-
-  /** @param {import("./types.d.ts").Unit} unit @param {1 | -1} [direction] @override */
-  stepBy(unit, direction) {
-    this.controls.open(true); /* where it says what the arrows step by */
-    super.stepBy(unit, direction);
-  }
-
-  /** @param {import("./types.d.ts").Selection | null} selected @override */
-  select(selected) {
-    if (selected?.type === "message") {
-      this.pause(); /* it would be gone before anything can be done to it */
-    }
-    this.selected = selected;
-    this.refresh();
-  }
-
-  escape() {
-    if (this.splitting) {
-      this.splitting = false;
-      this.partitionSide.clear();
-    }
-    this.explain([]);
-    const { selected } = this;
-    this.select(null);
-    if (selected?.type === "node") this.frame.focus(String(selected.id));
-  }
-
-  _node(id) {
-    if (this.splitting) {
-      if (!this.partitionSide.delete(id)) this.partitionSide.add(id);
-      this.refresh();
-      return;
-    }
-    this.select({ type: "node", id });
-    this.draw(true);
-    this.inspector.element.querySelector(".lk-row button, .lk-close")?.focus({
-      preventScroll: true,
-    });
-  }
-
-  /* --- frames --- */
-
-  /** @override */
-  refresh() {
-    if (this.disposed || this.request) return;
-    this.request = requestAnimationFrame((stamp) => this._frame(stamp));
-  }
-
-  _frame(stamp) {
-    this.request = 0;
+  /** @param {number} stamp In milliseconds. */
+  _onAnimationFrame(stamp) {
+    this._frameRequest = 0;
     if (this.disposed) return;
-    const moving = this.playing &&
-      this.stamp !== undefined; /* the first frame draws all, the Play button too */
+
+    const isFirstFrame = this.lastFrameStamp === null;
     if (this.playing) {
-      const elapsed = Math.min(0.1, (stamp - (this.stamp ?? stamp)) / 1000);
-      this.stamp = stamp;
-      this._go(elapsed);
+      const elapsed = isFirstFrame ? 0 : (stamp - this.lastFrameStamp) / 1000;
+      this.lastFrameStamp = stamp;
+      this.advanceCursor(Math.min(MAX_FRAME_SECONDS, elapsed));
     }
     if (this.playing) this.refresh();
-    if (!this.outOfSight) this.draw(!(moving && this.playing), stamp);
+
+    // The first and last frames of playback draw everything, which includes the Play button.
+    if (this._isVisible) this.draw(isFirstFrame || !this.playing, stamp);
   }
 
-  /** Where a role has changed since the last drawing, all parts are drawn anew, or they would contradict each other. */
-  _turned() {
-    const turn = upperBound(this.trace.roleChanges, this.count - 1);
-    const index = this.film.indexAt(this.time);
-    const turned = turn !== this.turn || index !== this.index;
-    [this.turn, this.index] = [turn, index];
-    return turned;
-  }
-
-  /** @param {boolean} all  draw the slower parts too @param {number} [stamp] */
-  draw(all, stamp = performance.now()) {
-    const { trace, selected, film } = this;
-    if (!this.palette) return;
-    const rate = film.outcomeAt(this.time)
-      ? 0
-      : this.rate; /* no note or cross lingers into the last frame */
-    const shown = scene(trace, this.time, {
-      count: this.count,
-      fade: 0.4 * rate,
-      recent: this.playing ? 0.35 * rate : 0,
-      noted: 1.3 * rate,
-    });
-    this.scene = shown;
-    const types = this.comparison.on
-      ? new Set([...trace.types.keys(), ...this.comparison.other.types.keys()])
-      : trace.types;
-    if (this.glyphCount !== types.size) {
-      this.glyphCount = types.size;
-      this.glyphs = glyphs(types.keys());
-    }
-    const caption = film.captions[film.indexAt(this.time)];
+  /**
+   * Draw the page. The picture, caption, timeline and clock are drawn in every frame, and the rest
+   * about ten times a second.
+   * @param {boolean} drawAll Draw the rest even if it is not due.
+   * @param {number} [stamp] The frame's timestamp in milliseconds.
+   */
+  draw(drawAll, stamp = performance.now()) {
+    this.scene = this._sceneAtCursor();
     this.captionPanel.draw();
     this._drawTimeline();
-    setText(this.clock, formatSeconds(this.time));
-    const emphasis = {
-      selected,
-      pending: this.pending.words(this.count),
+    this.header.drawClock(this.time);
+
+    this.pendingFaults.dropShown(this.count);
+    const emphasis = this._emphasis();
+    const hasMovedOn = this._hasStoryMovedOn();
+    const drewAll = this.frame.draw(this.scene, emphasis, {
+      drawAll: drawAll || hasMovedOn,
+      stamp,
+      otherRun: this.comparison.moment(emphasis),
+    });
+    if (!drewAll) return;
+
+    this.inspector.draw(this.scene, this.selected, this.controls.isStepping);
+    this.controls.draw();
+    this.runs?.draw();
+    this.header.drawSummary(this.scene);
+    this.banner.draw(this.scene);
+
+    const needsLegend = this.frame.names.some((name) => name !== "cluster");
+    this.legend.element.hidden = !needsLegend;
+    if (needsLegend) this.legend.draw(this.scene, emphasis.glyphs);
+
+    this._announceCaption();
+  }
+
+  _sceneAtCursor() {
+    // The outcome stays on the screen, so notes and crosses must not linger into it.
+    const rate = this.film.outcomeAt(this.time) ? 0 : this.rate;
+    return scene(this.trace, this.time, {
+      count: this.count,
+      fade: LOSS_FADE_SECONDS * rate,
+      recent: this.playing ? CHANGE_HIGHLIGHT_SECONDS * rate : 0,
+      noted: NOTE_SECONDS * rate,
+    });
+  }
+
+  /** @returns {Emphasis} */
+  _emphasis() {
+    const { film } = this;
+    return {
+      selected: this.selected,
+      pending: this.pendingFaults.nodeTexts(),
       partitionSide: this.partitionSide,
       reducedMotion: this.reducedMotion,
       playing: this.playing,
-      glyphs: this.glyphs,
-      marked: findMarked(trace, shown),
-      caption,
+      glyphs: this._currentGlyphs(),
+      marked: findMarked(this.trace, this.scene),
+      caption: film.captions[film.indexAt(this.time)],
       film,
       causes: this.causes,
     };
-    const turned = this._turned();
-    if (!this.frame.draw(shown, emphasis, all || turned, stamp, this.comparison.moment(emphasis))) {
-      return;
-    }
-    this.inspector.draw(shown, selected, this.controls.stepping);
-    this.controls.draw();
-    this.runs?.draw();
-    pillRow(this.pills, pills(shown));
-    setText(this.facts, facts(trace));
-    this.legend.hidden = this.frame.names.every((name) => name === "cluster");
-    if (!this.legend.hidden) legend(this.legend, trace, this.glyphs, shown);
-    this.banner.draw(shown);
-    const words = film.outcomeAt(this.time)?.phrases[0] ??
-      (this.playing ? film.toldAt(this.time)?.words : null);
-    if (words && `${words}` !== this.told) {
-      this.told = `${words}`;
-      this.tell(formatPhrase(words));
-    }
+  }
+
+  /** Return the symbols of the message types in this run and in the one compared with it. */
+  _currentGlyphs() {
+    const types = new Set(this.trace.types.keys());
+    for (const type of this.comparison.other?.types.keys() ?? []) types.add(type);
+    if (this._glyphs?.size !== types.size) this._glyphs = assignGlyphs(types);
+    return this._glyphs;
+  }
+
+  /**
+   * Return whether a role or the caption has changed since the last call. Everything must then be
+   * drawn at once, or the slower parts of the page would contradict the picture.
+   */
+  _hasStoryMovedOn() {
+    const roleChangeCount = upperBound(this.trace.roleChanges, this.count - 1);
+    const key = `${roleChangeCount} ${this.film.indexAt(this.time)}`;
+    const hasChanged = key !== this._storyKey;
+    this._storyKey = key;
+    return hasChanged;
   }
 
   _drawTimeline() {
-    const violation = this.scene.mark &&
-      this.film.captions.find(({ kind, to }) => kind === "violation" && to > this.time);
-    this.timeline.draw(violation?.from ?? this.time, {
+    const { film } = this;
+    // At a marked event the timeline points to the violation's caption, which may begin later.
+    let { time } = this;
+    if (this.scene.mark) {
+      const violation = film.captions.find(({ kind, to }) =>
+        kind === "violation" && to > this.time
+      );
+      if (violation) time = violation.from;
+    }
+    this.timeline.draw(time, {
       now: this.trace.now,
-      seen: this.port ? Math.max(this.seen, this.time) : Infinity,
-      open: Boolean(this.port) && !this.film.outcome,
+      revealedUntil: this.port ? Math.max(this.furthestTime, this.time) : Infinity,
+      isOpenEnded: Boolean(this.port) && !film.outcome,
     });
-    this.timeline.flag(this.bookmarks.here);
+    this.timeline.drawBookmarks(this.bookmarks.inCurrentRun);
+  }
+
+  /** Announce the outcome, and during playback each new caption. */
+  _announceCaption() {
+    let phrase = this.film.outcomeAt(this.time)?.phrases[0];
+    if (this.playing) phrase ??= this.film.shownCaptionAt(this.time)?.words;
+    if (!phrase || String(phrase) === this._announcedPhrase) return;
+    this._announcedPhrase = String(phrase);
+    this.announce(formatPhrase(phrase));
   }
 }

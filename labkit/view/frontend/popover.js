@@ -1,71 +1,76 @@
-/* A small window over the player: the keys, the bookmarks, the faults as Python. */
+/* A small dialog above the player, for the key help, the bookmarks or the faults as Python. */
 import { button, focusedElement, html, setText } from "./dom.js";
 
-/** Opens a window, or closes it if it stands open. Escape closes it, and the focus goes back.
- * @param {HTMLElement} root @param {string} name @param {string} title @param {...any} children @returns
- *   {HTMLElement | null} */
-export function popover(root, name, title, ...children) {
-  const open = /** @type {HTMLElement | null} */ (root.querySelector(".lk-popover"));
-  if (open) {
-    const same = open.dataset.name === name;
-    closePopover(root);
-    if (same) return null;
-  }
-  const back = /** @type {HTMLElement} */ (focusedElement(root));
-  const element = html(
+/** @import { Child } from "./types.d.ts" */
+
+/** @type {WeakMap<Element, HTMLElement | null>} What had the focus before each popover opened. */
+const previousFocus = new WeakMap();
+
+/**
+ * Open a popover in place of any other. If one with the same name is open, only close it.
+ * @param {HTMLElement} root The player's root element.
+ * @param {{name: string, title: string, content: Child}} options
+ */
+export function togglePopover(root, { name, title, content }) {
+  const openName = root.querySelector(".lk-popover")?.getAttribute("data-name");
+  closePopover(root);
+  if (openName === name) return;
+
+  const popover = html(
     "div",
     { class: "lk-popover", role: "dialog", "aria-label": title, tabindex: -1, "data-name": name },
-    html(
-      "header",
-      {},
-      html("b", {}, title),
-      button({
-        icon: "close",
-        title: "Close (Esc)",
-        kind: "lk-tiny lk-close",
-        onclick: () => closePopover(root),
-      }),
-    ),
-    children,
+    html("header", {}, html("b", {}, title), closeButton(() => closePopover(root))),
+    content,
   );
-  backs.set(element, back);
-  root.append(element);
-  const first =
-    /** @type {HTMLElement | null} */ (element.querySelector("input, select, .lk-first") ??
-      element);
-  first?.focus({ preventScroll: true });
-  return element;
+  previousFocus.set(popover, focusedElement(root));
+  root.append(popover);
+
+  /** @type {HTMLElement | null} */
+  const firstControl = popover.querySelector("input, select, .lk-first");
+  (firstControl ?? popover).focus({ preventScroll: true });
 }
 
-const backs = new WeakMap();
-
-/** @param {HTMLElement} root @returns {boolean} whether one was open */
+/**
+ * Close the popover. If it has the focus, give that back to the element that had it before.
+ * @param {HTMLElement} root
+ * @returns {boolean} Whether one was open.
+ */
 export function closePopover(root) {
-  const open = root.querySelector(".lk-popover");
-  if (!open) return false;
-  const within = open.contains(focusedElement(root));
-  open.remove();
-  if (within) backs.get(open)?.focus?.({ preventScroll: true });
+  const popover = root.querySelector(".lk-popover");
+  if (!popover) return false;
+  const hadFocus = popover.contains(focusedElement(root));
+  popover.remove();
+  if (hadFocus) previousFocus.get(popover)?.focus({ preventScroll: true });
   return true;
 }
 
-/** A text to copy, with a button that says whether it worked. @param {string} text @param {string} [label] */
-export function copyRow(text, label = "Copy") {
-  const field = html("pre", { class: "lk-code", tabindex: 0, "aria-label": "Python" }, text);
-  const made = button({
-    icon: "copy",
-    text: label,
-    kind: "lk-first",
-    onclick: async () => {
-      let words = "Copied";
-      try {
-        await navigator.clipboard.writeText(text);
-      } catch {
-        getSelection()?.selectAllChildren(field);
-        words = "Selected: press Ctrl+C";
-      }
-      setText(made.lastChild, words);
-    },
-  });
-  return [field, html("div", { class: "lk-row" }, made)];
+/**
+ * Create the button that closes a popover or the inspector.
+ * @param {() => void} onclick
+ */
+export function closeButton(onclick) {
+  return button({ icon: "close", title: "Close (Esc)", kind: "lk-tiny lk-close", onclick });
+}
+
+/**
+ * Create a block of code with a button that copies it. Where the clipboard is not available, as in
+ * a sandboxed frame, the button selects the code instead.
+ * @param {string} code
+ * @param {string} [buttonText]
+ */
+export function copyableCode(code, buttonText = "Copy") {
+  const block = html("pre", { class: "lk-code", tabindex: 0, "aria-label": "Python" }, code);
+  const copyButton = button({ icon: "copy", text: buttonText, kind: "lk-first", onclick: copy });
+
+  async function copy() {
+    try {
+      await navigator.clipboard.writeText(code);
+      setText(copyButton.lastChild, "Copied");
+    } catch {
+      getSelection()?.selectAllChildren(block);
+      setText(copyButton.lastChild, "Selected: press Ctrl+C");
+    }
+  }
+
+  return [block, html("div", { class: "lk-row" }, copyButton)];
 }

@@ -1,97 +1,120 @@
-/* A recording that plays by itself: in an exported page, or in the frame of a saved output. */
+/*
+ * The entry point of a recording, which plays without a kernel: in a standalone page, or in the
+ * iframe of a saved notebook output. Its Python side is labkit/view/replay.py.
+ */
 import { html } from "./dom.js";
 import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
+import { unpackElement } from "./unpack.js";
 
-/** @param {string} packed base64 of deflated JSON @returns {Promise<any>} */
-function unpack(packed) {
-  const bytes = Uint8Array.from(atob(packed), (letter) => letter.charCodeAt(0));
-  const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("deflate"));
-  return new Response(stream).json();
+/** @import { Recording, RunEntry } from "./types.d.ts" */
+
+/** Matches the end of a link to a moment, such as "#t=1.25". */
+const TIME_IN_HASH = /^#t=(\d+(\.\d+)?(e-?\d+)?)$/;
+
+/**
+ * Return the host page's colour scheme, or "" for the system's. A sandboxed iframe cannot see its
+ * host, so the host's style sheet encodes the scheme in the last digit of the iframe's height: 0 is
+ * light and 4 is dark. The digit may be off by one, because the browser rounds the height.
+ */
+function hostColorScheme() {
+  const digit = globalThis.innerHeight % 10;
+  if ([9, 0, 1].includes(digit)) return "light";
+  if ([3, 4, 5].includes(digit)) return "dark";
+  return "";
 }
 
-/** In a frame, takes the theme from the last digit of its height, where the host's style sheet has put it. @param
- * {HTMLElement} root */
-function followHost(root) {
-  Object.assign(root.style, {
-    minHeight: "100vh",
-    boxSizing: "border-box",
-  }); /* the still picture lies behind it */
-  const follow = () => {
-    const digit = globalThis.innerHeight % 10;
-    root.style.colorScheme = digit === 9 || digit <= 1
-      ? "light"
-      : digit >= 3 && digit <= 5
-      ? "dark"
-      : "";
+/**
+ * Make the player fill its iframe and follow the host's theme.
+ * @param {HTMLElement} root
+ */
+function fitIntoHost(root) {
+  // The host has a still picture behind the iframe, which must be covered completely.
+  Object.assign(root.style, { minHeight: "100vh", boxSizing: "border-box" });
+
+  const applyTheme = () => {
+    root.style.colorScheme = hostColorScheme();
     root.dispatchEvent(new Event("themechange"));
   };
-  window.addEventListener("resize", follow);
-  follow();
+  window.addEventListener("resize", applyTheme);
+  applyTheme();
 }
 
-/** The runs of a recording. Each but the one that it opens with goes the same way as another, its base, for some
- * events. */
+/**
+ * @param {Recording} recording
+ * @returns {RunEntry[]}
+ */
+function runEntries({ runs }) {
+  if (!runs) return [{ run: 0, parent: null, at: 0, count: 0, what: "" }];
+  return runs.map(({ run, parent, at, count, what, now }) => ({
+    run,
+    parent,
+    at,
+    count,
+    what,
+    now,
+  }));
+}
+
+/** The runs of a recording. One is stored in full, and the others as differences. */
 class RecordedTree extends RunTree {
-  /** @param {HTMLElement} root @param {any} recording */
-  constructor(root, { events, speed, views, bookmarks, runs, shown, ...header }) {
-    super(
-      root,
-      (runs ?? [{ run: 0, parent: null, at: 0, count: 0, what: "" }]).map((
-        { run, parent, at, count, what, now },
-      ) => ({
-        run,
-        parent,
-        at,
-        count,
-        what,
-        now,
-      })),
-    );
-    this.header = header;
-    /** @type {{base: number, from: number, events: Object<string, any[]>, now: number, marks: any[], story: any}[]}
-     * by the number of the run */
-    this.parts = runs;
-    this.events = events;
-    this.first = shown ?? 0;
-    this.bookmarks = bookmarks ?? [];
-    this._open(this.first, { speed, views });
+  /**
+   * @param {HTMLElement} root
+   * @param {Recording} recording
+   */
+  constructor(root, recording) {
+    super(root, runEntries(recording));
+    this.recording = recording;
+    /** The run that is stored in full and shown first. */
+    this.mainRun = recording.shown ?? 0;
+    this.bookmarks = recording.bookmarks ?? [];
+    this._open(this.mainRun, { speed: recording.speed, views: recording.views });
   }
 
-  /** @param {number} run @override */
+  /**
+   * @param {number} run
+   * @override
+   */
   _begin(run) {
-    if (run === this.first) {
-      const first = new Trace(this.header);
-      first.append(this.events, this.header.now);
-      return first;
+    const { recording } = this;
+    if (run === this.mainRun) {
+      const trace = new Trace(recording);
+      trace.append(recording.events, recording.now);
+      return trace;
     }
-    const { base, from, events, now, marks, story } = this.parts[run];
-    const trace = new Trace({ ...this.header, now, marks, story, evidence: null, left_out: null });
+    const { base, from, events, now, marks, story } = recording.runs[run];
+    const trace = new Trace({ ...recording, now, marks, story, evidence: null, left_out: null });
     trace.append(this.trace(base).columns(from), 0);
     trace.append(events, now);
     return trace;
   }
+
+  /** Move the cursor to the time in the page's URL, or else to where the recording opens. */
+  goToOpeningMoment() {
+    const { at } = this.recording;
+    const linkedTime = TIME_IN_HASH.exec(location.hash)?.[1];
+    if (linkedTime) this.player.seek(Number(linkedTime));
+    else if (at.seq !== null) this.player.goTo(at.seq);
+    else this.player.seek(at.time);
+  }
 }
 
-async function replay() {
-  const holder = document.getElementById("labkit-run");
-  const recording = await unpack(holder.textContent.trim());
-  const { at, run, ...header } = recording;
+async function main() {
+  const recording = /** @type {Recording} */ (await unpackElement("labkit-run"));
+  const isInIframe = window.parent !== window;
+
   const root = html("div", { class: "labkit-view" });
   document.body.classList.add("labkit-page");
   document.getElementById("labkit-poster")?.remove();
   (document.querySelector("main") ?? document.body).append(root);
-  if (window.parent !== window) followHost(root);
-  const tree = new RecordedTree(root, header);
-  const open = () => {
-    const asked = /^#t=(\d+(\.\d+)?(e-?\d+)?)$/.exec(location.hash);
-    if (asked) tree.player.seek(Number(asked[1]));
-    else if (at.seq !== null) tree.player.goTo(at.seq);
-    else tree.player.seek(at.time);
-  };
-  open();
-  window.addEventListener("hashchange", open);
-  if (window.parent !== window) window.parent.postMessage({ labkit: "replay", run }, "*");
+  if (isInIframe) fitIntoHost(root);
+
+  const tree = new RecordedTree(root, recording);
+  tree.goToOpeningMoment();
+  window.addEventListener("hashchange", () => tree.goToOpeningMoment());
+
+  // If the live view of this run is on the host page, it hides this recording (see widget.js).
+  if (isInIframe) window.parent.postMessage({ labkit: "replay", run: recording.run }, "*");
 }
 
-replay();
+main();

@@ -1,11 +1,33 @@
-/* What there is to see at one moment. A pure function of the trace and the time: the same live, saved and exported. */
-import { isLeaderRole, upperBound } from "./trace.js";
+/*
+ * Computes what is visible at one moment. A scene is a pure function of the trace and the time, so
+ * a live view and its recording look the same.
+ */
+import { clamp, TIME_EPSILON, upperBound } from "./numbers.js";
+import { isLeaderRole } from "./trace.js";
 import { brief } from "./words.js";
 import { blankNode } from "./world.js";
 
-const DRAWN_AT_MOST = 300;
-const LIKE_AN_ELECTION = /elect|timeout|expire|suspect|lease|fail/i;
-const CANDIDATES = new Set([
+/** @import { Trace } from "./trace.js" */
+/** @import { Flight, NodeRecord, Scene, SceneNode, Values } from "./types.d.ts" */
+/** @import { World } from "./world.js" */
+
+/** Of more messages than this, only a sample is drawn, to keep up the frame rate. */
+const MAX_FLIGHTS = 300;
+/** The search for recently lost messages stops once there are this many candidates for drawing. */
+const MAX_FLIGHT_CANDIDATES = 4 * MAX_FLIGHTS;
+/** The shortest flight time assumed for a message that has no planned arrival. */
+const MIN_ASSUMED_FLIGHT_TIME = 0.02;
+/** A recording rounds planned arrivals to the microsecond. */
+const ARRIVAL_EPSILON = 1e-6;
+/** The `fading` of a cross that is fully visible. It is not 0, which would mean "still flying". */
+const UNFADED = 1e-3;
+
+/** The most characters of an attribute's value in a node's label, and on its badge. */
+const LABEL_LENGTH = 8;
+const BADGE_LENGTH = 3;
+
+const ELECTION_TIMER_NAME = /elect|timeout|expire|suspect|lease|fail/i;
+const CANDIDATE_ROLES = new Set([
   "candidate",
   "precandidate",
   "pre-candidate",
@@ -14,235 +36,273 @@ const CANDIDATES = new Set([
 ]);
 
 /**
- * @typedef {object} SceneNode
- * @property {string} id
- * @property {boolean} up
- * @property {number} boot
- * @property {boolean} paused
- * @property {"leader" | "candidate" | "member" | "down" | "new"} look  how it is drawn
- * @property {string | null} role
- * @property {number | null} term
- * @property {string} label  what stands below its name
- * @property {string} short  the same in fewer letters: without its name
- * @property {string} badge  what stands on its badge
- * @property {Object<string, any>} attributes
- * @property {Set<string>} changed  attributes that changed in this step, or a moment ago
- * @property {{name: string, due: number, left: number, fraction: number} | null} timer
- * @property {string | null} note
- * @property {{error: string, where: string} | null} error
- * @property {number} group  its side of the partition; -1 when there is none
- * @property {import("./types.d.ts").NodeRecord} record
- */
-/**
- * @typedef {object} Flight
- * @property {number} seq  of the send
- * @property {string} from
- * @property {string} to
- * @property {string} name
- * @property {number} progress  0 at the sender, 1 at the receiver
- * @property {boolean} lost  it will not arrive
- * @property {number} fading  0 while it flies; from 0 to 1 while the cross of a lost message fades
- * @property {boolean} duplicate
- */
-/**
- * @typedef {object} Scene
- * @property {number} time
- * @property {number} count  events that have happened
- * @property {[number, number]} step  the events of the last step
- * @property {SceneNode[]} nodes
- * @property {Flight[]} flights
- * @property {number} hidden  flights that are not among them, to keep the picture quick
- * @property {string[][] | null} groups
- * @property {Map<string, any>} links
- * @property {{id: string, term: number | null}[]} leaders
- * @property {{nodes: number, crashed: number, cutOff: number, flying: number}} counts
- * @property {{seq: number, time: number, label: string, kind: string, nodes?: string[]} | null} mark  the violation
- *   shown at this step
- */
-
-/**
- * @param {import("./trace.js").Trace} trace
+ * Compute the scene at a time.
+ * @param {Trace} trace
  * @param {number} time
- * @param {{count?: number, fade?: number, recent?: number, noted?: number}} [options] `count`: events that have
- *   happened, when the cursor stands
- * between events of one instant; `fade`: virtual seconds in which a lost message's cross fades; `recent` and `noted`:
- * virtual
- *   seconds for which a change stays marked and a note stays up
+ * @param {object} [options]
+ * @param {number} [options.count] How many events have happened. This tells apart the steps of one
+ *   instant; by default all of them have happened.
+ * @param {number} [options.fade] For how long the cross of a lost message fades.
+ * @param {number} [options.recent] For how long a changed attribute stays highlighted.
+ * @param {number} [options.noted] For how long a node's note stays up.
  * @returns {Scene}
  */
-export function scene(
-  trace,
-  time,
-  { count = trace.countAt(time), fade = 0.02, recent = 0, noted = 0.3 } = {},
-) {
+export function scene(trace, time, options = {}) {
+  const { count = trace.countAt(time), fade = 0.02, recent = 0, noted = 0.3 } = options;
   const world = trace.world(count);
   const step = trace.stepAt(count);
-  const groups = sidesOf(world.groups, trace.nodes.filter((id) => world.nodes.get(id)?.member));
-  const nodes = trace.nodes.map((id) =>
-    sceneNode(
-      trace,
-      world.nodes.get(id) ?? blankNode(id, false),
-      time,
-      step,
-      { recent, noted },
-      groups,
-    )
-  );
-  const members = nodes.filter(({ record }) => record.member);
-  const { flights, hidden, flying } = flightsAt(trace, world, time, count, fade);
-  const largest = groups ? Math.max(...groups.map((group) => group.length)) : 0;
-  const main = groups ? groups.findIndex((group) => group.length === largest) : -1;
+  const groups = partitionSides(trace, world);
+
+  const context = { time, stepStart: step[0], recent, noted, groups };
+  const nodes = trace.nodes.map((id) => {
+    const record = world.nodes.get(id) ?? blankNode(id, false);
+    return sceneNode(trace, record, context);
+  });
+  const members = nodes.filter((node) => node.record.member);
+  const leaders = nodes.filter((node) => node.look === "leader");
+
+  const allFlights = flightsAt(trace, world, time, count, fade);
+  const flights = sampleFlights(allFlights);
+
   return {
     time,
     count,
     step,
     nodes,
     flights,
-    hidden,
+    hidden: allFlights.length - flights.length,
     groups,
     links: world.links,
-    leaders: nodes.filter((node) => node.look === "leader").map(({ id, term }) => ({ id, term })),
+    leaders: leaders.map(({ id, term }) => ({ id, term })),
     counts: {
       nodes: members.length,
       crashed: members.filter((node) => node.look === "down").length,
-      cutOff: nodes.filter((node) => node.up && node.group >= 0 && node.group !== main).length,
-      flying,
+      cutOff: countCutOff(nodes, groups),
+      flying: allFlights.length,
     },
     mark: trace.marks.find((mark) => mark.seq >= step[0] && mark.seq < step[1]) ?? null,
   };
 }
 
-/** Every node on one side: who is in no group stands alone with the others who are in none.
- * @param {string[][] | null} groups @param {string[]} ids @returns {string[][] | null} */
-function sidesOf(groups, ids) {
+/**
+ * Return the sides of the partition. The members that it does not name form one more side.
+ * @param {Trace} trace
+ * @param {World} world
+ */
+function partitionSides(trace, world) {
+  const { groups } = world;
   if (!groups) return null;
   const named = new Set(groups.flat());
-  const rest = ids.filter((id) => !named.has(id));
-  return rest.length ? [...groups, rest] : groups;
+  const unnamed = trace.nodes.filter((id) => world.nodes.get(id)?.member && !named.has(id));
+  return unnamed.length ? [...groups, unnamed] : groups;
 }
 
-/** @returns {SceneNode} */
-function sceneNode(trace, record, time, step, { recent, noted }, groups) {
-  const { id, up, boot, state, changedAt } = record;
+/**
+ * Count the running nodes outside the largest side of the partition.
+ * @param {SceneNode[]} nodes
+ * @param {string[][] | null} groups
+ */
+function countCutOff(nodes, groups) {
+  if (!groups) return 0;
+  const sizes = groups.map((group) => group.length);
+  const largest = sizes.indexOf(Math.max(...sizes));
+  return nodes.filter((node) => node.up && node.group >= 0 && node.group !== largest).length;
+}
+
+/**
+ * @param {Trace} trace
+ * @param {NodeRecord} record
+ * @param {object} context
+ * @param {number} context.time
+ * @param {number} context.stepStart The first seq of the latest step.
+ * @param {number} context.recent As for `scene`.
+ * @param {number} context.noted As for `scene`.
+ * @param {string[][] | null} context.groups
+ * @returns {SceneNode}
+ */
+function sceneNode(trace, record, { time, stepStart, recent, noted, groups }) {
+  const { id, up, boot, state, changedAt, note } = record;
   const drawn = trace.drawn[id] ?? {};
-  const said = state[drawn.role ?? "role"];
-  const role = typeof said === "string" ? said : null;
-  const term = state[drawn.term ?? "term"];
-  const since = time - recent;
-  const changed = new Set(
-    Object.keys(changedAt).filter(
-      (name) => changedAt[name] >= step[0] || (recent > 0 && trace.time[changedAt[name]] > since),
-    ),
-  );
-  const showNote = record.note && (record.note.seq >= step[0] || record.note.time > time - noted);
-  /** @type {SceneNode["look"]} */
-  let look = "member";
-  if (!up) look = boot ? "down" : "new";
-  else if (isLeaderRole(role)) look = "leader";
-  else if (role && CANDIDATES.has(role.toLowerCase())) look = "candidate";
+  const roleValue = state[drawn.role ?? "role"];
+  const role = typeof roleValue === "string" ? roleValue : null;
+  const termValue = state[drawn.term ?? "term"];
+  const term = typeof termValue === "number" ? termValue : null;
+
+  /** @type {Set<string>} */
+  const changed = new Set();
+  for (const name in changedAt) {
+    const seq = changedAt[name];
+    if (seq >= stepStart || (recent > 0 && trace.time[seq] > time - recent)) changed.add(name);
+  }
+  const showsNote = note && (note.seq >= stepStart || note.time > time - noted);
+
   return {
     id,
     up,
     boot,
-    look,
+    look: lookOf(record, role),
     role,
     changed,
     record,
     paused: up && record.paused,
-    term: typeof term === "number" ? term : null,
-    label: !(drawn.label in state)
-      ? (typeof term === "number" ? `term ${term}` : "")
-      : state[drawn.label] === ""
-      ? ""
-      : `${drawn.label.replaceAll("_", " ")} ${brief(state[drawn.label], 8)}`,
-    short: drawn.label in state ? brief(state[drawn.label], 8) : "",
-    badge: drawn.badge in state ? brief(state[drawn.badge], 3) : "",
+    term,
+    label: labelOf(state, drawn.label, term),
+    short: drawn.label in state ? brief(state[drawn.label], LABEL_LENGTH) : "",
+    badge: drawn.badge in state ? brief(state[drawn.badge], BADGE_LENGTH) : "",
     attributes: state,
-    timer: pendingTimer(record, time),
-    note: showNote ? record.note.text : null,
+    timer: timerToDraw(record, time),
+    note: showsNote ? note.text : null,
     error: record.error,
     group: groups ? groups.findIndex((group) => group.includes(id)) : -1,
   };
 }
 
-/** The timer worth an arc: the one that looks like an election timeout, else the next to fire. */
-function pendingTimer(record, time) {
-  let best = null;
-  for (const id in record.timers) {
-    const timer = record.timers[id];
-    const weight = LIKE_AN_ELECTION.test(timer.name) ? 1 : 0;
-    if (!best || weight > best.weight || (weight === best.weight && timer.due < best.due)) {
-      best = { ...timer, weight };
-    }
-  }
-  if (!best || best.due == null) return null;
-  const left = Math.max(0, best.due - time);
-  return {
-    name: best.name,
-    due: best.due,
-    left,
-    fraction: best.due > best.set ? Math.min(1, left / (best.due - best.set)) : 0,
-  };
+/**
+ * @param {NodeRecord} record
+ * @param {string | null} role
+ * @returns {SceneNode["look"]}
+ */
+function lookOf({ up, boot }, role) {
+  if (!up) return boot ? "down" : "new";
+  if (isLeaderRole(role)) return "leader";
+  if (role && CANDIDATE_ROLES.has(role.toLowerCase())) return "candidate";
+  return "member";
 }
 
-/** When a flight ends, and whether it ends in nothing. @param {import("./trace.js").Trace} trace @param {number} seq
- * of the send
- * @returns {{end: number, stop: number, lost: boolean}} `stop`: how far it gets, from 0 to 1 */
+/**
+ * Return the text below a node's name: the attribute that its class chose, or else its term.
+ * @param {Values} state
+ * @param {string | undefined} attribute
+ * @param {number | null} term
+ */
+function labelOf(state, attribute, term) {
+  if (!(attribute in state)) return term === null ? "" : `term ${term}`;
+  if (state[attribute] === "") return "";
+  return `${attribute.replaceAll("_", " ")} ${brief(state[attribute], LABEL_LENGTH)}`;
+}
+
+/**
+ * Choose the timer to draw as an arc: the next to fire, preferring those named like an election
+ * timeout.
+ * @param {NodeRecord} record
+ * @param {number} time
+ * @returns {SceneNode["timer"]}
+ */
+function timerToDraw(record, time) {
+  const timers = Object.values(record.timers);
+  const electionTimers = timers.filter((timer) => ELECTION_TIMER_NAME.test(timer.name));
+  const candidates = electionTimers.length ? electionTimers : timers;
+  if (!candidates.length) return null;
+
+  const { name, set, due } = candidates.reduce((
+    next,
+    timer,
+  ) => (timer.due < next.due ? timer : next));
+  if (due == null) return null;
+  const left = Math.max(0, due - time);
+  const fraction = due > set ? Math.min(1, left / (due - set)) : 0;
+  return { name, due, left, fraction };
+}
+
+/**
+ * Work out when and where a message's flight ends.
+ * @param {Trace} trace
+ * @param {number} seq The send.
+ * @returns {{end: number, stop: number, lost: boolean}} The time at which the flight ends, the
+ *   fraction of the way that it covers, and whether the message is lost.
+ */
 export function flightEnd(trace, seq) {
+  const sentAt = trace.time[seq];
+  const assumedArrival = sentAt + Math.max(trace.longestFlight, MIN_ASSUMED_FLIGHT_TIME);
+  const due = trace.retimed.get(seq) ?? trace.due[seq] ?? assumedArrival;
   const arrival = trace.match[seq];
-  const due = trace.retimed.get(seq) ?? trace.due[seq] ??
-    trace.time[seq] + Math.max(trace.longestFlight, 0.02);
   if (arrival < 0) return { end: due, stop: 1, lost: false };
-  const at = trace.time[arrival];
+
+  const endedAt = trace.time[arrival];
   const lost = trace.kind[arrival] === "drop";
-  if (lost && at === trace.time[seq] && due > at) return { end: (at + due) / 2, stop: 0.5, lost };
-  return { end: at, stop: 1, lost };
+  // A message that is dropped as it is sent would never be seen, so it flies half of the way.
+  if (lost && endedAt === sentAt && due > endedAt) {
+    return { end: (endedAt + due) / 2, stop: 0.5, lost };
+  }
+  return { end: endedAt, stop: 1, lost };
 }
 
+/**
+ * Return the messages in flight, and the lost ones whose crosses have not faded yet.
+ * @param {Trace} trace
+ * @param {World} world
+ * @param {number} time
+ * @param {number} count
+ * @param {number} fade
+ */
 function flightsAt(trace, world, time, count, fade) {
-  const flights = [];
-  const told = trace.film.outcomeAt(time) ? undefined : trace.film.toldAt(time);
-  /* The crosses of lost messages stay for as long as the caption is about them. */
-  const held = new Set(
-    told?.kind === "loss" ? told.messages?.map(([id]) => trace.sendOf.get(id)) : [],
-  );
-  const candidates = [...world.flying, ...held];
+  const captionedLosses = lossesInCaption(trace, time);
+  const sends = [...world.flying, ...captionedLosses];
+  const oldestVisibleDrop = time - trace.longestFlight - fade;
   for (let i = upperBound(trace.drops, count - 1) - 1; i >= 0; i -= 1) {
     const drop = trace.drops[i];
-    if (
-      trace.time[drop] < time - trace.longestFlight - fade || candidates.length > 4 * DRAWN_AT_MOST
-    ) break;
-    if (trace.match[drop] >= 0) candidates.push(trace.match[drop]);
+    if (trace.time[drop] < oldestVisibleDrop || sends.length > MAX_FLIGHT_CANDIDATES) break;
+    if (trace.match[drop] >= 0) sends.push(trace.match[drop]);
   }
-  for (const seq of new Set(candidates)) {
+
+  /** @type {Flight[]} */
+  const flights = [];
+  for (const seq of new Set(sends)) {
     const { end, stop, lost } = flightEnd(trace, seq);
-    const sent = trace.time[seq];
-    const there = Math.min(end, trace.waitingSince.get(seq) ?? end);
-    const flown = there > sent ? Math.min(1, Math.max(0, (time - sent) / (there - sent))) : 1;
-    const fading = lost && time >= end - 1e-6
-      ? Math.max(1e-3, held.has(seq) ? 0 : (time - end) / (fade || 1e-9))
-      : 0;
+    let fading = 0;
+    if (lost && time >= end - ARRIVAL_EPSILON) {
+      // A cross stays for as long as the caption is about it.
+      const faded = captionedLosses.has(seq) ? 0 : (time - end) / (fade || TIME_EPSILON);
+      fading = Math.max(UNFADED, faded);
+    }
     if (fading >= 1) continue;
-    const arrived = trace.match[seq] >= 0 && trace.match[seq] < count;
+
+    const sentAt = trace.time[seq];
+    const stopsAt = Math.min(end, trace.waitingSince.get(seq) ?? end);
+    const flown = stopsAt > sentAt ? clamp((time - sentAt) / (stopsAt - sentAt), 0, 1) : 1;
+    const hasEnded = trace.match[seq] >= 0 && trace.match[seq] < count;
     flights.push({
       seq,
       from: trace.node[seq],
       to: trace.peer[seq],
       name: trace.name(seq),
       progress: flown * stop,
-      lost: lost && (arrived || stop < 1),
+      lost: lost && (hasEnded || stop < 1),
       fading,
       duplicate: trace.kind[seq] === "duplicate",
     });
   }
-  const flying = flights.length;
-  if (flying <= DRAWN_AT_MOST) return { flights, hidden: 0, flying };
-  const share = DRAWN_AT_MOST / flying;
-  const drawn = flights.filter((flight) =>
-    (Math.imul(flight.seq, 2654435761) >>> 0) / 4294967296 < share
-  ).slice(
-    0,
-    DRAWN_AT_MOST,
-  );
-  return { flights: drawn, hidden: flying - drawn.length, flying };
+  return flights;
+}
+
+/**
+ * Return the sends of the lost messages that the caption at a time is about.
+ * @param {Trace} trace
+ * @param {number} time
+ * @returns {Set<number>}
+ */
+function lossesInCaption(trace, time) {
+  if (trace.film.outcomeAt(time)) return new Set();
+  const caption = trace.film.shownCaptionAt(time);
+  if (caption?.kind !== "loss") return new Set();
+  return new Set(caption.messages?.map(([id]) => trace.sendOf.get(id)));
+}
+
+/**
+ * Choose at most MAX_FLIGHTS flights. The choice depends on a hash of each seq, so the same
+ * messages are chosen from one frame to the next.
+ * @param {Flight[]} flights
+ */
+function sampleFlights(flights) {
+  if (flights.length <= MAX_FLIGHTS) return flights;
+  const share = MAX_FLIGHTS / flights.length;
+  return flights.filter((flight) => hashToUnitInterval(flight.seq) < share).slice(0, MAX_FLIGHTS);
+}
+
+/**
+ * Map an integer to [0, 1) with Knuth's multiplicative hash, which spreads neighbours evenly.
+ * @param {number} integer
+ */
+function hashToUnitInterval(integer) {
+  return (Math.imul(integer, 2654435761) >>> 0) / 2 ** 32;
 }

@@ -1,151 +1,203 @@
-/* The runs of one live view: each with its trace and its way to the kernel; one of them is shown. */
-import { KernelPort } from "./port.js";
+/* The runs of a live view. Each has a trace and a port to the kernel, and one of them is shown. */
+import { alignBatch, KernelPort } from "./port.js";
 import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
 
+/** @import { PlayerOptions } from "./player.js" */
+/** @import { EventsMessage, ForkedMessage, KernelMessage, LiveModel } from "./types.d.ts" */
+/** @import { RunEntry, Value, Values } from "./types.d.ts" */
+
 export class Session extends RunTree {
-  /** @param {any} model @param {HTMLElement} root */
+  /** @type {Map<number, KernelPort>} The ports of the runs that have been shown, by number. */
+  _ports = new Map();
+  /** @type {number | null} The run to compare with the requested fork, if any. */
+  _compareForkWith = null;
+  /** The latest time to which a compared run has been asked to advance. */
+  _comparedRequestedTime = -Infinity;
+
+  /**
+   * @param {LiveModel} model
+   * @param {HTMLElement} root
+   */
   constructor(model, root) {
     super(root, [{ run: 0, parent: null, at: 0, count: 0, what: "" }]);
     this.model = model;
     this.header = model.get("header");
-    this.ports = new Map();
-    this._heard = (message) => this._receive(message);
-    model.on("msg:custom", this._heard);
+    model.on("msg:custom", this._receive);
     this._open(0, { speed: model.get("speed") });
   }
 
   close() {
-    this.model.off("msg:custom", this._heard);
-    for (const port of this.ports.values()) port.rest();
+    this.model.off("msg:custom", this._receive);
+    for (const port of this._ports.values()) port.disconnect();
     this.model.send({ type: "bye" });
     this.player.dispose();
   }
 
-  /** @param {number} run @override */
+  /**
+   * Ask the kernel to fork the current run at a moment, and to inject a fault there.
+   * @param {{time: number, count: number, action: string, args: Value[], options: Values}} request
+   * @param {{compare: boolean}} options Whether to play the new run beside the current one.
+   */
+  fork(request, { compare }) {
+    this._compareForkWith = compare ? this.current : null;
+    this.model.send({ type: "fork", run: this.current, ...request });
+  }
+
+  /**
+   * Keep the compared run in step with the current one.
+   * @param {number} time
+   */
+  advanceComparedRun(time) {
+    const run = this.compared;
+    if (run === null || run === this.current) return;
+    const trace = this.trace(run);
+    if (trace.now >= time || this._comparedRequestedTime >= time) return;
+    this._comparedRequestedTime = time;
+    this.model.send({ type: "advance", run, have: trace.length, to: time });
+  }
+
+  /**
+   * Create a run's trace. That of a fork begins with the events that it shares with its parent.
+   * @param {number} run
+   * @override
+   */
   _begin(run) {
     const trace = new Trace({ ...this.header, now: 0 });
-    if (run) {
+    if (run !== 0) {
       const { parent, count, at } = this.runs[run];
-      trace.append(this.trace(parent).columns(count), at);
-      trace.positions = this.trace(parent).positions;
+      const parentTrace = this.trace(parent);
+      trace.append(parentTrace.columns(count), at);
+      trace.positions = parentTrace.positions;
     }
     return trace;
   }
 
-  /** @param {number} run @override */
+  /**
+   * @param {number} run
+   * @returns {PlayerOptions}
+   * @override
+   */
   _options(run) {
-    if (!this.ports.has(run)) this.ports.set(run, new KernelPort(this.model, this.root, run));
-    const port = this.ports.get(run);
+    if (!this._ports.has(run)) this._ports.set(run, new KernelPort(this.model, this.root, run));
+    const port = this._ports.get(run);
     return {
       port,
-      onbookmarks: () => this._tellBookmarks(),
+      onbookmarks: () => this._reportBookmarks(),
       views: this.model.get("views"),
-      onviews: (names) => port.views(names),
+      onviews: (names) => port.reportViews(names),
     };
   }
 
-  /** @param {number} run @override */
+  /**
+   * @param {number} run
+   * @override
+   */
   _leave(run) {
-    this.ports.get(run)?.rest();
+    this._ports.get(run)?.disconnect();
   }
 
-  /** @override */
+  /**
+   * @param {number} run
+   * @param {PlayerOptions} options
+   * @override
+   */
   _open(run, options) {
     const player = super._open(run, options);
-    this.ports.get(run).open(player);
+    this._ports.get(run).connect(player);
     return player;
   }
 
-  /** Asks for what a run has more than is known here. @param {number} run @override */
+  /**
+   * Request the events of a run that has never been shown.
+   * @param {number} run
+   * @override
+   */
   _fetch(run) {
-    if (!this.ports.has(run)) this.model.send({ type: "pull", run, have: this.trace(run).length });
+    if (!this._ports.has(run)) this._pull(run);
   }
 
-  /** @param {any} message @param {boolean} both  plays the new run beside this one */
-  fork(message, both) {
-    this.both = both ? this.current : null;
-    this.model.send({ type: "fork", run: this.current, ...message });
+  /** @param {number} run */
+  _pull(run) {
+    this.model.send({ type: "pull", run, have: this.trace(run).length });
   }
 
-  _tellBookmarks() {
-    this.model.send({
-      type: "bookmarks",
-      run: this.current,
-      bookmarks: this.bookmarks,
-      at: this.player.time,
-    });
+  _reportBookmarks() {
+    const { current: run, bookmarks, player } = this;
+    this.model.send({ type: "bookmarks", run, bookmarks, at: player.time });
   }
 
-  _receive(message) {
-    if (message.runs) {
-      const known = this.runs;
-      this.runs = message.runs.map((entry) => ({ ...entry, now: known[entry.run]?.now }));
-      this.player?.refresh();
-    }
-    if (message.type === "events" && message.bookmarks && !this.bookmarks.length) {
-      this.bookmarks.push(...message.bookmarks);
-    }
-    if (message.type === "events" || message.type === "more") {
-      const entry = this.runs[message.run ?? 0];
-      if (entry) entry.now = message.now;
-    }
-    if (message.type === "events" && (message.run ?? 0) !== this.current) this._keep(message);
+  /**
+   * Handle what concerns the tree of runs. The current run's events are handled by its port.
+   * @type {(message: KernelMessage) => void}
+   */
+  _receive = (message) => {
+    const run = message.run ?? 0;
     if (message.type === "forked") {
-      if (message.error) {
-        this.player.pending.clear();
-        this.player.say(message.error);
-      } else this._forked(message.run);
+      this._updateRuns(message.runs);
+      this._showFork(message);
+    } else if (message.type === "more") {
+      this._recordProgress(run, message.now);
+    } else if (message.type === "events") {
+      if (message.runs) this._updateRuns(message.runs);
+      if (message.bookmarks && !this.bookmarks.length) this.bookmarks.push(...message.bookmarks);
+      this._recordProgress(run, message.now);
+      if (run !== this.current) this._appendToOtherRun(run, message);
     }
+  };
+
+  /** @param {RunEntry[]} runs */
+  _updateRuns(runs) {
+    const previousRuns = this.runs;
+    this.runs = runs.map((entry) => ({ ...entry, now: previousRuns[entry.run]?.now }));
+    this.player?.refresh();
   }
 
-  /** Shows a new run; beside the one that it comes from, if the reader asked what would be different. @param {number}
-   * run */
-  _forked(run) {
-    const { time, count } = this.player;
-    if (this.both === null) {
-      this.show(run, { toEnd: true });
+  /**
+   * @param {number} run
+   * @param {number} now
+   */
+  _recordProgress(run, now) {
+    if (this.runs[run]) this.runs[run].now = now;
+  }
+
+  /** @param {ForkedMessage} message */
+  _showFork({ run, error }) {
+    if (error) {
+      this.player.pendingFaults.clear();
+      this.player.showAlert(error);
       return;
     }
-    const parent = this.both;
-    this.both = null;
-    this.show(run, { time, count });
-    this.compare(parent);
-    this.player.play();
+    const parent = this._compareForkWith;
+    this._compareForkWith = null;
+    if (parent === null) {
+      this.show(run, { toEnd: true });
+    } else {
+      this.show(run, { time: this.player.time, count: this.player.count });
+      this.compare(parent);
+      this.player.play();
+    }
   }
 
-  /** The run beside the one that is shown goes on with it. @param {number} to  virtual seconds */
-  follow(to) {
-    if (
-      this.compared === null || this.compared === this.current ||
-      this.trace(this.compared).now >= to
-    ) return;
-    if (this.asked >= to) return;
-    this.asked = to;
-    this.model.send({
-      type: "advance",
-      run: this.compared,
-      have: this.trace(this.compared).length,
-      to,
-    });
-  }
-
-  /** Events of a run that is not shown, for a comparison. */
-  _keep({ run = 0, start, columns, length, now, story, positions }) {
+  /**
+   * Store the events of a run other than the current one, which a comparison needs.
+   * @param {number} run
+   * @param {EventsMessage} message
+   */
+  _appendToOtherRun(run, message) {
     const trace = this.trace(run);
-    const skip = trace.length - start;
-    if (skip < 0) return;
-    if (positions) trace.positions = positions;
-    if (story) trace.film.take(story);
-    const members = trace.nodes.length;
-    trace.append(
-      columns,
-      start + columns.time.length >= length ? now : undefined,
-      Math.min(skip, columns.time.length),
-    );
-    if (trace.length < length) this.model.send({ type: "pull", run, have: trace.length });
-    if (this.compared !== run) return;
-    if (trace.nodes.length > members) this.compare(run); /* a node has joined, and needs a place */
+    const alignment = alignBatch(trace, message);
+    if (!alignment) return;
+
+    const previousNodeCount = trace.nodes.length;
+    if (message.positions) trace.positions = message.positions;
+    if (message.story) trace.film.update(message.story);
+    trace.append(message.columns, alignment.now, alignment.skip);
+    if (trace.length < message.length) this._pull(run);
+
+    if (run !== this.compared) return;
+    // Comparing again rebuilds the views, which must make room for a node that has joined.
+    if (trace.nodes.length > previousNodeCount) this.compare(run);
     this.player.refresh();
   }
 }

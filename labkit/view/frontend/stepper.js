@@ -1,8 +1,11 @@
-/* What a step is: an event, a message, a change of one variable, a violation, a bookmark. Both arrows go by it. */
+/* The units that the arrow keys step by, such as events or changes of a variable, and their menu. */
 import { html, setChildren } from "./dom.js";
 
-const ABOUT_MESSAGES = new Set(["send", "duplicate", "deliver", "drop"]);
-const UNIT_NAMES = {
+/** @import { Trace } from "./trace.js" */
+/** @import { Direction, Unit } from "./types.d.ts" */
+
+/** @type {Record<string, string>} The units that every run has, by kind. */
+const BASIC_UNIT_NAMES = {
   event: "events",
   message: "messages",
   moment: "captions",
@@ -10,95 +13,121 @@ const UNIT_NAMES = {
   bookmark: "bookmarks",
 };
 
-/** @typedef {{kind: string, type?: string, from?: string, to?: string, name?: string, node?: string}} Unit */
-
-/** A unit as a short text, and back. @param {Unit} unit */
-export function unitKey({ kind, type, from, to, name, node }) {
-  return JSON.stringify([kind, type ?? null, from ?? null, to ?? null, name ?? null, node ?? null]);
+/**
+ * Encode a unit as the value of an <option>. Equal units give equal strings.
+ * @param {Unit} unit
+ */
+function encodeUnit({ kind, type, from, to, name, node }) {
+  return JSON.stringify([kind, type, from, to, name, node]);
 }
 
-/** @param {string} key @returns {Unit} */
-export function unitOf(key) {
-  const [kind, type, from, to, name, node] = JSON.parse(key);
+/**
+ * @param {string} encoded
+ * @returns {Unit}
+ */
+function decodeUnit(encoded) {
+  const [kind, type, from, to, name, node] = JSON.parse(encoded);
   return { kind, type, from, to, name, node };
 }
 
 /** @param {Unit} unit */
-export function unitWords({ kind, type, from, to, name, node }) {
+export function describeUnit({ kind, type, from, to, name, node }) {
   if (kind === "message" && type) return type;
   if (kind === "message" && from) return `messages ${from} → ${to}`;
   if (kind === "change") return node ? `${name} of ${node}` : name;
-  return UNIT_NAMES[kind];
+  return BASIC_UNIT_NAMES[kind];
 }
 
-/** Whether an event is one of those that a unit steps by. @param {import("./trace.js").Trace} trace @param {Unit}
- * unit @returns {(seq: number) => boolean} */
-function fits(trace, { kind, type, from, to, name, node }) {
-  if (kind === "change") {
-    return (seq) =>
-      trace.kind[seq] === "state" && name in trace.data[seq] && (!node || trace.node[seq] === node);
+/**
+ * Return whether stepping by a unit stops at an event.
+ * @param {Trace} trace
+ * @param {Unit} unit Of the kind "change" or "message".
+ * @param {number} seq
+ */
+function stopsAt(trace, unit, seq) {
+  const kind = trace.kind[seq];
+  if (unit.kind === "change") {
+    if (unit.node && trace.node[seq] !== unit.node) return false;
+    return kind === "state" && unit.name in trace.data[seq];
   }
-  return (seq) => {
-    const what = trace.kind[seq];
-    if (!ABOUT_MESSAGES.has(what)) return false;
-    const [a, b] = what === "deliver" || what === "drop"
-      ? [trace.peer[seq], trace.node[seq]]
-      : [trace.node[seq], trace.peer[seq]];
-    return (!type || trace.name(seq) === type) && (!from || (a === from && b === to));
-  };
+
+  const isDeparture = kind === "send" || kind === "duplicate";
+  const isArrival = kind === "deliver" || kind === "drop";
+  if (!isDeparture && !isArrival) return false;
+  if (unit.type && trace.name(seq) !== unit.type) return false;
+  if (!unit.from) return true;
+  const sender = isDeparture ? trace.node[seq] : trace.peer[seq];
+  const receiver = isDeparture ? trace.peer[seq] : trace.node[seq];
+  return sender === unit.from && receiver === unit.to;
 }
 
-/** The next event of a unit, or the one before; -1 if there is none.
- * @param {import("./trace.js").Trace} trace @param {Unit} unit @param {number} count @param {1 | -1} direction */
-export function find(trace, unit, count, direction) {
-  const fit = fits(trace, unit);
-  if (direction > 0) {
-    for (let seq = count; seq < trace.length; seq += 1) if (fit(seq)) return seq;
-    return -1;
+/**
+ * Find the nearest event of a unit after the cursor, or before the cursor's step.
+ * @param {Trace} trace
+ * @param {Unit} unit Of the kind "change" or "message".
+ * @param {number} count The cursor's event count.
+ * @param {Direction} direction
+ * @returns {number} The event's seq, or -1 if there is none.
+ */
+export function findStop(trace, unit, count, direction) {
+  const first = direction > 0 ? count : trace.stepAt(count)[0] - 1;
+  for (let seq = first; seq >= 0 && seq < trace.length; seq += direction) {
+    if (stopsAt(trace, unit, seq)) return seq;
   }
-  for (let seq = trace.stepAt(count)[0] - 1; seq >= 0; seq -= 1) if (fit(seq)) return seq;
   return -1;
 }
 
-/** The choice of a unit among the buttons. */
-export class Stepper {
-  /** @param {import("./trace.js").Trace} trace @param {{onchoose: (unit: Unit) => void}} handlers */
-  constructor(trace, { onchoose }) {
+export class UnitMenu {
+  /**
+   * @param {Trace} trace
+   * @param {(unit: Unit) => void} onchoose
+   */
+  constructor(trace, onchoose) {
     this.trace = trace;
+    /** @type {HTMLSelectElement} */
     this.element = html("select", {
       class: "lk-button lk-unit",
       title: "Step size of the arrow keys",
       "aria-label": "Step by",
-      onchange: () => onchoose(unitOf(this.element.value)),
+      onchange: () => onchoose(decodeUnit(this.element.value)),
     });
-    this.key = "";
+    this.drawnKey = "";
   }
 
-  /** @param {Unit} unit */
-  draw(unit) {
-    const { types, attributes } = this.trace;
-    const key = `${[...types.keys()]} ${attributes} ${unitKey(unit)}`;
-    if (key === this.key) return;
-    this.key = key;
-    const option = (one) =>
-      html("option", {
-        value: unitKey(one),
-        selected: unitKey(one) === unitKey(unit),
-      }, unitWords(one));
-    const group = (
-      label,
-      units,
-    ) => (units.length ? html("optgroup", { label }, units.map(option)) : null);
-    const basic = Object.keys(UNIT_NAMES).map((kind) => ({ kind }));
-    const messages = [...types.keys()].map((type) => ({ kind: "message", type }));
+  /** @param {Unit} currentUnit */
+  draw(currentUnit) {
+    const types = [...this.trace.types.keys()];
+    const { attributes } = this.trace;
+    const currentValue = encodeUnit(currentUnit);
+    const key = `${types} ${attributes} ${currentValue}`;
+    if (key === this.drawnKey) return;
+    this.drawnKey = key;
+
+    const basic = Object.keys(BASIC_UNIT_NAMES).map((kind) => ({ kind }));
+    const messages = types.map((type) => ({ kind: "message", type }));
     const changes = attributes.map((name) => ({ kind: "change", name }));
-    const known = [...basic, ...messages, ...changes].some((one) => unitKey(one) === unitKey(unit));
+    // The inspector can choose units that are not listed, such as the messages of one link.
+    const isListed = [...basic, ...messages, ...changes].map(encodeUnit).includes(currentValue);
     setChildren(
       this.element,
-      group("Step by", known ? basic : [unit, ...basic]),
-      group("Messages of type", messages),
-      group("Changes of", changes),
+      optionGroup("Step by", isListed ? basic : [currentUnit, ...basic], currentValue),
+      optionGroup("Messages of type", messages, currentValue),
+      optionGroup("Changes of", changes, currentValue),
     );
-    this.element.value = unitKey(unit);
+    this.element.value = currentValue;
   }
+}
+
+/**
+ * @param {string} label
+ * @param {Unit[]} units
+ * @param {string} selectedValue
+ */
+function optionGroup(label, units, selectedValue) {
+  if (!units.length) return null;
+  const options = units.map((unit) => {
+    const value = encodeUnit(unit);
+    return html("option", { value, selected: value === selectedValue }, describeUnit(unit));
+  });
+  return html("optgroup", { label }, options);
 }

@@ -1,28 +1,47 @@
-/* Moving the cursor by steps: of one event or one message, to the next change of a variable, violation or bookmark. */
-import { eventOf, momentOf } from "./causes.js";
-import { isGap } from "./film.js";
-import { formatPhrase } from "./words.js";
-import { find, unitWords } from "./stepper.js";
-import { describeStep, formatSeconds } from "./words.js";
+/*
+ * The player has three layers, each a subclass of the one before. Steps (this file) moves the
+ * cursor in jumps, Playback moves it continuously, and Player draws the page.
+ */
+import { eventOfCaption, timeInFilm } from "./causes.js";
+import { eventTime, isGap } from "./film.js";
+import { TIME_EPSILON } from "./numbers.js";
+import { describeUnit, findStop } from "./stepper.js";
+import { describeStep, formatPhrase, formatSeconds } from "./words.js";
 
-const STEPS_TRIED_AT_MOST = 25;
+/** @import { Bookmarks } from "./bookmarks.js" */
+/** @import { KernelPort } from "./port.js" */
+/** @import { Trace } from "./trace.js" */
+/** @import { Direction, Selection, Unit } from "./types.d.ts" */
 
-/** The part of the player that steps. What it needs of the rest is declared here, and done by the player. */
+// A step beyond the end of a live run advances the cluster until the step has happened. Attempt n
+// advances it by n * ADVANCE_INCREMENT, so the search gives up after 6.5 virtual seconds.
+const ADVANCE_INCREMENT = 0.02;
+const MAX_ADVANCE_ATTEMPTS = 25;
+
 export class Steps {
-  /** @param {import("./trace.js").Trace} trace @param {import("./playback.js").Port | null} port */
+  /** The cursor's virtual time. */
+  time = 0;
+  /** How many events have happened at the cursor. */
+  count = 0;
+  /** @type {Unit} What the arrow keys step by. */
+  unit = { kind: "event" };
+  /** @type {Bookmarks} Set by Player. */
+  bookmarks;
+  /** How often the cluster has been advanced for the current step. 0 if no step is waiting. */
+  _advanceAttempts = 0;
+  /** @type {Unit | null} The unit of the waiting step, or null if any event will do. */
+  _awaitedUnit = null;
+
+  /**
+   * @param {Trace} trace
+   * @param {KernelPort | null} port The connection to a live cluster. A recording has none.
+   */
   constructor(trace, port) {
     this.trace = trace;
     this.port = port;
-    this.time = 0;
-    this.count = 0;
-    /** @type {import("./types.d.ts").Unit} what the arrows step by */
-    this.unit = { kind: "event" };
-    /** @type {import("./types.d.ts").Unit | null} what the cluster runs on for */
-    this.wanted = null;
-    this.stepsTried = 0;
-    /** @type {import("./bookmarks.js").Bookmarks} */
-    this.bookmarks = undefined;
   }
+
+  // The subclasses implement the next six methods.
 
   pause() {}
 
@@ -31,151 +50,210 @@ export class Steps {
   goNow() {}
 
   /** @param {string} _text */
-  tell(_text) {}
+  announce(_text) {}
 
-  /** @param {number} _time @param {number} [_count] */
+  /**
+   * @param {number} _time
+   * @param {number} [_count]
+   */
   seek(_time, _count) {}
 
-  /** @param {import("./types.d.ts").Selection | null} _selected */
+  /** @param {Selection | null} _selected */
   select(_selected) {}
 
-  /** Stops at the end of the step that holds an event; of one that has not come from the kernel yet, at the last that
-   * has. @param {number} wanted */
-  goTo(wanted) {
+  /**
+   * Pause at the end of the step that contains an event. If the kernel has not sent that event yet,
+   * pause at the last one that it has sent.
+   * @param {number} seq
+   */
+  goTo(seq) {
     if (!this.trace.length) return;
-    const seq = Math.min(wanted, this.trace.length - 1);
+    const knownSeq = Math.min(seq, this.trace.length - 1);
     this.pause();
-    this.seek(momentOf(this.trace, seq), this.trace.stepEnd(seq));
+    this.seek(timeInFilm(this.trace, knownSeq), this.trace.stepEnd(knownSeq));
   }
 
-  /** Steps by the unit that was chosen. @param {1 | -1} direction */
+  /**
+   * Take one step of the current unit.
+   * @param {Direction} direction
+   */
   step(direction) {
-    if (this.unit.kind === "event") this.stepEvent(direction);
-    else this.stepOnce(this.unit, direction);
+    this.stepOnce(this.unit, direction);
   }
 
-  /** Chooses what the arrows step by, and steps if a direction is given. @param {import("./types.d.ts").Unit} unit
-   * @param {1 | -1} [direction] */
+  /**
+   * Choose what the arrow keys step by, and take a step if a direction is given.
+   * @param {Unit} unit
+   * @param {Direction} [direction]
+   */
   stepBy(unit, direction) {
     this.unit = unit;
     this.refresh();
     if (direction) this.step(direction);
-    else this.tell(`Stepping by ${unitWords(unit)}`);
+    else this.announce(`Stepping by ${describeUnit(unit)}`);
   }
 
-  /** @param {import("./types.d.ts").Unit} unit @param {1 | -1} direction */
+  /**
+   * Take one step of any unit, without making it the current one.
+   * @param {Unit} unit
+   * @param {Direction} direction
+   */
   stepOnce(unit, direction) {
     if (unit.kind === "moment") {
       this.jump(direction);
       return;
     }
     this.pause();
-    if (unit.kind === "bookmark") {
-      this.bookmarks.step(direction);
-      return;
-    }
-    const seq = unit.kind === "violation"
-      ? this._violationFrom(direction)
-      : find(this.trace, unit, this.count, direction);
-    if (seq >= 0) {
-      this.wanted = null;
-      this.goTo(seq);
-      const about = unit.kind === "violation"
-        ? this.trace.marks.find((mark) => mark.seq === seq).label
-        : describeStep(this.trace, this.trace.stepAt(this.count));
-      if (unit.kind === "message") {
-        this.select({
-          type: "message",
-          id: this.trace.match[seq] >= 0 && this.trace.match[seq] < seq
-            ? this.trace.match[seq]
-            : seq,
-        });
-      }
-      this.tell(about);
-    } else if (direction > 0 && this.port && unit.kind !== "violation" && !this.wanted) {
-      this.goNow();
-      this.wanted = unit;
-      this.stepsTried = 0;
-      this._askForStep();
-    } else if (!this.wanted || direction < 0) {
-      this.tell(`No ${direction > 0 ? "later" : "earlier"}: ${unitWords(unit)}`);
-    }
+    if (unit.kind === "event") this._stepByEvent(direction);
+    else if (unit.kind === "bookmark") this.bookmarks.step(direction);
+    else if (unit.kind === "violation") this._stepByViolation(unit, direction);
+    else this._stepByMessageOrChange(unit, direction);
   }
 
-  _violationFrom(direction) {
-    const [from] = this.trace.stepAt(this.count);
-    const seqs = this.trace.marks.map((mark) => mark.seq).sort((a, b) => a - b);
-    return (direction > 0
-      ? seqs.find((seq) => seq >= this.count)
-      : seqs.findLast((seq) => seq < from)) ?? -1;
-  }
-
-  /** @param {1 | -1} direction */
-  stepEvent(direction) {
-    this.pause();
-    const count = this.trace.stepFrom(this.count, direction);
-    if (count === this.count && direction > 0 && this.port) {
-      this.stepsTried = 0;
-      this._askForStep();
-      return;
-    }
-    if (count === this.count) this.seek(direction > 0 ? this.trace.now : 0, count);
-    else this.seek(count ? this.trace.time[count - 1] : 0, count);
-    this.tell(describeStep(this.trace, this.trace.stepAt(this.count)));
-  }
-
-  /** At now, a step forward makes the cluster run on until something happens. */
-  _askForStep() {
-    this.stepsTried += 1;
-    this.port.advance(this.trace.now + 0.02 * this.stepsTried);
-  }
-
-  /** Jumps to where the film tells something, or to a violation. @param {1 | -1} direction */
+  /**
+   * Jump to the nearest event that has a caption or a mark.
+   * @param {Direction} direction
+   */
   jump(direction) {
-    const { trace } = this;
-    const told = trace.film.captions.filter((caption) => !isGap(caption)).map((caption) => ({
-      seq: eventOf(trace, caption),
-      time: caption.at ?? caption.from,
-      words: formatPhrase(caption.words),
-    }));
-    const marked = trace.marks.map(({ seq, time, label }) => ({ seq, time, words: label }));
-    const stops = [...told, ...marked].filter(({ seq }) => seq >= 0 && seq < trace.length).sort((
-      a,
-      b,
-    ) => a.seq - b.seq || a.time - b.time);
-    const here = this.time + 1e-9;
+    const stops = this._notableEvents();
     const stop = direction > 0
-      ? stops.find(({ time }) => time > here)
-      : stops.findLast(({ time }) => time < this.time - 1e-9);
+      ? stops.find(({ time }) => time > this.time + TIME_EPSILON)
+      : stops.findLast(({ time }) => time < this.time - TIME_EPSILON);
     if (!stop) {
-      this.tell(direction > 0 ? "Nothing more to jump to" : "Nothing earlier to jump to");
+      this.announce(direction > 0 ? "Nothing more to jump to" : "Nothing earlier to jump to");
       if (direction > 0) this.goNow();
       return;
     }
     this.pause();
-    this.seek(Math.max(stop.time, trace.time[stop.seq]), trace.stepEnd(stop.seq));
-    this.tell(stop.words);
+    this.seek(Math.max(stop.time, this.trace.time[stop.seq]), this.trace.stepEnd(stop.seq));
+    this.announce(stop.text);
   }
 
-  /** A step forward had to wait for the cluster to run on. @param {number} before events that there were */
-  _tryOn(before) {
-    if (this.wanted && find(this.trace, this.wanted, before, 1) >= 0) {
-      const { wanted } = this;
-      this.stepsTried = 0;
-      this.wanted = null;
-      this.seek(before ? this.trace.time[before - 1] : 0, before);
-      this.stepOnce(wanted, 1);
-    } else if (!this.wanted && this.trace.length > before) {
-      this.stepsTried = 0;
-      this.stepEvent(1);
-    } else if (this.stepsTried < STEPS_TRIED_AT_MOST) this._askForStep();
-    else if (this.wanted) {
-      this.tell(
-        `The cluster ran until ${formatSeconds(this.trace.now)} without: ${unitWords(this.wanted)}`,
-      );
-      this.wanted = null;
-      this.stepsTried = 0;
+  /**
+   * Call this when the trace has grown. If a step is waiting for the cluster, this completes it,
+   * advances the cluster further, or gives up.
+   * @param {number} previousLength The trace's length before it grew.
+   */
+  resumeWaitingStep(previousLength) {
+    if (!this._advanceAttempts) return;
+    const { trace } = this;
+    const unit = this._awaitedUnit;
+
+    if (unit && findStop(trace, unit, previousLength, 1) >= 0) {
+      this._stopWaiting();
+      this._seekCount(previousLength);
+      this.stepOnce(unit, 1);
+    } else if (!unit && trace.length > previousLength) {
+      this._stopWaiting();
+      this.stepOnce({ kind: "event" }, 1);
+    } else if (this._advanceAttempts < MAX_ADVANCE_ATTEMPTS) {
+      this._advanceCluster();
+    } else if (unit) {
+      const until = formatSeconds(trace.now);
+      this.announce(`The cluster ran until ${until} without: ${describeUnit(unit)}`);
+      this._stopWaiting();
       this.goNow();
     }
+  }
+
+  /** @param {Direction} direction */
+  _stepByEvent(direction) {
+    const count = this.trace.stepFrom(this.count, direction);
+    const isBeyondEnd = count === this.count && direction > 0;
+    if (isBeyondEnd && this.port) {
+      this._advanceAttempts = 0;
+      this._advanceCluster();
+      return;
+    }
+    if (isBeyondEnd) this.seek(this.trace.now, count);
+    else this._seekCount(count);
+    this._announceStep();
+  }
+
+  /**
+   * @param {Unit} unit
+   * @param {Direction} direction
+   */
+  _stepByViolation(unit, direction) {
+    const [stepStart] = this.trace.stepAt(this.count);
+    const seqs = this.trace.marks.map((mark) => mark.seq).sort((a, b) => a - b);
+    const target = direction > 0
+      ? seqs.find((seq) => seq >= this.count)
+      : seqs.findLast((seq) => seq < stepStart);
+    if (target === undefined) {
+      this._announceNoStop(unit, direction);
+      return;
+    }
+    this._awaitedUnit = null;
+    this.goTo(target);
+    this.announce(this.trace.marks.find((mark) => mark.seq === target).label);
+  }
+
+  /**
+   * @param {Unit} unit
+   * @param {Direction} direction
+   */
+  _stepByMessageOrChange(unit, direction) {
+    const seq = findStop(this.trace, unit, this.count, direction);
+    if (seq >= 0) {
+      this._awaitedUnit = null;
+      this.goTo(seq);
+      if (unit.kind === "message") this.select({ type: "message", id: this.trace.sendFor(seq) });
+      this._announceStep();
+    } else if (direction > 0 && this.port && !this._awaitedUnit) {
+      this.goNow();
+      this._awaitedUnit = unit;
+      this._advanceAttempts = 0;
+      this._advanceCluster();
+    } else {
+      this._announceNoStop(unit, direction);
+    }
+  }
+
+  /** Return the events that have a caption or a mark, in order. */
+  _notableEvents() {
+    const { trace } = this;
+    const captioned = trace.film.captions
+      .filter((caption) => !isGap(caption))
+      .map((caption) => ({
+        seq: eventOfCaption(trace, caption),
+        time: eventTime(caption),
+        text: formatPhrase(caption.words),
+      }));
+    const marked = trace.marks.map(({ seq, time, label }) => ({ seq, time, text: label }));
+    return [...captioned, ...marked]
+      .filter(({ seq }) => seq >= 0 && seq < trace.length)
+      .sort((a, b) => a.seq - b.seq || a.time - b.time);
+  }
+
+  /**
+   * Move the cursor to just after the first `count` events.
+   * @param {number} count
+   */
+  _seekCount(count) {
+    this.seek(count ? this.trace.time[count - 1] : 0, count);
+  }
+
+  _advanceCluster() {
+    this._advanceAttempts += 1;
+    this.port.advance(this.trace.now + ADVANCE_INCREMENT * this._advanceAttempts);
+  }
+
+  _stopWaiting() {
+    this._advanceAttempts = 0;
+    this._awaitedUnit = null;
+  }
+
+  _announceStep() {
+    this.announce(describeStep(this.trace, this.trace.stepAt(this.count)));
+  }
+
+  /**
+   * @param {Unit} unit
+   * @param {Direction} direction
+   */
+  _announceNoStop(unit, direction) {
+    if (direction > 0 && this._awaitedUnit) return; // The cluster may still produce one.
+    this.announce(`No ${direction > 0 ? "later" : "earlier"}: ${describeUnit(unit)}`);
   }
 }

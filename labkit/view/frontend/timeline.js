@@ -1,19 +1,37 @@
-/* The chapters of the run, as a line: each as wide as it takes to play. A click goes to a chapter, a drag moves the
-   cursor. */
+/*
+ * The timeline: one block per chapter, with a width in proportion to its playing time. A click goes
+ * to the start of a chapter, and a drag moves the cursor.
+ */
 import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { isGap } from "./film.js";
-import { formatPhrase } from "./words.js";
-import { formatSeconds } from "./words.js";
+import { clamp, TIME_EPSILON } from "./numbers.js";
+import { formatPhrase, formatSeconds } from "./words.js";
 
-const DRAG = 5; /* pixels that a pointer moves before a click becomes a drag */
+/** @import { Film } from "./film.js" */
+/** @import { Bookmark, Chapter } from "./types.d.ts" */
+
+/** The pixels that the pointer must move before a click becomes a drag. */
+const DRAG_THRESHOLD = 5;
+/** A timeline that scrolls shows the current chapter at this fraction of its width. */
+const SCROLL_ANCHOR = 0.4;
 
 export class Timeline {
-  /** @param {import("./film.js").Film} film @param {{onseek: (time: number) => void}} handlers */
-  constructor(film, { onseek }) {
+  /** @type {Chapter[]} The chapters that are shown. */
+  _chapters = [];
+  _currentIndex = -1;
+  // These identify what the blocks and the bookmarks' flags were last drawn for.
+  _blocksKey = "";
+  _flagsKey = "";
+
+  /**
+   * @param {Film} film
+   * @param {(time: number) => void} seek
+   */
+  constructor(film, seek) {
     this.film = film;
-    this.onseek = onseek;
-    this.line = html("div", { class: "lk-chapters" });
+    this.seek = seek;
     this.flags = html("div", { class: "lk-flags", "aria-hidden": "true" });
+    this.track = html("div", { class: "lk-chapters" });
     this.element = html(
       "div",
       {
@@ -23,145 +41,202 @@ export class Timeline {
         "aria-label": "Time",
         "aria-valuemin": 0,
       },
-      this.line,
-    );
-    /** @type {import("./types.d.ts").Chapter[]} */
-    this.chapters = [];
-    this.key = "";
-    this._pointing();
-  }
-
-  _pointing() {
-    let from = null;
-    let dragging = false;
-    this.element.addEventListener("pointerdown", (event) => {
-      if (event.button) return;
-      from = event.clientX;
-      dragging = false;
-    });
-    this.element.addEventListener("pointermove", (event) => {
-      if (from === null || event.pointerType === "touch") return;
-      if (!dragging && Math.abs(event.clientX - from) < DRAG) return;
-      if (!dragging) this.element.setPointerCapture(event.pointerId);
-      dragging = true;
-      this.onseek(this.timeAt(event.clientX));
-    });
-    this.element.addEventListener("pointerup", (event) => {
-      if (from !== null && !dragging) this.onseek(this._chapterAt(event.clientX)?.from ?? 0);
-      from = null;
-    });
-    this.element.addEventListener("pointercancel", () => {
-      from = null;
-    });
-  }
-
-  /** @param {number} x  in the window's pixels */
-  _place(x) {
-    const places = [...this.line.children].slice(0, this.chapters.length);
-    const place = places.findIndex((one) => x < one.getBoundingClientRect().right);
-    return place < 0 ? places.length - 1 : place;
-  }
-
-  _chapterAt(x) {
-    return this.chapters[this._place(x)];
-  }
-
-  /** The moment at a place on the line. @param {number} x  in the window's pixels */
-  timeAt(x) {
-    const chapter = this._chapterAt(x);
-    if (!chapter) return 0;
-    const { left, width } = this.line.children[this._place(x)].getBoundingClientRect();
-    return this.film.timeAt(
-      chapter.start + chapter.seconds * Math.min(1, Math.max(0, (x - left) / width)),
-    );
-  }
-
-  /** @param {number} time @param {{now: number, seen: number, open: boolean}} run how far it has come, how far it may
-   * be
-   *   shown, and whether it can go on */
-  draw(time, { now, seen, open }) {
-    const { film } = this;
-    const key = `${film.captions.length} ${now} ${seen} ${open} ${film.indexAt(time)}`;
-    if (key !== this.key) {
-      this.key = key;
-      this._chapters(time, seen, open);
-    }
-    const position = film.position(time);
-    const here = this.chapters.findLastIndex(({ start }) => start <= position + 1e-9);
-    this.chapters.forEach(({ start, seconds: long }, i) => {
-      const block = /** @type {HTMLElement} */ (this.line.children[i]);
-      block.classList.toggle("lk-current", i === here);
-      const part = Math.min(1, Math.max(0, (position - start) / long));
-      block.style.setProperty("--lk-part", `${(100 * part).toFixed(1)}%`);
-    });
-    if (here !== this.here) {
-      this.here = here;
-      const block = /** @type {HTMLElement} */ (this.line.children[here]);
-      if (block && this.element.scrollWidth > this.element.clientWidth) {
-        this.element.scrollTo({
-          left: block.offsetLeft - this.element.clientWidth * 0.4,
-          behavior: "instant",
-        });
-      }
-    }
-    const name = this.chapters[here] ? `${formatPhrase(this.chapters[here].name)}, ` : "";
-    setAttribute(this.element, "aria-valuemax", Math.max(now, 1e-6).toFixed(3));
-    setAttribute(this.element, "aria-valuenow", time.toFixed(3));
-    setAttribute(
-      this.element,
-      "aria-valuetext",
-      `${name}${`${formatSeconds(time)} of ${formatSeconds(now)}`}`,
-    );
-  }
-
-  _chapters(time, seen, open) {
-    const { film } = this;
-    this.chapters = film.chapters(Math.max(time, seen)).filter(({ from }) => from <= seen);
-    const blocks = this.chapters.length + Number(open);
-    while (this.line.children.length > blocks) this.line.lastChild.remove();
-    while (this.line.children.length < blocks) {
-      this.line.append(html("div", {}, html("b"), html("small")));
-    }
-    this.chapters.forEach((chapter, i) => {
-      const block = /** @type {HTMLElement} */ (this.line.children[i]);
-      const { kind } = film.captions[chapter.first];
-      const name = formatPhrase(chapter.name).replace(/\.$/, "");
-      const gap = isGap(film.captions[chapter.first]);
-      setAttribute(block, "class", `lk-chapter lk-chapter-${kind}`);
-      block.style.flexGrow = chapter.seconds.toFixed(2);
-      setText(block.children[0], gap ? formatPhrase(["{}", chapter.name[1] ?? ""]) : name);
-      setText(block.children[1], gap ? "" : formatSeconds(chapter.from, 2));
-      setAttribute(block, "title", `${name} · ${formatSeconds(chapter.from)}`);
-    });
-    if (open) {
-      const block = /** @type {HTMLElement} */ (this.line.lastChild);
-      setAttribute(block, "class", "lk-chapter lk-chapter-open");
-      block.style.flexGrow = "1";
-      setText(block.children[0], "not yet decided");
-      setText(block.children[1], "keep playing, or inject a fault");
-    }
-  }
-
-  /** Little flags over the line, for bookmarks. @param {{name: string, time: number}[]} list */
-  flag(list) {
-    const key = `${this.key} ${list.map(({ name, time }) => `${name}${time}`)}`;
-    if (key === this.flagged) return;
-    this.flagged = key;
-    const whole = this.line.scrollWidth;
-    setChildren(
       this.flags,
-      list.map(({ name, time }) => {
-        const position = this.film.position(time);
-        const i = this.chapters.findLastIndex(({ start }) => start <= position + 1e-9);
-        const block = /** @type {HTMLElement} */ (this.line.children[i]);
-        if (!block || !whole) return null;
-        const part = Math.min(1, (position - this.chapters[i].start) / this.chapters[i].seconds);
-        return html("i", {
-          title: name,
-          style: `left:${(block.offsetLeft + part * block.offsetWidth).toFixed(1)}px`,
-        });
-      }),
+      this.track,
     );
-    if (!this.flags.isConnected) this.line.before(this.flags);
+    this._listenToPointer();
   }
+
+  /**
+   * @param {number} time The cursor.
+   * @param {object} run
+   * @param {number} run.now How far the run has advanced.
+   * @param {number} run.revealedUntil Later chapters are hidden, so as not to give them away.
+   * @param {boolean} run.isOpenEnded Whether the run can go on.
+   */
+  draw(time, { now, revealedUntil, isOpenEnded }) {
+    const { film } = this;
+    const key = `${film.captions.length} ${now} ${revealedUntil} ${isOpenEnded} ${
+      film.indexAt(time)
+    }`;
+    if (key !== this._blocksKey) {
+      this._blocksKey = key;
+      const chapters = film.chapters(Math.max(time, revealedUntil));
+      this._chapters = chapters.filter((chapter) => chapter.from <= revealedUntil);
+      this._drawBlocks(isOpenEnded);
+    }
+
+    const position = film.position(time);
+    const currentIndex = this._indexAtPosition(position);
+    for (const [index, { start, seconds }] of this._chapters.entries()) {
+      const block = this._block(index);
+      const playedFraction = clamp((position - start) / seconds, 0, 1);
+      block.classList.toggle("lk-current", index === currentIndex);
+      block.style.setProperty("--lk-part", `${(100 * playedFraction).toFixed(1)}%`);
+    }
+    if (currentIndex !== this._currentIndex) {
+      this._currentIndex = currentIndex;
+      this._scrollTo(this._block(currentIndex));
+    }
+
+    const chapter = this._chapters[currentIndex];
+    const clock = `${formatSeconds(time)} of ${formatSeconds(now)}`;
+    const valueText = chapter ? `${formatPhrase(chapter.name)}, ${clock}` : clock;
+    setAttribute(this.element, "aria-valuemax", now.toFixed(3));
+    setAttribute(this.element, "aria-valuenow", time.toFixed(3));
+    setAttribute(this.element, "aria-valuetext", valueText);
+  }
+
+  /**
+   * Draw a small flag above the track for each bookmark.
+   * @param {Bookmark[]} bookmarks
+   */
+  drawBookmarks(bookmarks) {
+    const key = `${this._blocksKey} ${bookmarks.map(({ name, time }) => `${name}${time}`)}`;
+    if (key === this._flagsKey) return;
+    this._flagsKey = key;
+    setChildren(this.flags, bookmarks.map((bookmark) => this._createFlag(bookmark)));
+  }
+
+  /** @param {Bookmark} bookmark */
+  _createFlag({ name, time }) {
+    const position = this.film.position(time);
+    const index = this._indexAtPosition(position);
+    const block = this._block(index);
+    const isLaidOut = this.track.scrollWidth > 0;
+    if (!block || !isLaidOut) return null;
+
+    const { start, seconds } = this._chapters[index];
+    const fraction = Math.min(1, (position - start) / seconds);
+    const left = block.offsetLeft + fraction * block.offsetWidth;
+    return html("i", { title: name, style: `left:${left.toFixed(1)}px` });
+  }
+
+  /**
+   * @param {number} index
+   * @returns {HTMLElement | undefined}
+   */
+  _block(index) {
+    return /** @type {HTMLElement} */ (this.track.children[index]);
+  }
+
+  /**
+   * Return the index of the chapter at a position of the film, or -1.
+   * @param {number} position
+   */
+  _indexAtPosition(position) {
+    return this._chapters.findLastIndex(({ start }) => start <= position + TIME_EPSILON);
+  }
+
+  /** @param {HTMLElement | undefined} block */
+  _scrollTo(block) {
+    if (!block || this.element.scrollWidth <= this.element.clientWidth) return;
+    const left = block.offsetLeft - this.element.clientWidth * SCROLL_ANCHOR;
+    this.element.scrollTo({ left, behavior: "instant" });
+  }
+
+  /** @param {boolean} isOpenEnded Whether to add a block for the future. */
+  _drawBlocks(isOpenEnded) {
+    const { track } = this;
+    const blockCount = this._chapters.length + (isOpenEnded ? 1 : 0);
+    while (track.children.length > blockCount) track.lastChild.remove();
+    while (track.children.length < blockCount) {
+      track.append(html("div", {}, html("b"), html("small")));
+    }
+
+    for (const [index, chapter] of this._chapters.entries()) {
+      this._drawChapter(this._block(index), chapter);
+    }
+    if (isOpenEnded) {
+      fillBlock(this._block(blockCount - 1), {
+        kind: "open",
+        weight: 1,
+        heading: "not yet decided",
+        subheading: "keep playing, or inject a fault",
+      });
+    }
+  }
+
+  /**
+   * @param {HTMLElement} block
+   * @param {Chapter} chapter
+   */
+  _drawChapter(block, chapter) {
+    const firstCaption = this.film.captions[chapter.first];
+    const name = formatPhrase(chapter.name).replace(/\.$/, "");
+    let heading = name;
+    let subheading = formatSeconds(chapter.from, 2);
+    if (isGap(firstCaption)) {
+      // A gap is headed only by the first value of its phrase, which is usually its duration.
+      heading = formatPhrase(["{}", chapter.name[1] ?? ""]);
+      subheading = "";
+    }
+    fillBlock(block, { kind: firstCaption.kind, weight: chapter.seconds, heading, subheading });
+    setAttribute(block, "title", `${name} · ${formatSeconds(chapter.from)}`);
+  }
+
+  _listenToPointer() {
+    const { element } = this;
+    /** @type {number | null} */
+    let pressedAtX = null;
+    let isDragging = false;
+
+    element.addEventListener("pointerdown", (event) => {
+      if (event.button) return;
+      pressedAtX = event.clientX;
+      isDragging = false;
+    });
+    element.addEventListener("pointermove", (event) => {
+      // A finger scrolls the timeline instead.
+      if (pressedAtX === null || event.pointerType === "touch") return;
+      if (!isDragging) {
+        if (Math.abs(event.clientX - pressedAtX) < DRAG_THRESHOLD) return;
+        element.setPointerCapture(event.pointerId);
+        isDragging = true;
+      }
+      this.seek(this._timeAtX(event.clientX));
+    });
+    element.addEventListener("pointerup", (event) => {
+      if (pressedAtX !== null && !isDragging) {
+        const chapter = this._chapters[this._indexAtX(event.clientX)];
+        this.seek(chapter?.from ?? 0);
+      }
+      pressedAtX = null;
+    });
+    element.addEventListener("pointercancel", () => {
+      pressedAtX = null;
+    });
+  }
+
+  /**
+   * Return the index of the chapter nearest to the pointer, or -1 if there are no chapters.
+   * @param {number} clientX
+   */
+  _indexAtX(clientX) {
+    const index = this._chapters.findIndex((_, i) =>
+      clientX < this._block(i).getBoundingClientRect().right
+    );
+    return index < 0 ? this._chapters.length - 1 : index;
+  }
+
+  /** @param {number} clientX */
+  _timeAtX(clientX) {
+    const index = this._indexAtX(clientX);
+    if (index < 0) return 0;
+    const { start, seconds } = this._chapters[index];
+    const { left, width } = this._block(index).getBoundingClientRect();
+    return this.film.timeAt(start + seconds * clamp((clientX - left) / width, 0, 1));
+  }
+}
+
+/**
+ * @param {HTMLElement} block
+ * @param {{kind: string, weight: number, heading: string, subheading: string}} content `weight` is
+ *   the block's share of the track's width.
+ */
+function fillBlock(block, { kind, weight, heading, subheading }) {
+  setAttribute(block, "class", `lk-chapter lk-chapter-${kind}`);
+  block.style.flexGrow = weight.toFixed(2);
+  setText(block.firstChild, heading);
+  setText(block.lastChild, subheading);
 }

@@ -1,324 +1,423 @@
-/* The recorded run as columns that grow at the end, with the indices that find any moment quickly. */
+/*
+ * The events of a run, stored in columns that grow at the end, with indexes for fast lookups.
+ *
+ * Events are grouped into steps. A step is one trigger, such as a delivery or a timer, together
+ * with the node's response at the same instant: its state changes, sends and new timers.
+ */
 import { Film } from "./film.js";
+import { upperBound } from "./numbers.js";
 import { World } from "./world.js";
 
-const CHECKPOINT_EVERY = 256;
-/* Events that begin a step: what the cluster does by itself or has done to it. What follows at the same instant
-   (state, sends, timers set) is the node's answer, and belongs to the same step. */
-const CAUSES = new Set([
-  "start",
-  "deliver",
-  "timer",
-  "crash",
-  "partition",
-  "heal",
-  "link",
-  "clock",
-  "pause",
-  "resume",
-  "slow",
-  "faulty",
-  "add",
-  "remove",
-  "wait",
-  "invoke",
-  "retime",
-]);
-const FAULTS = new Set([
-  "crash",
-  "partition",
-  "heal",
-  "link",
-  "clock",
-  "pause",
-  "resume",
-  "slow",
-  "faulty",
-  "add",
-  "remove",
-  "retime",
-]);
-const LEADING = new Set(["leader", "primary", "coordinator", "master"]);
+/** @import { Direction, EventColumns, RoleSpan, TraceHeader, Value } from "./types.d.ts" */
 
-/** @param {any} role @returns {boolean} */
+export { upperBound };
+
+/** The fewest events between two checkpoints. See `Trace._checkpointIfDue`. */
+const MIN_CHECKPOINT_INTERVAL = 256;
+
+const COLUMNS = /** @type {const} */ (["time", "kind", "node", "peer", "id", "due", "data"]);
+
+const FAULT_KINDS = new Set([
+  "crash",
+  "partition",
+  "heal",
+  "link",
+  "clock",
+  "pause",
+  "resume",
+  "slow",
+  "faulty",
+  "add",
+  "remove",
+  "retime",
+]);
+
+/** The kinds of event that begin a step. */
+const TRIGGER_KINDS = new Set([...FAULT_KINDS, "start", "deliver", "timer", "wait", "invoke"]);
+
+const LEADER_ROLES = new Set(["leader", "primary", "coordinator", "master"]);
+
+/**
+ * Return whether a node with this role is drawn as a leader.
+ * @param {string | null} role
+ */
 export function isLeaderRole(role) {
-  return LEADING.has(role);
+  return LEADER_ROLES.has(role);
 }
 
-/** The first index in `values` (ascending by `key`) whose value is above `bound`.
- * @template T @param {T[]} values @param {number} bound @param {(value: T) => number} [key] */
-export function upperBound(values, bound, key = Number) {
-  let low = 0;
-  let high = values.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (key(values[middle]) <= bound) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+/**
+ * Remove a prefix such as "raft." from the attribute, timer and message names in an event's data.
+ * A node that is drawn as one of its parts then looks like that part running alone.
+ * @param {string} kind
+ * @param {Value} data
+ * @param {string} prefix
+ * @returns {Value}
+ */
+function stripPartPrefix(kind, data, prefix) {
+  /** @param {string} name */
+  const strip = (name) => (name.startsWith(prefix) ? name.slice(prefix.length) : name);
 
-/** What an event says, where a node's class wants a part of it to be drawn: in the names that the part itself uses.
- * @param {string} kind @param {any} data @param {string} prefix */
-function inner(kind, data, prefix) {
-  const short = (/** @type {string} */ name) =>
-    name.startsWith(prefix) ? name.slice(prefix.length) : name;
   if (kind === "state" || kind === "disk") {
-    return Object.fromEntries(Object.entries(data).map(([name, value]) => [short(name), value]));
+    return Object.fromEntries(Object.entries(data).map(([name, value]) => [strip(name), value]));
   }
-  if (typeof data === "string" && (kind === "set" || kind === "timer")) return short(data);
-  return typeof data?.$ === "string" ? { ...data, $: short(data.$) } : data;
+  if (typeof data === "string" && (kind === "set" || kind === "timer")) return strip(data);
+  if (typeof data?.$ === "string") return { ...data, $: strip(data.$) };
+  return data;
 }
 
 export class Trace {
-  /** @param {any} header the document without its events */
+  // The columns, indexed by seq. See EventColumns in types.d.ts.
+
+  /** @type {number[]} */
+  time = [];
+  /** @type {string[]} */
+  kind = [];
+  /** @type {string[]} */
+  node = [];
+  /** @type {string[]} */
+  peer = [];
+  /** @type {number[]} */
+  id = [];
+  /** @type {number[]} */
+  due = [];
+  /** @type {Value[]} */
+  data = [];
+  /**
+   * For a send, the seq of its delivery or drop. For any later event of a message, the seq of its
+   * send. Otherwise -1.
+   * @type {number[]}
+   */
+  match = [];
+
+  // The indexes, which `append` keeps up to date.
+
+  /** @type {number[]} The first seq of each step. */
+  steps = [];
+  /** @type {number[]} The seqs of all sends and duplicates. */
+  sends = [];
+  /** @type {number[]} The seqs of all drops. */
+  drops = [];
+  /** @type {number[]} The seqs at which a node started, crashed or changed its role. */
+  roleChanges = [];
+  /** @type {{seq: number, kind: string}[]} Notable events: faults, errors, restarts, new leaders. */
+  moments = [];
+  /** @type {Map<number, number>} The seq of each message's send, by the message's id. */
+  sendOf = new Map();
+  /** @type {Map<number, number>} When a node or a link first held a message back, by its send. */
+  waitingSince = new Map();
+  /** @type {Map<number, number>} The arrival time that a fault gave a message, by its send. */
+  retimed = new Map();
+  /** @type {Set<string>} "from>to" for each direction in which a message was sent. */
+  usedLinks = new Set();
+  /** @type {Map<string, number>} How many messages of each type were sent, in order of first use. */
+  types = new Map();
+  /** @type {string[]} The clients, in order of appearance. */
+  clients = [];
+  /** @type {string[]} The attributes that ever had a value, in order of appearance. */
+  attributes = [];
+  /** The longest planned time between a send and its arrival. */
+  longestFlight = 0;
+
+  /** @type {Map<number, number>} The sends that have not arrived yet, by the message's id. */
+  _openSends = new Map();
+  /** @type {Set<string>} The same names as `attributes`, for fast lookups. */
+  _knownAttributes = new Set();
+
+  /** @param {TraceHeader} header */
   constructor(header) {
     this.title = header.title ?? "";
-    /** @type {"full" | "compact" | "minimal"} */
     this.layout = header.layout ?? "full";
     this.seed = header.seed;
-    /** @type {string[]} */
     this.nodes = [...(header.nodes ?? [])];
-    /** @type {[string, string][] | null} */
     this.edges = header.edges ?? null;
-    /** @type {[number, number][]} one place a node, in the square from -1 to 1 */
     this.positions = header.positions ?? [];
-    /** @type {{seq: number, time: number, label: string, kind: string}[]} */
     this.marks = [...(header.marks ?? [])].sort((a, b) => a.time - b.time);
-    /** @type {Object<string, Object<string, string>>} node -> how its class says that it is drawn */
     this.drawn = header.drawn ?? {};
-    /** @type
-     * {{consistency: string, model: string, outcome: string, why: string, orders: {key: any, operations: number[]}[],
-     *   wrong: number | null} | null}
-     *   what a checker found in the history; operations by the seqs of their invocations */
     this.evidence = header.evidence ?? null;
-    /** @type {{events: number, until: number} | null} what a recording lacks of its beginning */
     this.leftOut = header.left_out ?? null;
     this.now = header.now ?? 0;
     this.film = new Film(header.story);
-    /** @type {Map<number, number>} id of a message -> seq of its send */ this.sendOf = new Map();
-    /** @type {Set<string>} "from>to": who ever sent something to whom */ this.usedLinks =
-      new Set();
-    /** @type {number[]} seqs where a node got another role, started or stopped */ this
-      .roleChanges = [];
-    /** @type {number[]} */ this.time = [];
-    /** @type {string[]} */ this.kind = [];
-    /** @type {string[]} */ this.node = [];
-    /** @type {string[]} */ this.peer = [];
-    /** @type {number[]} */ this.id = [];
-    /** @type {number[]} */ this.due = [];
-    /** @type {any[]} */ this.data = [];
-    /** @type {number[]} for a send its arrival, for an arrival its send; -1 when there is none (yet) */
-    this.match = [];
-    /** @type {Map<number, number>} send -> when it reached a node, or a link, that made it wait */ this
-      .waitingSince = new Map();
-    /** @type {Map<number, number>} send -> when a fault lets it arrive */ this.retimed = new Map();
-    /** @type {number[]} seqs where steps begin */ this.steps = [];
-    /** @type {number[]} seqs of sends and duplicates */ this.sends = [];
-    /** @type {number[]} seqs of drops */ this.drops = [];
-    /** @type {{seq: number, kind: string}[]} what is worth jumping to */ this.moments = [];
-    /** @type {Map<string, number>} message type -> how many were sent, in order of first appearance */ this
-      .types = new Map();
-    /** @type {Map<string, {time: number, role: string | null, up: boolean}[]>} */
-    this.roleSpans = new Map(this.nodes.map((id) => [id, []]));
-    /** @type {Set<string>} roles that a node ever had */ this.roles = new Set();
-    /** @type {string[]} clients, in order of appearance */ this.clients = [];
-    /** @type {string[]} attributes that ever had a value, in order of appearance */ this
-      .attributes = [];
-    /** the longest planned flight */ this.longestFlight = 0;
-    this._open = new Map();
-    this._known = new Set(this.nodes);
-    this._tip = new World(this.nodes, header.joined ?? []);
-    /** @type {{count: number, world: World}[]} */
-    this._checkpoints = [{ count: 0, world: this._tip.copy() }];
-    this._passing = { count: 0, world: this._tip.copy() };
-    this._attributes = new Set();
+
+    /** @type {Map<string, RoleSpan[]>} Each node's roles over time. Clients have no entry. */
+    this.roleSpans = new Map();
+    for (const id of this.nodes) this.roleSpans.set(id, []);
+    /** The nodes and clients seen so far. */
+    this._knownIds = new Set(this.nodes);
+
+    /** The world after all events. */
+    this._latestWorld = new World(this.nodes, header.joined ?? []);
+    /** Copies of the world, each after `count` events. */
+    this._checkpoints = [{ count: 0, world: this._latestWorld.copy() }];
+    /** The last result of `world()`, from which playing forward can continue cheaply. */
+    this._cached = { count: 0, world: this._latestWorld.copy() };
   }
 
+  /** The number of events. */
   get length() {
     return this.time.length;
   }
 
-  /** Adds events at the end. @param {Object<string, any[]>} columns @param {number} [now] @param {number} [skip]
-   * leading events to pass over */
+  /**
+   * Add events at the end.
+   * @param {EventColumns} columns
+   * @param {number} [now] How far the run has advanced, which may be beyond its last event.
+   * @param {number} [skip] How many leading events to ignore, because the trace has them already.
+   */
   append(columns, now, skip = 0) {
     for (let i = skip; i < columns.time.length; i += 1) {
       const seq = this.length;
-      for (const name of ["time", "kind", "node", "peer", "id", "due", "data"]) {
-        this[name].push(columns[name][i]);
-      }
-      const part = this.drawn[this.node[seq]]?.part;
-      if (part) this.data[seq] = inner(this.kind[seq], this.data[seq], `${part}.`);
+      for (const name of COLUMNS) /** @type {Value[]} */ (this[name]).push(columns[name][i]);
       this.match.push(-1);
-      this._index(seq);
-      this._tip.apply(this, seq);
-      this._checkpoint(seq + 1);
+
+      const part = this.drawn[this.node[seq]]?.part;
+      if (part) this.data[seq] = stripPartPrefix(this.kind[seq], this.data[seq], `${part}.`);
+
+      this._indexMessage(seq);
+      this._indexParticipants(seq);
+      if (this._beginsStep(seq)) this.steps.push(seq);
+      this._indexRolesAndMoments(seq);
+
+      this._latestWorld.apply(this, seq);
+      this._checkpointIfDue(seq + 1);
     }
-    const last = this.length ? this.time[this.length - 1] : 0;
-    this.now = Math.max(now ?? this.now, last);
+    this.now = Math.max(now ?? this.now, this.time.at(-1) ?? 0);
   }
 
-  /** The first events, as columns. @param {number} count @returns {Object<string, any[]>} */
+  /**
+   * Return the first `count` events.
+   * @param {number} count
+   * @returns {EventColumns}
+   */
   columns(count) {
-    return Object.fromEntries(
-      ["time", "kind", "node", "peer", "id", "due", "data"].map((
-        name,
-      ) => [name, this[name].slice(0, count)]),
-    );
+    return {
+      time: this.time.slice(0, count),
+      kind: this.kind.slice(0, count),
+      node: this.node.slice(0, count),
+      peer: this.peer.slice(0, count),
+      id: this.id.slice(0, count),
+      due: this.due.slice(0, count),
+      data: this.data.slice(0, count),
+    };
   }
 
-  /** @param {number} seq */
-  _index(seq) {
-    const kind = this.kind[seq];
-    const flight = kind === "send" || kind === "duplicate";
-    if (flight) {
-      this._open.set(this.id[seq], seq);
-      this.sends.push(seq);
-      if (kind === "send") this.sendOf.set(this.id[seq], seq);
-      this.usedLinks.add(`${this.node[seq]}>${this.peer[seq]}`);
-      const name = this.name(seq);
-      this.types.set(name, (this.types.get(name) ?? 0) + 1);
-      if (this.due[seq] != null) {
-        this.longestFlight = Math.max(this.longestFlight, this.due[seq] - this.time[seq]);
-      }
-    } else if (kind === "deliver" || kind === "drop") {
-      const send = this._open.get(this.id[seq]) ?? -1;
-      this._open.delete(this.id[seq]);
-      this.match[seq] = send;
-      if (send >= 0) this.match[send] = seq;
-      if (kind === "drop") this.drops.push(seq);
-    } else if (kind === "wait" || kind === "corrupt" || kind === "retime") {
-      this.match[seq] = this._open.get(this.id[seq]) ?? -1;
-      if (kind === "retime" && this.match[seq] >= 0) {
-        this.retimed.set(this.match[seq], this.due[seq]);
-      }
-      if (kind === "wait" && !this.waitingSince.has(this.match[seq])) {
-        this.waitingSince.set(this.match[seq], this.time[seq]);
-      }
-    }
-    if (kind === "add" && !this._known.has(this.node[seq])) {
-      this._join(this.node[seq], this.peer[seq]);
-    }
-    for (const id of [this.node[seq], this.peer[seq]]) {
-      if (id != null && !this._known.has(id) && kind !== "link") {
-        this._known.add(id);
-        this.clients.push(id);
-      }
-    }
-    if (this._beginsStep(seq)) this.steps.push(seq);
-    this._indexRoles(seq);
+  /**
+   * Return the seq of a message's send.
+   * @param {number} seq Any event of the message.
+   */
+  sendFor(seq) {
+    const other = this.match[seq];
+    return other >= 0 && other < seq ? other : seq;
   }
 
-  /** A node that the header did not announce, since the run was still going on. @param {string} id @param {string} like  whose program it runs */
-  _join(id, like) {
-    this.nodes.push(id);
-    this.roleSpans.set(id, []);
-    this._known.add(id);
-    if (this.drawn[like]) this.drawn[id] = this.drawn[like];
-  }
-
-  /** @param {number} seq */
-  _beginsStep(seq) {
-    if (seq === 0 || this.time[seq] !== this.time[seq - 1]) return true;
-    const kind = this.kind[seq];
-    if (kind === "crash") return this.kind[seq - 1] !== "error";
-    if (kind === "drop") {
-      return this.match[seq] < 0 || this.time[this.match[seq]] !== this.time[seq];
-    }
-    return CAUSES.has(kind);
-  }
-
-  /** Keeps the spans of roles and the moments worth jumping to. @param {number} seq */
-  _indexRoles(seq) {
-    const kind = this.kind[seq];
-    const spans = this.roleSpans.get(this.node[seq]);
-    const last = spans?.[spans.length - 1];
-    if (kind === "state") {
-      for (const [attribute, value] of Object.entries(this.data[seq])) {
-        if (value !== null && !this._attributes.has(attribute)) {
-          this._attributes.add(attribute);
-          this.attributes.push(attribute);
-        }
-      }
-      const role = this.data[seq][this.drawn[this.node[seq]]?.role ?? "role"];
-      if (typeof role === "string" && spans && last?.role !== role) {
-        this.roles.add(role);
-        if (last && last.time === this.time[seq]) last.role = role;
-        else spans.push({ time: this.time[seq], role, up: true });
-        this.roleChanges.push(seq);
-        if (isLeaderRole(role)) this.moments.push({ seq, kind: "leader" });
-      }
-    } else if (kind === "start") {
-      spans?.push({ time: this.time[seq], role: null, up: true });
-      this.roleChanges.push(seq);
-      if (this.id[seq] > 1) this.moments.push({ seq, kind: "restart" });
-    } else if (kind === "crash") {
-      spans?.push({ time: this.time[seq], role: null, up: false });
-      this.roleChanges.push(seq);
-      if (this.data[seq] === "fault") this.moments.push({ seq, kind: "crash" });
-    } else if (
-      kind === "error" || FAULTS.has(kind) || (kind === "drop" && this.data[seq] === "fault")
-    ) {
-      this.moments.push({ seq, kind });
-    }
-  }
-
-  /** The type of a message. @param {number} seq of a send or an arrival */
+  /**
+   * Return the type of a message.
+   * @param {number} seq Any event of the message.
+   * @returns {string}
+   */
   name(seq) {
-    const data = this.data[this.match[seq] >= 0 && this.match[seq] < seq ? this.match[seq] : seq];
-    return (data && typeof data === "object" && data.$) || (data && data.type) || "message";
+    const message = this.data[this.sendFor(seq)];
+    return message?.$ || message?.type || "message";
   }
 
-  /** How many events have happened by `time`. @param {number} time */
+  /**
+   * Return how many events have happened at a time.
+   * @param {number} time
+   */
   countAt(time) {
     return upperBound(this.time, time);
   }
 
-  /** The events [from, to) of the step that ends with the first `count` events. @param {number} count @returns
-   * {[number, number]} */
+  /**
+   * Return the latest step after `count` events: its first seq, and `count`.
+   * @param {number} count
+   * @returns {[number, number]}
+   */
   stepAt(count) {
     if (count <= 0) return [0, 0];
     const index = upperBound(this.steps, count - 1) - 1;
     return [this.steps[index], count];
   }
 
-  /** How many events have happened after one more step, or one less. @param {number} count @param {1 | -1} direction */
+  /**
+   * Return the event count one step after or before `count`.
+   * @param {number} count
+   * @param {Direction} direction
+   */
   stepFrom(count, direction) {
-    if (direction > 0) {
-      const index = upperBound(this.steps, count);
-      return index < this.steps.length ? this.steps[index] : this.length;
-    }
-    const index = upperBound(this.steps, count - 1) - 1;
-    return index < 0 ? 0 : this.steps[index];
+    return direction > 0 ? this.stepEnd(count) : this.stepAt(count)[0];
   }
 
-  /** How many events have happened at the end of the step that holds `seq`. @param {number} seq */
+  /**
+   * Return the event count at the end of the step that contains an event.
+   * @param {number} seq
+   */
   stepEnd(seq) {
-    const index = upperBound(this.steps, seq);
-    return index < this.steps.length ? this.steps[index] : this.length;
+    return this.steps[upperBound(this.steps, seq)] ?? this.length;
   }
 
-  /** Keeps the world now and then: as often as a copy of it costs no more than the events since the last one. @param
-   * {number} count */
-  _checkpoint(count) {
-    const { nodes, flying } = this._tip;
-    const since = count - this._checkpoints[this._checkpoints.length - 1].count;
-    if (since >= Math.max(CHECKPOINT_EVERY, nodes.size + flying.size)) {
-      this._checkpoints.push({ count, world: this._tip.copy() });
-    }
-  }
-
-  /** The world after the first `count` events. It goes on with the next call: keep nothing of it. @param {number}
-   * count @returns {World} */
+  /**
+   * Return the world after `count` events. The next call may modify the result, so do not keep it.
+   * @param {number} count
+   * @returns {World}
+   */
   world(count) {
     const index = upperBound(this._checkpoints, count, (checkpoint) => checkpoint.count) - 1;
     const checkpoint = this._checkpoints[index];
-    if (this._passing.count > count || this._passing.count < checkpoint.count) {
-      this._passing = { count: checkpoint.count, world: checkpoint.world.copy() };
+    if (this._cached.count > count || this._cached.count < checkpoint.count) {
+      this._cached = { count: checkpoint.count, world: checkpoint.world.copy() };
     }
-    const { world } = this._passing;
-    for (let seq = this._passing.count; seq < count; seq += 1) world.apply(this, seq);
-    this._passing.count = count;
+
+    const { world } = this._cached;
+    for (let seq = this._cached.count; seq < count; seq += 1) world.apply(this, seq);
+    this._cached.count = count;
     return world;
+  }
+
+  /**
+   * If an event concerns a message, connect it with the message's other events.
+   * @param {number} seq
+   */
+  _indexMessage(seq) {
+    const kind = this.kind[seq];
+    if (kind === "send" || kind === "duplicate") {
+      this._indexSend(seq);
+    } else if (kind === "deliver" || kind === "drop") {
+      const send = this._matchWithSend(seq);
+      this._openSends.delete(this.id[seq]);
+      if (send >= 0) this.match[send] = seq;
+      if (kind === "drop") this.drops.push(seq);
+    } else if (kind === "retime") {
+      const send = this._matchWithSend(seq);
+      if (send >= 0) this.retimed.set(send, this.due[seq]);
+    } else if (kind === "wait") {
+      const send = this._matchWithSend(seq);
+      if (!this.waitingSince.has(send)) this.waitingSince.set(send, this.time[seq]);
+    } else if (kind === "corrupt") {
+      this._matchWithSend(seq);
+    }
+  }
+
+  /** @param {number} seq A send or a duplicate. */
+  _indexSend(seq) {
+    this._openSends.set(this.id[seq], seq);
+    this.sends.push(seq);
+    if (this.kind[seq] === "send") this.sendOf.set(this.id[seq], seq);
+    this.usedLinks.add(`${this.node[seq]}>${this.peer[seq]}`);
+
+    const type = this.name(seq);
+    this.types.set(type, (this.types.get(type) ?? 0) + 1);
+    if (this.due[seq] != null) {
+      this.longestFlight = Math.max(this.longestFlight, this.due[seq] - this.time[seq]);
+    }
+  }
+
+  /**
+   * Record and return the send of an event's message, or -1 if the trace does not contain it.
+   * @param {number} seq
+   */
+  _matchWithSend(seq) {
+    const send = this._openSends.get(this.id[seq]) ?? -1;
+    this.match[seq] = send;
+    return send;
+  }
+
+  /**
+   * Register the nodes and clients that appear for the first time in an event.
+   * @param {number} seq
+   */
+  _indexParticipants(seq) {
+    const kind = this.kind[seq];
+    if (kind === "link") return;
+    if (kind === "add" && !this._knownIds.has(this.node[seq])) {
+      this._addNode(this.node[seq], this.peer[seq]);
+    }
+    for (const id of [this.node[seq], this.peer[seq]]) {
+      if (id != null && !this._knownIds.has(id)) {
+        this._knownIds.add(id);
+        this.clients.push(id);
+      }
+    }
+  }
+
+  /**
+   * Add a node that joined a live run after the header was sent.
+   * @param {string} id
+   * @param {string} original The node whose program it runs.
+   */
+  _addNode(id, original) {
+    this.nodes.push(id);
+    this.roleSpans.set(id, []);
+    this._knownIds.add(id);
+    if (this.drawn[original]) this.drawn[id] = this.drawn[original];
+  }
+
+  /** @param {number} seq */
+  _beginsStep(seq) {
+    if (seq === 0 || this.time[seq] !== this.time[seq - 1]) return true;
+    const kind = this.kind[seq];
+    // A crash that follows an exception belongs to the step that raised it.
+    if (kind === "crash") return this.kind[seq - 1] !== "error";
+    // A message that is dropped at once belongs to the step that sent it.
+    if (kind === "drop") {
+      return this.match[seq] < 0 || this.time[this.match[seq]] !== this.time[seq];
+    }
+    return TRIGGER_KINDS.has(kind);
+  }
+
+  /** @param {number} seq */
+  _indexRolesAndMoments(seq) {
+    const kind = this.kind[seq];
+    const data = this.data[seq];
+    if (kind === "state") {
+      this._indexAttributes(seq);
+      this._indexRole(seq);
+    } else if (kind === "start" || kind === "crash") {
+      const up = kind === "start";
+      this.roleSpans.get(this.node[seq])?.push({ time: this.time[seq], role: null, up });
+      this.roleChanges.push(seq);
+      if (up && this.id[seq] > 1) this.moments.push({ seq, kind: "restart" });
+      if (!up && data === "fault") this.moments.push({ seq, kind: "crash" });
+    } else if (kind === "error" || FAULT_KINDS.has(kind) || (kind === "drop" && data === "fault")) {
+      this.moments.push({ seq, kind });
+    }
+  }
+
+  /** @param {number} seq A state change. */
+  _indexAttributes(seq) {
+    for (const [name, value] of Object.entries(this.data[seq])) {
+      if (value !== null && !this._knownAttributes.has(name)) {
+        this._knownAttributes.add(name);
+        this.attributes.push(name);
+      }
+    }
+  }
+
+  /** @param {number} seq A state change. */
+  _indexRole(seq) {
+    const id = this.node[seq];
+    const role = this.data[seq][this.drawn[id]?.role ?? "role"];
+    const spans = this.roleSpans.get(id);
+    if (typeof role !== "string" || !spans) return;
+    const lastSpan = spans.at(-1);
+    if (lastSpan?.role === role) return;
+
+    if (lastSpan?.time === this.time[seq]) lastSpan.role = role;
+    else spans.push({ time: this.time[seq], role, up: true });
+    this.roleChanges.push(seq);
+    if (isLeaderRole(role)) this.moments.push({ seq, kind: "leader" });
+  }
+
+  /**
+   * Save a copy of the world, so that `world()` never has to replay many events. Copying takes time
+   * in proportion to the world's size, so a large world is saved less often. That keeps the cost
+   * per event constant.
+   * @param {number} count
+   */
+  _checkpointIfDue(count) {
+    const world = this._latestWorld;
+    const interval = Math.max(MIN_CHECKPOINT_INTERVAL, world.nodes.size + world.flying.size);
+    if (count - this._checkpoints.at(-1).count >= interval) {
+      this._checkpoints.push({ count, world: world.copy() });
+    }
   }
 }

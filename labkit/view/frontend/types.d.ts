@@ -595,3 +595,73 @@ export interface WidgetModel<State, Message = unknown> {
   /** Remove a listener. */
   off(event: string, listener: (message: Message) => void): void;
 }
+
+/* --- The live view's kernel (labkit/view/live.py) --- */
+
+/** The model of the live view. Its traits are those of `LiveView`. */
+export type LiveModel = WidgetModel<
+  { header: TraceHeader; speed: number | null; views: string[]; _css: string },
+  KernelMessage
+>;
+
+/** Any message from the kernel. */
+export type KernelMessage = EventsMessage | MoreMessage | ForkedMessage;
+
+/** A batch of events, in answer to a request. */
+export interface EventsMessage {
+  type: "events";
+  /** The number of the run. */
+  run: number;
+  /** The type of the request. */
+  answers: "hello" | "pull" | "advance" | "fault";
+  /** The seq of the batch's first event. */
+  start: number;
+  /** The events. They may end before the kernel's trace does. */
+  columns: EventColumns;
+  /** The length of the kernel's trace. */
+  length: number;
+  /** How far the run has advanced. */
+  now: number;
+  /** The captions from the index `start` on. */
+  story?: Story & { start: number };
+  /** New positions for the nodes. */
+  positions?: Position[];
+  /** All marks of the run. */
+  marks?: Mark[];
+  /** The faults injected so far, as Python code. */
+  faults?: string;
+  /** The number of those faults. */
+  fault_count?: number;
+  /** Why the request failed. */
+  error: string | null;
+  /** In answer to "hello": the time at which the view opens. */
+  open_at?: number;
+  /** In answer to "hello": whether the cursor stays there, instead of playing on to the end. */
+  stay?: boolean;
+  /** In answer to "hello": all runs. */
+  runs?: RunEntry[];
+  /** In answer to "hello": the saved bookmarks. */
+  bookmarks?: Bookmark[];
+}
+
+/** A notice that a run has advanced without the view asking, for example in a notebook cell. */
+export interface MoreMessage {
+  type: "more";
+  /** The number of the run. */
+  run: number;
+  /** The length of the kernel's trace. */
+  length: number;
+  /** How far the run has advanced. */
+  now: number;
+}
+
+/** The answer to a request for a fork. */
+export interface ForkedMessage {
+  type: "forked";
+  /** The number of the new run. */
+  run: number;
+  /** All runs. */
+  runs: RunEntry[];
+  /** Why the fork failed. */
+  error: string | null;
+}

@@ -1,25 +1,35 @@
-/* The live view: plays what it has, and asks the kernel for more when the cursor nears the horizon. */
+/* The entry point of the live view, an anywidget. Its Python side is labkit/view/live.py. */
 import { html } from "./dom.js";
 import { Session } from "./session.js";
 
-/** Hides a saved recording of this very run that stands elsewhere on the page. @param {string} run @returns
- * {() => void} */
-function foldRecordings(run) {
-  const listen = (event) => {
-    if (event.data?.labkit !== "replay" || event.data.run !== run) return;
-    for (const frame of document.querySelectorAll("iframe")) {
-      if (frame.contentWindow === event.source) {
-        frame.closest(".labkit-replay")?.setAttribute("hidden", "");
+/** @import { LiveModel } from "./types.d.ts" */
+
+/**
+ * Hide the recordings of this live view, which announce themselves when they load (see replay.js).
+ * @param {string} viewId
+ * @returns {() => void} A function that stops listening for them.
+ */
+function hideOwnRecordings(viewId) {
+  /** @param {MessageEvent} event */
+  const listener = ({ data, source }) => {
+    if (data?.labkit !== "replay" || data.run !== viewId) return;
+    for (const iframe of document.querySelectorAll("iframe")) {
+      if (iframe.contentWindow === source) {
+        iframe.closest(".labkit-replay")?.setAttribute("hidden", "");
       }
     }
   };
-  globalThis.addEventListener("message", listen);
-  return () => globalThis.removeEventListener("message", listen);
+  globalThis.addEventListener("message", listener);
+  return () => globalThis.removeEventListener("message", listener);
 }
 
 export default {
-  /** The view stands in a shadow root: the host's rules for tables, lists and headings must not reach it. */
+  /**
+   * @param {{model: LiveModel, el: HTMLElement}} widget
+   * @returns {() => void} A function that removes the view.
+   */
   render({ model, el }) {
+    // A shadow root keeps out the notebook's styles for tables, lists and headings.
     const host = html("div", {
       class: "labkit-host labkit-live",
       "data-lm-suppress-shortcuts": "true",
@@ -27,10 +37,11 @@ export default {
     const root = html("div", { class: "labkit-view" });
     host.attachShadow({ mode: "open" }).append(html("style", {}, model.get("_css")), root);
     el.append(host);
+
     const session = new Session(model, root);
-    const unfold = foldRecordings(session.header.run);
+    const stopHidingRecordings = hideOwnRecordings(session.header.run);
     return () => {
-      unfold();
+      stopHidingRecordings();
       session.close();
       host.remove();
     };

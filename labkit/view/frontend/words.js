@@ -1,106 +1,25 @@
-/* The run in words: pills, sentences, and values as Python writes them. */
+/* Turns values, events and the director's phrases into text. */
 
-/** @param {number} time @param {number} [digits] */
-export function formatSeconds(time, digits = 3) {
-  return `${time.toFixed(digits)} s`;
-}
+/** @import { Trace } from "./trace.js" */
+/** @import { Phrase, Value, Values } from "./types.d.ts" */
 
-/** @param {number} count @param {string} noun */
-export function plural(count, noun) {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}
+// Longer lists of nodes are replaced by their number, or cut short.
+const MAX_NODES_IN_GROUP = 6;
+const MAX_RECEIVERS = 4;
+const MAX_NAMES_IN_PHRASE = 5;
 
-/** A JSON value as Python writes it, messages as calls of their class. @param {any} value @returns {string} */
-export function repr(value) {
-  if (value === null || value === undefined) return "None";
-  if (value === true) return "True";
-  if (value === false) return "False";
-  if (typeof value === "number") {
-    return Number.isInteger(value) ? String(value) : String(Number(value.toPrecision(6)));
-  }
-  if (typeof value === "string") {
-    return value.includes("'") ? JSON.stringify(value) : `'${value.replaceAll("\n", "\\n")}'`;
-  }
-  if (Array.isArray(value)) return `[${value.map(repr).join(", ")}]`;
-  if (value.$) {
-    return `${value.$}(${
-      messageFields(value).map(([name, field]) => `${name}=${repr(field)}`).join(", ")
-    })`;
-  }
-  return `{${
-    Object.entries(value).map(([key, item]) => `${repr(key)}: ${repr(item)}`).join(", ")
-  }}`;
-}
+/** The description of a step ends after this many clauses. */
+const MAX_CLAUSES = 7;
 
-/** A value short enough for a table: words without quotes, long lists as their length and end.
- * @param {any} value @param {number} [length] @returns {string} */
-export function brief(value, length = 22) {
-  if (value === null || value === undefined) return "—";
-  if (typeof value === "string") return clip(value.replaceAll("\n", " "), length);
-  const text = repr(value);
-  if (text.length <= length) return text;
-  if (Array.isArray(value)) return plural(value.length, "item");
-  if (typeof value === "object" && !value.$) return plural(Object.keys(value).length, "key");
-  return clip(text, length);
-}
+/** CJK and fullwidth characters, which are nearly twice as wide as Latin letters. */
+const WIDE_CHARACTER = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/;
+const WIDE_CHARACTER_WIDTH = 1.8;
 
-const WIDE_LETTERS = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/; /* letters as wide as two */
+/** Fields that identify a request but do not say what it asks for. */
+const BOOKKEEPING_FIELDS = new Set(["serial", "id", "client", "request", "seq"]);
 
-/** How wide a text is, in letters of Latin. @param {string} text */
-export function textWidth(text) {
-  return [...text].reduce((sum, letter) => sum + (WIDE_LETTERS.test(letter) ? 1.8 : 1), 0);
-}
-
-/** @param {string} text @param {number} length  in letters of Latin @returns {string} */
-export function clip(text, length) {
-  if (!WIDE_LETTERS.test(text)) {
-    return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
-  }
-  let room = length;
-  const letters = [...text];
-  const end = letters.findIndex((letter) => (room -= WIDE_LETTERS.test(letter) ? 2 : 1) < 0);
-  return end < 0 ? text : `${letters.slice(0, Math.max(0, end - 1)).join("")}…`;
-}
-
-/** A name short enough for its place: the ends of names tell more than their middles. @param {string} id @param
- * {number} length */
-export function shortName(id, length) {
-  const head = Math.ceil((length - 1) * 0.55);
-  return id.length <= length
-    ? id
-    : `${id.slice(0, head)}…${id.slice(id.length - Math.max(0, length - 1 - head))}`;
-}
-
-/** The fields of a message. @param {any} data @returns {[string, any][]} */
-export function messageFields(data) {
-  if (data === null || typeof data !== "object" || Array.isArray(data)) {
-    return data == null ? [] : [["value", data]];
-  }
-  return Object.entries(data).filter(([name]) => name !== "$");
-}
-
-const BOOKKEEPING = new Set(["serial", "id", "client", "request", "seq"]);
-
-/** What a message asks for, without its bookkeeping: "Put x 3". @param {any} value @returns {string} */
-export function formatCall(value) {
-  if (value === null || typeof value !== "object") {
-    return typeof value === "string" ? value : repr(value);
-  }
-  return [value.$, formatArguments(value)].filter(Boolean).join(" ");
-}
-
-/** The values in a message, without its name and its bookkeeping: "x 3". @param {any} value @returns {string} */
-export function formatArguments(value) {
-  if (value === null || typeof value !== "object") {
-    return typeof value === "string" ? value : repr(value);
-  }
-  const values = Array.isArray(value)
-    ? value
-    : messageFields(value).filter(([name]) => !BOOKKEEPING.has(name)).map(([, one]) => one);
-  return values.map((one) => (typeof one === "string" ? one : repr(one))).join(" ");
-}
-
-const REASONS = {
+/** @type {Record<string, string>} */
+const DROP_REASONS = {
   loss: "the network dropped it",
   partition: "a partition blocked it",
   cut: "the link is cut",
@@ -110,7 +29,8 @@ const REASONS = {
   queue: "the link's queue was full",
 };
 
-const WAITS = {
+/** @type {Record<string, string>} */
+const WAIT_REASONS = {
   pause: "the node is paused",
   slow: "the node is busy",
   disk: "the node is waiting for its disk",
@@ -118,7 +38,8 @@ const WAITS = {
   withhold: "the network withholds it",
 };
 
-const DAMAGES = {
+/** @type {Record<string, string>} */
+const DISK_DAMAGE = {
   torn: "was half written",
   lost: "was never written",
   misdirected: "was overwritten by another value",
@@ -126,26 +47,177 @@ const DAMAGES = {
   wiped: "was lost with the disk",
 };
 
-/** Why a message did not arrive. @param {string} reason */
+/**
+ * @param {number} time
+ * @param {number} [digits] After the decimal point.
+ */
+export function formatSeconds(time, digits = 3) {
+  return `${time.toFixed(digits)} s`;
+}
+
+/**
+ * Return "1 node", "2 nodes" and so on.
+ * @param {number} count
+ * @param {string} noun
+ */
+export function plural(count, noun) {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/**
+ * Format a value as Python would, with a message as a call of its class.
+ * @param {Value} value
+ * @returns {string}
+ */
+export function repr(value) {
+  if (value === null || value === undefined) return "None";
+  if (value === true) return "True";
+  if (value === false) return "False";
+  if (typeof value === "number") {
+    return String(Number.isInteger(value) ? value : Number(value.toPrecision(6)));
+  }
+  if (typeof value === "string") {
+    return value.includes("'") ? JSON.stringify(value) : `'${value.replaceAll("\n", "\\n")}'`;
+  }
+  if (Array.isArray(value)) return `[${value.map(repr).join(", ")}]`;
+  if (value.$) {
+    const fields = messageFields(value).map(([name, field]) => `${name}=${repr(field)}`);
+    return `${value.$}(${fields.join(", ")})`;
+  }
+  const items = Object.entries(value).map(([key, item]) => `${repr(key)}: ${repr(item)}`);
+  return `{${items.join(", ")}}`;
+}
+
+/**
+ * Format a value for a small space. A string has no quotes, and a long list or dictionary is
+ * replaced by its size.
+ * @param {Value} value
+ * @param {number} [maxLength]
+ */
+export function brief(value, maxLength = 22) {
+  if (value === null || value === undefined) return "—";
+  if (typeof value === "string") return clip(value.replaceAll("\n", " "), maxLength);
+  const text = repr(value);
+  if (text.length <= maxLength) return text;
+  if (Array.isArray(value)) return plural(value.length, "item");
+  if (typeof value === "object" && !value.$) return plural(Object.keys(value).length, "key");
+  return clip(text, maxLength);
+}
+
+/**
+ * Estimate the width of a text, in Latin letters.
+ * @param {string} text
+ */
+export function textWidth(text) {
+  let width = 0;
+  for (const character of text) width += WIDE_CHARACTER.test(character) ? WIDE_CHARACTER_WIDTH : 1;
+  return width;
+}
+
+/**
+ * Cut a text to a length, ending it with "…". A wide character counts as two.
+ * @param {string} text
+ * @param {number} maxLength
+ */
+export function clip(text, maxLength) {
+  if (!WIDE_CHARACTER.test(text)) {
+    return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1)}…`;
+  }
+  const characters = [...text];
+  let length = 0;
+  for (const [index, character] of characters.entries()) {
+    length += WIDE_CHARACTER.test(character) ? 2 : 1;
+    if (length > maxLength) return `${characters.slice(0, Math.max(0, index - 1)).join("")}…`;
+  }
+  return text;
+}
+
+/**
+ * Shorten a name by leaving out its middle, because names such as "replica-12" differ at the end.
+ * @param {string} id
+ * @param {number} maxLength
+ */
+export function shortName(id, maxLength) {
+  if (id.length <= maxLength) return id;
+  const keptLength = maxLength - 1;
+  const headLength = Math.ceil(keptLength * 0.55);
+  const tailLength = Math.max(0, keptLength - headLength);
+  return `${id.slice(0, headLength)}…${id.slice(id.length - tailLength)}`;
+}
+
+/**
+ * Return the fields of a message. A plain value counts as one field named "value".
+ * @param {Value} message
+ * @returns {[string, Value][]}
+ */
+export function messageFields(message) {
+  if (message == null) return [];
+  if (typeof message !== "object" || Array.isArray(message)) return [["value", message]];
+  return Object.entries(message).filter(([name]) => name !== "$");
+}
+
+/**
+ * Format a request as its type and its arguments: "Put x 3".
+ * @param {Value} request
+ */
+export function formatCall(request) {
+  return [request?.$, formatArguments(request)].filter(Boolean).join(" ");
+}
+
+/**
+ * Format the values in a request, without its bookkeeping fields: "x 3".
+ * @param {Value} request
+ */
+export function formatArguments(request) {
+  if (request === null || typeof request !== "object") return unquoted(request);
+  if (Array.isArray(request)) return request.map(unquoted).join(" ");
+  return messageFields(request)
+    .filter(([name]) => !BOOKKEEPING_FIELDS.has(name))
+    .map(([, value]) => unquoted(value))
+    .join(" ");
+}
+
+/** @param {Value} value */
+function unquoted(value) {
+  return typeof value === "string" ? value : repr(value);
+}
+
+/**
+ * Explain why a message was dropped.
+ * @param {string | null} reason The data of the "drop" event.
+ */
 export function whyLost(reason) {
-  return REASONS[reason] ?? reason ?? "lost";
+  return DROP_REASONS[reason] ?? reason ?? "lost";
 }
 
-/** @param {string[][]} groups */
-export function groupWords(groups) {
-  return groups.map((group) => (group.length > 6 ? `${group.length} nodes` : group.join(" "))).join(
-    " | ",
-  );
+/**
+ * Format the sides of a partition: "n1 n2 | n3".
+ * @param {string[][]} groups
+ */
+export function formatGroups(groups) {
+  return groups
+    .map((group) => (group.length > MAX_NODES_IN_GROUP ? `${group.length} nodes` : group.join(" ")))
+    .join(" | ");
 }
 
-/** @param {Object<string, any>} options */
-function settings(options) {
-  return Object.entries(options).map(([name, value]) => `${name} ${repr(value)}`).join(", ");
+/** @param {Values} settings */
+function formatSettings(settings) {
+  return Object.entries(settings).map(([name, value]) => `${name} ${repr(value)}`).join(", ");
 }
 
-/** One event as a short clause. @param {import("./trace.js").Trace} trace @param {number} seq @returns {string} */
+/**
+ * Describe an event in a short clause, or return "" if it sets or cancels a timer. A clause about a
+ * node's response, such as a send, omits the node, because the clause before it has named it.
+ * @param {Trace} trace
+ * @param {number} seq
+ * @returns {string}
+ */
 export function describeEvent(trace, seq) {
-  const [node, peer, data] = [trace.node[seq], trace.peer[seq], trace.data[seq]];
+  const node = trace.node[seq];
+  const peer = trace.peer[seq];
+  const data = trace.data[seq];
+  const incoming = () => `${trace.name(seq)} from ${peer} to ${node}`;
+
   switch (trace.kind[seq]) {
     case "start":
       return trace.id[seq] > 1 ? `${node} restarts` : `${node} starts`;
@@ -156,29 +228,26 @@ export function describeEvent(trace, seq) {
     case "deliver":
       return `${node} receives ${trace.name(seq)} from ${peer}`;
     case "drop":
-      return `${trace.name(seq)} from ${peer} to ${node} is lost: ${whyLost(data)}`;
+      return `${incoming()} is lost: ${whyLost(data)}`;
     case "wait":
-      return `${trace.name(seq)} from ${peer} to ${node} waits: ${WAITS[data] ?? data}`;
+      return `${incoming()} waits: ${WAIT_REASONS[data] ?? data}`;
     case "retime":
-      return data === "deliver"
-        ? `${trace.name(seq)} from ${peer} to ${node} is delivered now`
-        : `${trace.name(seq)} from ${peer} to ${node} is delayed to ${
-          formatSeconds(trace.due[seq])
-        }`;
+      if (data === "deliver") return `${incoming()} is delivered now`;
+      return `${incoming()} is delayed to ${formatSeconds(trace.due[seq])}`;
     case "corrupt":
       return `${trace.name(seq)} is corrupted on its way to ${peer}: ${clip(repr(data), 60)}`;
     case "timer":
       return `${node}'s timer ${data} fires`;
     case "state":
-      return Object.entries(data).map(([name, value]) => `${name} = ${clip(repr(value), 60)}`).join(
-        ", ",
-      );
+      return Object.entries(data)
+        .map(([name, value]) => `${name} = ${clip(repr(value), 60)}`)
+        .join(", ");
     case "disk":
       return `writes ${Object.keys(data).join(", ")} to disk`;
-    case "damage":
-      return `on ${node}'s disk, ${Object.keys(data.disk).join(", ")} ${
-        DAMAGES[data.how] ?? data.how
-      }`;
+    case "damage": {
+      const keys = Object.keys(data.disk).join(", ");
+      return `on ${node}'s disk, ${keys} ${DISK_DAMAGE[data.how] ?? data.how}`;
+    }
     case "note":
       return `notes “${clip(String(data), 80)}”`;
     case "error":
@@ -190,23 +259,22 @@ export function describeEvent(trace, seq) {
     case "resume":
       return `${node} resumes`;
     case "slow":
-      return data.seconds
-        ? `${node} takes ${repr(data.seconds)} s per event`
-        : `${node} is no longer slow`;
+      if (!data.seconds) return `${node} is no longer slow`;
+      return `${node} takes ${repr(data.seconds)} s per event`;
     case "faulty":
-      return `${node}'s disk is set: ${settings(data)}`;
+      return `${node}'s disk is set: ${formatSettings(data)}`;
     case "add":
       return trace.id[seq] ? `${node} starts as a twin of ${peer}` : `${node} joins the cluster`;
     case "remove":
       return `${node} is removed from the cluster`;
     case "partition":
-      return `the network splits${trace.id[seq] ? " one way" : ""}: ${groupWords(data)}`;
+      return `the network splits${trace.id[seq] ? " one way" : ""}: ${formatGroups(data)}`;
     case "heal":
       return "the network heals";
     case "link":
-      return `the link ${node ?? "any"} – ${peer ?? "any"} is set: ${settings(data)}`;
+      return `the link ${node ?? "any"} – ${peer ?? "any"} is set: ${formatSettings(data)}`;
     case "clock":
-      return `${node}'s clock is set: ${settings(data)}`;
+      return `${node}'s clock is set: ${formatSettings(data)}`;
     case "invoke":
       return `${node} asks ${peer} for ${brief(data, 40)}`;
     case "ok":
@@ -218,107 +286,61 @@ export function describeEvent(trace, seq) {
   }
 }
 
-/** The last step in one sentence. @param {import("./trace.js").Trace} trace @param {[number, number]} step @returns
- * {string} */
+/**
+ * Describe a step in one sentence. All sends of one message type share a clause.
+ * @param {Trace} trace
+ * @param {[number, number]} step Its first seq, and one past its last.
+ */
 export function describeStep(trace, [from, to]) {
+  /** @type {string[]} */
   const clauses = [];
-  /** @type {Map<string, string[]>} */
-  const sent = new Map();
-  for (let seq = from; seq < to && clauses.length < 7; seq += 1) {
-    const kind = trace.kind[seq];
-    if (kind === "send") {
-      const name = trace.name(seq);
-      if (!sent.has(name)) clauses.push(name);
-      sent.set(name, [...(sent.get(name) ?? []), trace.peer[seq]]);
-    } else if (
-      !["set", "cancel", "duplicate"].includes(kind) &&
-      !(kind === "crash" && trace.kind[seq - 1] === "error")
-    ) {
-      if (kind !== "drop" || trace.match[seq] < from) clauses.push(describeEvent(trace, seq));
+  /** @type {Map<string, {clauseIndex: number, receivers: string[]}>} */
+  const sendsByType = new Map();
+
+  for (let seq = from; seq < to && clauses.length < MAX_CLAUSES; seq += 1) {
+    if (trace.kind[seq] === "send") {
+      const type = trace.name(seq);
+      if (!sendsByType.has(type)) {
+        sendsByType.set(type, { clauseIndex: clauses.length, receivers: [] });
+      }
+      const { clauseIndex, receivers } = sendsByType.get(type);
+      receivers.push(trace.peer[seq]);
+      const whom = receivers.length > MAX_RECEIVERS
+        ? `${receivers.length} nodes`
+        : receivers.join(", ");
+      clauses[clauseIndex] = `sends ${type} to ${whom}`;
+    } else if (deservesClause(trace, seq, from)) {
+      clauses.push(describeEvent(trace, seq));
     }
   }
-  return clauses.map((text) => {
-    const receivers = sent.get(text);
-    if (!receivers) return text;
-    return `sends ${text} to ${
-      receivers.length > 4 ? `${receivers.length} nodes` : receivers.join(", ")
-    }`;
-  }).filter(Boolean).join("; ");
+  return clauses.filter(Boolean).join("; ");
 }
-
-/** What a run is of, beside its title. @param {import("./trace.js").Trace} trace */
-export function facts({ nodes, seed, leftOut }) {
-  return [
-    plural(nodes.length, "node"),
-    seed == null ? "" : `seed ${seed}`,
-    leftOut ? `${leftOut.events} events before ${formatSeconds(leftOut.until)} are left out` : "",
-  ].filter(Boolean).join(" · ");
-}
-
-/** The story so far, as pills. @param {import("./types.d.ts").Scene} scene @returns {{text: string, kind: string}[]} */
-export function pills(scene) {
-  const result = [];
-  const { leaders, counts, groups } = scene;
-  const withTerm = ({ id, term }) => (term === null ? `${id} leads` : `${id} leads term ${term}`);
-  /* a1 and b2 lead a group each; n1 and n2 don't */
-  const teams = new Set(leaders.map(({ id }) => id.match(/^(.+?)\d+$/)?.[1]));
-  const apart = teams.size === leaders.length && !teams.has(undefined);
-  if (leaders.length === 1) result.push({ text: withTerm(leaders[0]), kind: "leader" });
-  else if (leaders.length && apart) {
-    result.push({ text: `${leaders.map(({ id }) => id).join(", ")} lead`, kind: "leader" });
-  } else if (leaders.length > 1) {
-    result.push({
-      text: `${leaders.length} leaders! ${
-        leaders.map(({ id, term }) => (term === null ? id : `${id} in term ${term}`)).join(", ")
-      }`,
-      kind: "alarm",
-    });
-  } else if (scene.nodes.some((node) => node.look === "candidate")) {
-    const standing = scene.nodes.filter((node) => node.look === "candidate");
-    result.push({
-      text: standing.length > 3
-        ? `${standing.length} candidates`
-        : `${standing.map((node) => node.id).join(", ")} ${
-          standing.length === 1 ? "stands" : "stand"
-        } for election`,
-      kind: "candidate",
-    });
-  } else if (scene.nodes.some((node) => node.role === "follower")) {
-    result.push({ text: "no leader", kind: "" });
-  }
-  const broken = [];
-  if (counts.crashed) broken.push(`${counts.crashed} crashed`);
-  if (counts.cutOff) broken.push(`${counts.cutOff} cut off`);
-  if (broken.length) result.push({ text: broken.join(" · "), kind: "fault" });
-  else if (groups) result.push({ text: `split: ${groupWords(groups)}`, kind: "fault" });
-  const cut = new Set(
-    [...scene.links].filter(([, link]) => link.cut).map(([link]) =>
-      link.split(">").sort().join(">")
-    ),
-  ).size;
-  if (cut) result.push({ text: `${plural(cut, "link")} cut`, kind: "fault" });
-  const paused = scene.nodes.filter((node) => node.paused).map((node) => node.id);
-  if (paused.length) {
-    result.push({
-      text: `${paused.length > 4 ? plural(paused.length, "node") : paused.join(", ")} paused`,
-      kind: "fault",
-    });
-  }
-  const failed = scene.nodes.filter((node) => node.error);
-  if (failed.length) {
-    result.push({
-      text: `${failed.map((node) => node.id).slice(0, 4).join(", ")} raised an error`,
-      kind: "alarm",
-    });
-  }
-  return result;
-}
-
-const MAX_NAMES_LISTED = 5;
 
 /**
- * Fill in a phrase of the director: `["{} needs {} more vote(s).", "n1", 2]`.
- * @param {import("./types.d.ts").Phrase} phrase
+ * Return whether the description of a step mentions an event.
+ * @param {Trace} trace
+ * @param {number} seq
+ * @param {number} stepStart
+ */
+function deservesClause(trace, seq, stepStart) {
+  switch (trace.kind[seq]) {
+    case "set":
+    case "cancel":
+    case "duplicate":
+      return false;
+    case "crash": // After an exception, the clause "n1 fails" has said it already.
+      return trace.kind[seq - 1] !== "error";
+    case "drop": // Only a message from an earlier step.
+      return trace.match[seq] < stepStart;
+    default:
+      return true;
+  }
+}
+
+/**
+ * Fill in a phrase of the director. "{}" takes the next value and "{2}" the second. "(s)" becomes
+ * "s" unless the value before it is 1. A list becomes "n1, n2 and n3".
+ * @param {Phrase} phrase
  */
 export function formatPhrase([template = "", ...values]) {
   let nextIndex = 0;
@@ -332,14 +354,14 @@ export function formatPhrase([template = "", ...values]) {
 }
 
 /**
- * Join names as in "n1, n2 and n3". The end of a long list is counted instead.
+ * Join names as in "n1, n2 and n3". A long list ends in "and 4 others".
  * @param {string[]} names
  */
 function joinNames(names) {
-  let items = names;
-  if (names.length > MAX_NAMES_LISTED + 1) {
-    items = [...names.slice(0, MAX_NAMES_LISTED), `${names.length - MAX_NAMES_LISTED} others`];
-  }
+  const otherCount = names.length - MAX_NAMES_IN_PHRASE;
+  const items = otherCount > 1
+    ? [...names.slice(0, MAX_NAMES_IN_PHRASE), `${otherCount} others`]
+    : names;
   const allButLast = items.slice(0, -1).join(", ");
   return [allButLast, items.at(-1)].filter(Boolean).join(" and ");
 }

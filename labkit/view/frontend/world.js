@@ -1,26 +1,18 @@
-/* The cluster at one moment, as the events so far leave it: nodes, messages in flight, partition, links. Records are
-   replaced, never changed in place, so a checkpoint is a shallow copy. */
-
-/**
- * @typedef {object} NodeRecord
- * @property {string} id
- * @property {boolean} member  false before it joins the cluster, and after it was removed
- * @property {boolean} up
- * @property {number} boot  0 before the first start, 1 after it, 2 after a restart ...
- * @property {Object<string, any>} state  the public attributes
- * @property {Object<string, number>} changedAt  attribute -> seq of its last change
- * @property {Object<string, {name: string, set: number, due: number}>} timers  the pending ones, by id
- * @property {Object<string, any>} disk
- * @property {{text: string, seq: number, time: number} | null} note
- * @property {{error: string, where: string, seq: number} | null} error
- * @property {string | null} why  why it is down: "fault" or "error"
- * @property {boolean} paused
- * @property {Object<string, any> | null} faulty  what its disk was set to
- * @property {any} slow  seconds that it takes for each event
- * @property {{offset?: number, rate?: number} | null} clock
+/*
+ * The state of the cluster after some number of events: its nodes, the messages in flight, the
+ * partition and the links. Records are replaced and never modified, so a shallow copy is enough
+ * for a checkpoint.
  */
 
-/** @param {string} id @param {boolean} [member] @returns {NodeRecord} */
+/** @import { Trace } from "./trace.js" */
+/** @import { Links, NodeRecord, Values } from "./types.d.ts" */
+
+/**
+ * Return the record of a node that has not started yet.
+ * @param {string} id
+ * @param {boolean} [member]
+ * @returns {NodeRecord}
+ */
 export function blankNode(id, member = true) {
   return {
     id,
@@ -42,54 +34,39 @@ export function blankNode(id, member = true) {
 }
 
 export class World {
-  /** @param {string[]} ids @param {string[]} [joining]  those of them that join later */
-  constructor(ids, joining = []) {
-    /** @type {Map<string, NodeRecord>} */
-    this.nodes = new Map(ids.map((id) => [id, blankNode(id, !joining.includes(id))]));
-    /** @type {Set<number>} seqs of the sends and duplicates that are in flight */
+  /**
+   * @param {string[]} ids All nodes.
+   * @param {string[]} [joiningLater] The nodes that are not members at first.
+   */
+  constructor(ids, joiningLater = []) {
+    /** @type {Map<string, NodeRecord>} Clients have no record. */
+    this.nodes = new Map(ids.map((id) => [id, blankNode(id, !joiningLater.includes(id))]));
+    /** @type {Set<number>} The seqs of the sends and duplicates that are in flight. */
     this.flying = new Set();
-    /** @type {string[][] | null} */
+    /** @type {string[][] | null} The sides of the partition, if there is one. */
     this.groups = null;
-    /** @type {Map<string, any>} "from>to" -> what the link was set to; "*" stands for any node */
+    /** @type {Links} */
     this.links = new Map();
   }
 
+  /** @returns {World} */
   copy() {
-    const other = new World([]);
-    other.nodes = new Map(this.nodes);
-    other.flying = new Set(this.flying);
-    other.groups = this.groups;
-    other.links = new Map(this.links);
-    return other;
+    const copy = new World([]);
+    copy.nodes = new Map(this.nodes);
+    copy.flying = new Set(this.flying);
+    copy.groups = this.groups;
+    copy.links = new Map(this.links);
+    return copy;
   }
 
-  /** Replaces some properties of one node. Clients have no record, and need none.
-   * @param {string} id @param {Partial<NodeRecord>} properties */
-  put(id, properties) {
-    const node = this.nodes.get(id);
-    if (node) this.nodes.set(id, { ...node, ...properties });
-  }
-
-  /** @param {import("./trace.js").Trace} trace @param {number} seq */
+  /**
+   * Update the world with one event.
+   * @param {Trace} trace
+   * @param {number} seq
+   */
   apply(trace, seq) {
     const id = trace.node[seq];
-    const data = trace.data[seq];
-    const node = this.nodes.get(id);
     switch (trace.kind[seq]) {
-      case "start":
-        if (node) {
-          this.nodes.set(id, {
-            ...blankNode(id),
-            up: true,
-            boot: trace.id[seq] ?? node.boot + 1,
-            disk: node.disk,
-            clock: node.clock,
-            paused: node.paused,
-            faulty: node.faulty,
-            slow: node.slow,
-          });
-        }
-        break;
       case "send":
       case "duplicate":
         this.flying.add(seq);
@@ -98,76 +75,11 @@ export class World {
       case "drop":
         this.flying.delete(trace.match[seq]);
         break;
-      case "set":
-        if (node) {
-          this.put(id, {
-            timers: {
-              ...node.timers,
-              [trace.id[seq]]: { name: data, set: trace.time[seq], due: trace.due[seq] },
-            },
-          });
-        }
-        break;
-      case "cancel":
-      case "timer":
-        if (node && trace.id[seq] in node.timers) {
-          const { [trace.id[seq]]: _gone, ...timers } = node.timers;
-          this.put(id, { timers });
-        }
-        break;
-      case "state":
-        if (node) {
-          const changedAt = { ...node.changedAt };
-          for (const attribute in data) changedAt[attribute] = seq;
-          this.put(id, { state: { ...node.state, ...data }, changedAt });
-        }
-        break;
-      case "disk":
-        if (node) this.put(id, { disk: { ...node.disk, ...data } });
-        break;
-      case "damage":
-        if (node) this.put(id, { disk: { ...node.disk, ...data.disk } });
-        break;
-      case "pause":
-      case "resume":
-        this.put(id, { paused: trace.kind[seq] === "pause" });
-        break;
-      case "slow":
-        this.put(id, { slow: data.seconds });
-        break;
-      case "faulty":
-        this.put(id, { faulty: { ...node?.faulty, ...data } });
-        break;
-      case "note":
-        this.put(id, { note: { text: String(data), seq, time: trace.time[seq] } });
-        break;
-      case "error":
-        this.put(id, { error: { ...data, seq } });
-        break;
-      case "crash":
-        if (node) {
-          this.put(id, {
-            up: false,
-            paused: false,
-            why: data,
-            state: {},
-            changedAt: {},
-            timers: {},
-            note: null,
-          });
-        }
-        break;
       case "add":
         this.nodes.set(id, blankNode(id));
         break;
-      case "remove":
-        this.put(id, { member: false });
-        break;
-      case "clock":
-        this.put(id, { clock: data });
-        break;
       case "partition":
-        this.groups = data;
+        this.groups = trace.data[seq];
         break;
       case "heal":
         this.groups = null;
@@ -175,20 +87,107 @@ export class World {
           this.links.set(link, { ...settings, cut: false, clog: false });
         }
         break;
-      case "link": {
-        const { clients = true, ...settings } = data;
-        const ends = (end) => (end != null ? [end] : clients ? ["*"] : trace.nodes);
-        const links = id == null && trace.peer[seq] == null && clients
-          ? [...this.links.keys()]
-          : [];
-        for (const from of ends(id)) {
-          for (const to of ends(trace.peer[seq]).filter((end) => end !== from || end === "*")) {
-            links.push(`${from}>${to}`, ...(data.one_way ? [] : [`${to}>${from}`]));
-          }
-        }
-        for (const link of links) this.links.set(link, { ...this.links.get(link), ...settings });
+      case "link":
+        this._configureLinks(trace, seq);
         break;
+      default: {
+        const node = this.nodes.get(id);
+        const changes = node && nodeChanges(node, trace, seq);
+        if (changes) this.nodes.set(id, { ...node, ...changes });
       }
     }
+  }
+
+  /**
+   * Apply a "link" event, in which a null end stands for any end.
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  _configureLinks(trace, seq) {
+    /** @type {Values} */
+    const { clients: includesClients = true, ...settings } = trace.data[seq];
+    const anyEnd = includesClients ? ["*"] : trace.nodes;
+    const sender = trace.node[seq];
+    const receiver = trace.peer[seq];
+    const senders = sender == null ? anyEnd : [sender];
+    const receivers = receiver == null ? anyEnd : [receiver];
+
+    // A setting for all links also overrides what was set for single links before.
+    const affectsAll = sender == null && receiver == null && includesClients;
+    const links = affectsAll ? [...this.links.keys()] : [];
+    for (const from of senders) {
+      for (const to of receivers) {
+        if (to === from && to !== "*") continue;
+        links.push(`${from}>${to}`);
+        if (!settings.one_way) links.push(`${to}>${from}`);
+      }
+    }
+    for (const link of links) this.links.set(link, { ...this.links.get(link), ...settings });
+  }
+}
+
+/**
+ * Return the fields of a node's record that an event changes, or null if it changes none.
+ * @param {NodeRecord} node
+ * @param {Trace} trace
+ * @param {number} seq
+ * @returns {Partial<NodeRecord> | null}
+ */
+function nodeChanges(node, trace, seq) {
+  const data = trace.data[seq];
+  switch (trace.kind[seq]) {
+    case "start": {
+      // The disk and the injected faults survive a restart.
+      const { disk, clock, paused, faulty, slow } = node;
+      const boot = trace.id[seq] ?? node.boot + 1;
+      return { ...blankNode(node.id), up: true, boot, disk, clock, paused, faulty, slow };
+    }
+    case "set": {
+      const timer = { name: data, set: trace.time[seq], due: trace.due[seq] };
+      return { timers: { ...node.timers, [trace.id[seq]]: timer } };
+    }
+    case "cancel":
+    case "timer": {
+      if (!(trace.id[seq] in node.timers)) return null;
+      const { [trace.id[seq]]: _removed, ...timers } = node.timers;
+      return { timers };
+    }
+    case "state": {
+      const changedAt = { ...node.changedAt };
+      for (const attribute in data) changedAt[attribute] = seq;
+      return { state: { ...node.state, ...data }, changedAt };
+    }
+    case "disk":
+      return { disk: { ...node.disk, ...data } };
+    case "damage":
+      return { disk: { ...node.disk, ...data.disk } };
+    case "pause":
+      return { paused: true };
+    case "resume":
+      return { paused: false };
+    case "slow":
+      return { slow: data.seconds };
+    case "faulty":
+      return { faulty: { ...node.faulty, ...data } };
+    case "note":
+      return { note: { text: String(data), seq, time: trace.time[seq] } };
+    case "error":
+      return { error: { ...data, seq } };
+    case "crash":
+      return {
+        up: false,
+        paused: false,
+        why: data,
+        state: {},
+        changedAt: {},
+        timers: {},
+        note: null,
+      };
+    case "remove":
+      return { member: false };
+    case "clock":
+      return { clock: data };
+    default:
+      return null;
   }
 }

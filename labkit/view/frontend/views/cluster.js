@@ -13,7 +13,6 @@ const DRAWN_ONE_BY_ONE = 120; /* nodes; more are a crowd of dots */
 function crowd(trace, { clickNode, select, palette, refresh }) {
   const dots = new Crowd(trace, {
     onnode: clickNode,
-    onmessage: (seq) => select({ type: "message", id: seq }),
     onclear: () => select(null),
     palette,
     refresh,

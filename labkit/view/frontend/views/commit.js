@@ -344,7 +344,8 @@ export const commitView = {
         }
         const before = current;
         current = chosen ?? all.all[at];
-        const key = `${scene.count} ${trace.length} ${current.id} ${grid.turned} ${grid.room}`;
+        const key =
+          `${scene.count} ${trace.length} ${current.id} ${grid.pageOffset} ${grid.pageSize}`;
         if (key !== drawn) overview(scene, chosen ? all.all.indexOf(chosen) : at);
         drawn = key;
         const open = [...current.marks.values()].some((marks) =>

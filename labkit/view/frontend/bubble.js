@@ -1,0 +1,107 @@
+/* The speech bubble that shows a node's note. */
+import { setAttribute, setText, svg } from "./dom.js";
+import { formatPoint } from "./layout.js";
+import { clamp } from "./numbers.js";
+import { clip } from "./words.js";
+
+/** @import { Geometry } from "./layout.js" */
+/** @import { Point } from "./types.d.ts" */
+
+const MAX_TEXT_LENGTH = 34;
+// In pixels.
+const LETTER_WIDTH = 6.1;
+const PADDING = 8;
+/** Half the bubble's height, with a small margin. */
+const HALF_HEIGHT = 12;
+
+/** A bubble that does not fit beside its node is as bad as one that covers this many others. */
+const MISFIT_PENALTY = 3;
+
+export class Bubble {
+  constructor() {
+    this.outline = svg("path");
+    this.text = svg("text", { dy: "0.35em" });
+    this.element = svg(
+      "g",
+      { class: "lk-bubble", "pointer-events": "none" },
+      this.outline,
+      this.text,
+    );
+    this.element.style.display = "none";
+    this.drawnKey = "";
+  }
+
+  /**
+   * @param {string | null} note Null hides the bubble.
+   * @param {string} id The node that made the note.
+   * @param {Geometry} geometry
+   */
+  draw(note, id, geometry) {
+    this.element.style.display = note ? "" : "none";
+    if (!note) return;
+
+    const text = clip(note, MAX_TEXT_LENGTH);
+    const node = geometry.centres.get(id);
+    const key = `${text} ${node.x} ${node.y} ${geometry.size.width}`;
+    if (key === this.drawnKey) return;
+    this.drawnKey = key;
+
+    const halfWidth = (text.length * LETTER_WIDTH) / 2 + PADDING;
+    const { x, y } = bestPosition(node, halfWidth, geometry);
+    setText(this.text, text);
+    setAttribute(this.element, "transform", `translate(${formatPoint(x, y)})`);
+    setAttribute(this.outline, "d", outlinePath(halfWidth, { x: node.x - x, y: node.y - y }));
+  }
+}
+
+/**
+ * Choose the position around a node at which its bubble covers the fewest other nodes.
+ * @param {Point} node
+ * @param {number} halfWidth Of the bubble.
+ * @param {Geometry} geometry
+ * @returns {Point}
+ */
+function bestPosition(node, halfWidth, { size, centres, radius }) {
+  /** At this horizontal distance between their centres, the bubble touches a node. */
+  const touching = halfWidth + radius;
+  const above = -radius - 32;
+  const offsetsByPreference = [
+    [0, above],
+    [0, radius + 34],
+    [touching + 10, 0],
+    [-touching - 10, 0],
+    [halfWidth * 0.8, above],
+    [-halfWidth * 0.8, above],
+  ];
+  const others = [...centres.values()].filter((centre) => centre !== node);
+
+  const candidates = offsetsByPreference.map(([dx, dy]) => {
+    const x = clamp(node.x + dx, halfWidth + 2, size.width - halfWidth - 2);
+    const y = node.y + dy;
+    const isDetached = Math.abs(x - node.x) > touching + 12;
+    const coversOwnNode = dy === 0 && Math.abs(x - node.x) < touching;
+    const isOutside = y < HALF_HEIGHT || y > size.height - HALF_HEIGHT;
+    const covered = others.filter((other) =>
+      Math.abs(other.x - x) < touching && Math.abs(other.y - y) < HALF_HEIGHT + radius
+    );
+    const penalty = isDetached || coversOwnNode || isOutside ? MISFIT_PENALTY : 0;
+    return { x, y, cost: covered.length + penalty };
+  });
+  return candidates.reduce((best, candidate) => (candidate.cost < best.cost ? candidate : best));
+}
+
+/**
+ * Return the SVG path of a rounded box. It has a tail if its node is above or below it.
+ * @param {number} halfWidth
+ * @param {Point} node Relative to the bubble's centre.
+ */
+function outlinePath(halfWidth, node) {
+  const tailX = clamp(node.x, -halfWidth + 12, halfWidth - 12);
+  const topTail = node.y < 0 ? `H${tailX - 5}L${tailX} -17L${tailX + 5} -10` : "";
+  const bottomTail = node.y > 0 ? `H${tailX + 5}L${tailX} 17L${tailX - 5} 10` : "";
+  const left = -halfWidth + 6;
+  const right = halfWidth - 6;
+  const rightEnd = "q6 0 6 6v8q0 6 -6 6";
+  const leftEnd = "q-6 0 -6 -6v-8q0 -6 6 -6";
+  return `M${left} -10${topTail}H${right}${rightEnd}${bottomTail}H${left}${leftEnd}Z`;
+}
