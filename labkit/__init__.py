@@ -1,5 +1,6 @@
-"""labkit, a distributed-systems laboratory: write nodes, run them in virtual time, inject faults,
-replay the run.
+"""labkit, a distributed-systems laboratory.
+
+Write nodes, run them in virtual time, inject faults, and replay the run.
 """
 
 from labkit.client import Client, Operation

@@ -13,14 +13,14 @@ from labkit.node import Node
 
 
 class ClientHost(Protocol):
-    """What a client needs of the cluster that it talks to."""
+    """The part of `Cluster` that a client uses."""
 
     loop: VirtualLoop
     network: Network
 
     @property
-    def now(self) -> float: ...
-    def run(self, *, until: Callable[[Any], bool], limit: float) -> bool | None: ...
+    def now(self) -> float: ...  # noqa: D102
+    def run(self, *, until: Callable[[Any], bool], limit: float) -> bool | None: ...  # noqa: D102
 
 
 # Called as prepare(client id, receiver, request, timeout). Returns the client's process.
@@ -28,12 +28,30 @@ PrepareRequest = Callable[[str, str, Message, float | None], Any]
 
 
 class Operation:
-    """The `number`th `request` of a `client`, sent to the node `to`.
+    """One request of a client, and its outcome.
 
-    `reply` is None until one arrives.
+    Attributes:
+        client: The client's id.
+        number: Its position among that client's operations, from 1.
+        to: The id of the node that it was sent to.
+        request: The message that was sent.
+        invoked: When it was sent, in virtual seconds.
+        completed: When the reply arrived or the request timed out, or None while it is pending.
+        outcome: "pending", "ok", or "info". "info" means that the request timed out, and may or may
+            not have taken effect.
+        reply: The reply, or None until one arrives.
 
-    `invoked` and `completed` are virtual seconds. `outcome` is "pending", "ok", or "info": the
-    request timed out, and may or may not have taken effect.
+    Example:
+        >>> from labkit import Cluster, Message, Node
+        >>> class Ping(Message):
+        ...     pass
+        >>> cluster = Cluster(Node, size=1)
+        >>> operation = cluster.client("c1").invoke("n1", Ping(), timeout=0.5)
+        >>> operation.outcome
+        'pending'
+        >>> cluster.run(1.0)
+        >>> operation.outcome, operation.completed
+        ('info', 0.5)
     """
 
     def __init__(self, client: str, number: int, to: str, request: Message, invoked: float):
@@ -47,12 +65,12 @@ class Operation:
         self.reply: Any = None
 
     def __repr__(self) -> str:
-        end = "" if self.completed is None else f" at {self.completed:g} s"
-        answer = f" {self.reply!r}" if self.outcome == "ok" else ""
-        return (
-            f"<{self.client} -> {self.to} at {self.invoked:g} s: {self.request!r}: "
-            f"{self.outcome}{answer}{end}>"
-        )
+        status = self.outcome
+        if self.outcome == "ok":
+            status += f" {self.reply!r}"
+        if self.completed is not None:
+            status += f" at {self.completed:g} s"
+        return f"<{self.client} -> {self.to} at {self.invoked:g} s: {self.request!r}: {status}>"
 
 
 class ClientNode(Node):
@@ -60,10 +78,26 @@ class ClientNode(Node):
 
 
 class Client:
-    """A client of a cluster, with an id such as "c1". It is not a peer of any node, and partitions
-    do not affect it.
+    """A client of a cluster. Get one with `Cluster.client`.
 
-    A client has at most one pending request. Use several clients for concurrent requests.
+    It is not a peer of any node, and partitions do not affect it. It has at most one pending
+    request, so use several clients for concurrent requests.
+
+    Attributes:
+        id: Its id, such as "c1".
+        operations: Its requests so far, in order.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node, on
+        >>> class Number(Message):
+        ...     n: int
+        >>> class Doubler(Node):
+        ...     @on(Number)
+        ...     def double(self, msg, sender):
+        ...         return Number(n=2 * msg.n)
+        >>> client = Cluster(Doubler, size=1).client("c1")
+        >>> client.call("n1", Number(n=21))
+        Number(n=42)
     """
 
     def __init__(self, cluster: ClientHost, id: str, prepare: PrepareRequest):
@@ -74,11 +108,19 @@ class Client:
         self._pending: Operation | None = None
 
     def invoke(self, to: str, msg: Message, *, timeout: float | None = 1.0) -> Operation:
-        """Send the request `msg` to the node `to`, and return its `Operation`, which completes as
-        the cluster runs.
+        """Send a request without waiting for its reply.
 
-        timeout: in virtual seconds, or None for no limit. Raises UnknownNode, or LabkitError if a
-        request is pending.
+        Args:
+            to: The id of a node.
+            msg: The request.
+            timeout: How long to wait for the reply, in virtual seconds. None waits forever.
+
+        Returns:
+            The operation, which completes as the cluster runs.
+
+        Raises:
+            UnknownNode: There is no such node.
+            LabkitError: Another request of this client is pending.
         """
         if self._pending is not None:
             raise LabkitError(
@@ -91,10 +133,10 @@ class Client:
         self._pending = operation
         self._record(operation, "invoke", msg)
         with self._cluster.loop.running():
-            process.step(self._ask, process, operation, timeout)
+            process.step(self._await_reply, process, operation, timeout)
         return operation
 
-    async def _ask(self, process: Any, operation: Operation, timeout: float | None) -> None:
+    async def _await_reply(self, process: Any, operation: Operation, timeout: float | None) -> None:
         try:
             operation.reply = await process.call(operation.to, operation.request, timeout)
             operation.outcome = "ok"
@@ -111,13 +153,24 @@ class Client:
             self._pending = None
 
     def call(self, to: str, msg: Message, *, timeout: float = 1.0) -> Any:
-        """Send the request `msg` to the node `to`, run the cluster until the reply arrives, and
-        return the reply.
+        """Send a request, and run the cluster until its reply arrives.
 
-        Raises TimeoutError after `timeout` virtual seconds: the outcome is then unknown. Raises
-        RemoteError if the reply is an `Error`, and otherwise what `invoke` raises.
+        Args:
+            to: The id of a node.
+            msg: The request.
+            timeout: How long to wait, in virtual seconds.
+
+        Returns:
+            The reply.
+
+        Raises:
+            TimeoutError: No reply arrived in time. The request may still have taken effect.
+            RemoteError: The reply is an `Error`.
+            UnknownNode: There is no such node.
+            LabkitError: Another request of this client is pending.
         """
         operation = self.invoke(to, msg, timeout=timeout)
+        # The timeout completes the operation. The limit only has to be safely beyond it.
         self._cluster.run(until=lambda _: operation.outcome != "pending", limit=timeout * 2 + 1)
         if operation.outcome != "ok":
             raise TimeoutError(

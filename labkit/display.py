@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
@@ -10,8 +11,8 @@ if TYPE_CHECKING:
     from jinja2 import Template
     from markupsafe import Markup
 
-# Each colour: its variable, its value on a light page and on a dark one. After Okabe and Ito,
-# "Color Universal Design".
+# Maps each colour to its CSS variable, its value on a light page and its value on a dark page. The
+# palette follows Okabe and Ito, "Color Universal Design".
 COLOURS = {
     "text": ("t", "#1c2026", "#e8eaed"),
     "muted": ("m", "#5d6570", "#9aa4af"),
@@ -28,49 +29,102 @@ _LIGHT = ";".join(f"--{variable}:{light}" for variable, light, _ in COLOURS.valu
 _DARK = ";".join(f"--{variable}:{dark}" for variable, _, dark in COLOURS.values())
 SVG_STYLE = f"<style>svg{{{_LIGHT}}}@media(prefers-color-scheme:dark){{svg{{{_DARK}}}}}</style>"
 
-# A picture stands in an <img>, which an untrusted notebook shows too; there it follows the img's
-# colour scheme.
-_STYLE = """
-:is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report,.labkit-result){font:14px/1.5 system-ui,sans-serif;
-  max-width:60rem}
-:is(.labkit-poster,.labkit-still){font-size:13px;line-height:1.4}
-:is(.labkit-poster,.labkit-still,.labkit-verdict) img{display:block;max-width:100%;height:auto;border-radius:8px}
-.labkit-poster img{width:100%;max-width:620px}
-body:is([data-jp-theme-light="true"],.vscode-light) [class^="labkit-"] img{color-scheme:light}
-body:is([data-jp-theme-light="false"],.vscode-dark,.vscode-high-contrast) [class^="labkit-"] img{color-scheme:dark}
-:is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report)[class][class] table{border-collapse:collapse;
-  margin:.4em 0;font-size:12.5px}
-:is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report)[class][class] tr{background:none}
-:is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report)[class][class] :is(th,td){text-align:left;
-  padding:2px 12px 2px 0;border:0;border-bottom:1px solid #8884;font-weight:400;vertical-align:top;background:none}
-:is(.labkit-poster,.labkit-still)[class][class] tbody th{font-weight:650}
-:is(.labkit-poster,.labkit-still)[class][class] td.changed{background:#e6ac0044;border-bottom:2px solid #b87a00}
-:is(.labkit-poster,.labkit-still) p{margin:.3em 0}
-.labkit-poster .alarm{border:1px solid #b84300;border-radius:6px;padding:4px 10px;margin:4px 0}
-:is(.labkit-verdict,.labkit-report,.labkit-result) .said{border-left:4px solid #767676;padding:.15em .8em;
-  margin:.3em 0}
-:is(.labkit-verdict,.labkit-report,.labkit-result) .holds{border-color:#009e73}
-:is(.labkit-verdict,.labkit-report,.labkit-result) .violated{border-color:#d55e00}
-.labkit-result .partly{border-color:#e69f00}
-.labkit-result h4{margin:.2em 0 .6em;font-size:1.05em}
-.labkit-result .points{float:right;font-variant-numeric:tabular-nums}
-.labkit-result .scores{display:flex;flex-wrap:wrap;gap:.2em .5em;margin:.3em 0 .5em;font-variant-numeric:tabular-nums}
-.labkit-result .scores span{padding:0 .3em;border-bottom-width:3px;border-bottom-style:solid}
-.labkit-result .scores span[class=""]{border-color:#767676}
-.labkit-result .why{margin:.25em 0}
-.labkit-verdict[class][class] :is(th,td:first-child){white-space:nowrap}
-:is(.labkit-report,.labkit-still) .more{font-size:13px;margin:.2em 0}
-:is(.labkit-report,.labkit-still) .when{font-variant-numeric:tabular-nums;white-space:nowrap}
-.labkit-report[class][class] td:first-child{font-variant-numeric:tabular-nums;text-align:right;white-space:nowrap}
-.labkit-report[class][class] td:nth-child(2){font-weight:600;white-space:nowrap}
-.labkit-report[class][class] tr.fault td{color:var(--jp-error-color1,#b84300)}
-body[data-jp-theme-light="false"] .labkit-report[class][class] tr.fault td{color:var(--jp-error-color1,#ff8a4c)}
-:is(.labkit-report,.labkit-still) code{background:none;padding:0;color:inherit}
-:is(.labkit-report,.labkit-still,.labkit-result) pre{margin:.4em 0;padding:.5em .8em;overflow-x:auto;font-size:12.5px;
-  background:var(--jp-layout-color2,rgba(128,128,128,.12));border-radius:4px}
-:is(.labkit-report,.labkit-still,.labkit-poster,.labkit-result) summary{cursor:pointer;padding:.1em 0}
-"""
-STYLE = " ".join(_STYLE.split())
+# Selectors that several rules share. `[class][class]` matches the same elements, but raises the
+# specificity above that of the notebook's own rules for tables.
+_WITH_TABLE = ":is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report)[class][class]"
+_PICTURE = ":is(.labkit-poster,.labkit-still)"
+_JUDGEMENT = ":is(.labkit-verdict,.labkit-report,.labkit-result)"
+_REPORT_OR_STILL = ":is(.labkit-report,.labkit-still)"
+
+# The style sheet, as (selector, declarations). Pictures are <img> elements, because even an
+# untrusted notebook shows those. The SVG inside follows the `color-scheme` of its <img>.
+_RULES = [
+    (
+        ":is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report,.labkit-result)",
+        "font:14px/1.5 system-ui,sans-serif; max-width:60rem",
+    ),
+    (_PICTURE, "font-size:13px;line-height:1.4"),
+    (
+        ":is(.labkit-poster,.labkit-still,.labkit-verdict) img",
+        "display:block;max-width:100%;height:auto;border-radius:8px",
+    ),
+    (".labkit-poster img", "width:100%;max-width:620px"),
+    (
+        'body:is([data-jp-theme-light="true"],.vscode-light) [class^="labkit-"] img',
+        "color-scheme:light",
+    ),
+    (
+        (
+            'body:is([data-jp-theme-light="false"],.vscode-dark,.vscode-high-contrast) '
+            '[class^="labkit-"] img'
+        ),
+        "color-scheme:dark",
+    ),
+    (f"{_WITH_TABLE} table", "border-collapse:collapse; margin:.4em 0;font-size:12.5px"),
+    (f"{_WITH_TABLE} tr", "background:none"),
+    (
+        f"{_WITH_TABLE} :is(th,td)",
+        (
+            "text-align:left; padding:2px 12px 2px 0;border:0;border-bottom:1px solid #8884;"
+            "font-weight:400;vertical-align:top;background:none"
+        ),
+    ),
+    (f"{_PICTURE}[class][class] tbody th", "font-weight:650"),
+    (
+        f"{_PICTURE}[class][class] td.changed",
+        "background:#e6ac0044;border-bottom:2px solid #b87a00",
+    ),
+    (f"{_PICTURE} p", "margin:.3em 0"),
+    (
+        ".labkit-poster .alarm",
+        "border:1px solid #b84300;border-radius:6px;padding:4px 10px;margin:4px 0",
+    ),
+    (f"{_JUDGEMENT} .said", "border-left:4px solid #767676;padding:.15em .8em; margin:.3em 0"),
+    (f"{_JUDGEMENT} .holds", "border-color:#009e73"),
+    (f"{_JUDGEMENT} .violated", "border-color:#d55e00"),
+    (".labkit-result .partly", "border-color:#e69f00"),
+    (".labkit-result h4", "margin:.2em 0 .6em;font-size:1.05em"),
+    (".labkit-result .points", "float:right;font-variant-numeric:tabular-nums"),
+    (
+        ".labkit-result .scores",
+        (
+            "display:flex;flex-wrap:wrap;gap:.2em .5em;margin:.3em 0 .5em;"
+            "font-variant-numeric:tabular-nums"
+        ),
+    ),
+    (
+        ".labkit-result .scores span",
+        "padding:0 .3em;border-bottom-width:3px;border-bottom-style:solid",
+    ),
+    ('.labkit-result .scores span[class=""]', "border-color:#767676"),
+    (".labkit-result .why", "margin:.25em 0"),
+    (".labkit-verdict[class][class] :is(th,td:first-child)", "white-space:nowrap"),
+    (f"{_REPORT_OR_STILL} .more", "font-size:13px;margin:.2em 0"),
+    (f"{_REPORT_OR_STILL} .when", "font-variant-numeric:tabular-nums;white-space:nowrap"),
+    (
+        ".labkit-report[class][class] td:first-child",
+        "font-variant-numeric:tabular-nums;text-align:right;white-space:nowrap",
+    ),
+    (".labkit-report[class][class] td:nth-child(2)", "font-weight:600;white-space:nowrap"),
+    (".labkit-report[class][class] tr.fault td", "color:var(--jp-error-color1,#b84300)"),
+    (
+        'body[data-jp-theme-light="false"] .labkit-report[class][class] tr.fault td',
+        "color:var(--jp-error-color1,#ff8a4c)",
+    ),
+    (f"{_REPORT_OR_STILL} code", "background:none;padding:0;color:inherit"),
+    (
+        ":is(.labkit-report,.labkit-still,.labkit-result) pre",
+        (
+            "margin:.4em 0;padding:.5em .8em;overflow-x:auto;font-size:12.5px;"
+            " background:var(--jp-layout-color2,rgba(128,128,128,.12));border-radius:4px"
+        ),
+    ),
+    (
+        ":is(.labkit-report,.labkit-still,.labkit-poster,.labkit-result) summary",
+        "cursor:pointer;padding:.1em 0",
+    ),
+]
+STYLE = " ".join(f"{selector}{{{declarations}}}" for selector, declarations in _RULES)
 
 
 def markup(template: str, /, **values: Any) -> Markup:
@@ -121,7 +175,7 @@ def ink(**colours: str) -> str:
 
 
 def renderer(module: str) -> Any:
-    """The module `labkit.view.<module>`, looked up by name at display time.
+    """Return the module `labkit.view.<module>`, looked up by name at display time.
 
     A notebook asks a value to display itself, but the renderers depend on the types of those
     values. This late binding lets the lower layers be imported and type-checked without
@@ -142,28 +196,40 @@ class Displayable:
         return bundle(self)
 
 
-def bundle(thing: Any) -> dict[str, str]:
-    """Render `thing` as a MIME bundle.
+def bundle(value: Any) -> dict[str, str]:
+    """Render `value` as a MIME bundle.
 
-    Never raises: if rendering fails, it falls back to text, then to `repr`.
+    This never raises: if rendering fails, it falls back to text, and then to `repr`.
     """
-    made: dict[str, str] = {}
-    for mime, form in (("text/plain", "text"), ("text/html", "html")):
+    rendered: dict[str, str] = {}
+    with suppress(Exception):
+        rendered["text/plain"] = _render(value, "text")
+    with suppress(Exception):
+        rendered["text/html"] = _render(value, "html")
+
+    if "text/plain" not in rendered:
         try:
-            own = getattr(thing, f"_as_{form}", None)
-            made[mime] = own() if own is not None else getattr(renderer("reprs"), form)(thing)
+            rendered["text/plain"] = repr(value)
         except Exception:
-            pass
-    if "text/plain" not in made:
-        try:
-            made["text/plain"] = repr(thing)
-        except Exception:
-            made["text/plain"] = object.__repr__(thing)
-    return made
+            rendered["text/plain"] = object.__repr__(value)
+    return rendered
+
+
+def _render(value: Any, form: str) -> Any:
+    """Render a value as "text" or "html", with its own method or else with `labkit.view.reprs`."""
+    own_method = getattr(value, f"_as_{form}", None)
+    if own_method is not None:
+        return own_method()
+    return getattr(renderer("reprs"), form)(value)
 
 
 class Card:
-    """HTML for a cell, with its text for a terminal."""
+    """The output of a cell, prepared in two forms.
+
+    Attributes:
+        html: What a notebook shows.
+        text: What a terminal shows.
+    """
 
     def __init__(self, html: str, text: str):
         self.html = html

@@ -14,13 +14,16 @@ class LabkitError(Exception):
     """
 
     def _render_traceback_(self) -> list[str]:
-        library = (os.path.dirname(__file__) + os.sep, os.path.dirname(os.__file__) + os.sep)
-        frames = traceback.extract_tb(self.__traceback__)[1:]  # the first is IPython's
-        own = [frame for frame in frames if not frame.filename.startswith(library)]
-        lines = [
-            f"Line {frame.lineno}, in {frame.name.replace('<module>', 'the cell')}: {frame.line}"
-            for frame in own
-        ]
+        """Return the lines that IPython shows in place of the full traceback."""
+        labkit_folder = os.path.dirname(__file__) + os.sep
+        standard_library_folder = os.path.dirname(os.__file__) + os.sep
+        frames = traceback.extract_tb(self.__traceback__)[1:]  # The first frame is IPython's.
+
+        lines = []
+        for frame in frames:
+            if not frame.filename.startswith((labkit_folder, standard_library_folder)):
+                function = frame.name.replace("<module>", "the cell")
+                lines.append(f"Line {frame.lineno}, in {function}: {frame.line}")
         return [*lines, f"{type(self).__name__}: {self}", *getattr(self, "__notes__", ())]
 
 
@@ -29,22 +32,21 @@ class MessageError(LabkitError):
 
 
 class UnknownNode(LabkitError):
-    """A node id that is not in this cluster."""
+    """A node id does not belong to this cluster, or there is no link to that node."""
 
 
 class HandlerError(LabkitError):
-    """A handler whose signature or message type labkit cannot use."""
+    """A handler, timer or part is declared or used incorrectly."""
 
 
 class BudgetExceeded(LabkitError):
-    """A run exceeded its budget of steps, usually because of an endless loop or a flood of
-    messages.
-    """
+    """A run exceeded its budget of steps, usually because of an endless loop or a message flood."""
 
 
 class Undecided(LabkitError):
-    """A check could not decide a run: a checker used up its budget, or the run is outside the
-    system model.
+    """A check could not decide a run.
+
+    Either a checker used up its budget, or the run is outside the system model.
     """
 
 
@@ -53,9 +55,17 @@ class NodeDown(LabkitError):
 
 
 class RemoteError(LabkitError):
-    """Raised by a call whose reply is an `Error`. It has that reply's `code` and `text`."""
+    """The reply to a call was an `Error`.
+
+    Attributes:
+        code: The reply's error code.
+        text: The reply's explanation.
+    """
 
     def __init__(self, code: int, text: str = ""):
-        super().__init__(f"the reply was error {code}" + (f": {text}" if text else ""))
+        description = f"the reply was error {code}"
+        if text:
+            description += f": {text}"
+        super().__init__(description)
         self.code = code
         self.text = text

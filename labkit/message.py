@@ -15,33 +15,57 @@ import msgspec
 
 from labkit.errors import MessageError
 
+# The integers that MessagePack can encode.
+MIN_INT = -(2**63)
+MAX_INT = 2**64 - 1
+MAX_MESSAGE_BYTES = 16_000_000  # when encoded
+# A message with a longer string is encoded when it is sent, so that its size is checked.
+_MAX_UNCHECKED_LENGTH = 65_535
+
 _SCALARS = (int, float, str, bytes, bool, type(None))
-_SMALL = {int: f"{-(2**63)} <= {{}} < {2**64}", str: "len({}) < 65536", bytes: "len({}) < 65536"}
-LARGEST = 16_000_000  # bytes of an encoded message
 _encode = msgspec.msgpack.Encoder().encode
 
 
 @typing.dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))
 class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
-    """A message. Subclass it and declare the fields with their types::
-
-        class Ping(Message):
-            n: int
-            note: str = ""
+    """A message. Subclass it, and declare the fields with their types.
 
     Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums and
     other messages, nested to any depth. Declare them exactly (`list[Entry]`, `tuple[int, str]`, not
     a bare `list` that holds tuples), because the receiver gets the declared type. Messages are
     immutable and compare by value.
+
+    Example:
+        >>> from labkit import Message
+        >>> class Ping(Message):
+        ...     n: int
+        ...     note: str = ""
+        >>> Ping(n=1)
+        Ping(n=1, note='')
     """
 
 
 class Signed(Message, kw_only=True):
     """A message that can carry a digital signature. Subclass it, as you would `Message`.
 
-    `Node.sign` fills in `signer` and `signature`, and any node can check them with `Node.verify`,
-    whoever forwarded the message. Nothing is verified automatically: until it is, `signer` is only
-    a claim.
+    `Node.sign` fills in the two fields, and any node can check them with `Node.verify`, whoever
+    forwarded the message. Nothing is verified automatically.
+
+    Attributes:
+        signer: The id of the node that signed. Until it is verified, this is only a claim.
+        signature: That node's signature on the class name and all other fields.
+
+    Example:
+        >>> from labkit import Cluster, Node, Signed
+        >>> class Vote(Signed):
+        ...     value: int
+        >>> class Voter(Node):
+        ...     def start(self):
+        ...         vote = self.sign(Vote(value=1))
+        ...         forged = Vote(value=2, signer=vote.signer, signature=vote.signature)
+        ...         print(vote.signer, self.verify(vote), self.verify(forged))
+        >>> Cluster(Voter, size=1).run(0)
+        n1 True False
     """
 
     signer: str = ""
@@ -51,9 +75,23 @@ class Signed(Message, kw_only=True):
 class Error(Message):
     """An error reply. When a handler returns it, the sender's `call` raises RemoteError.
 
-    The codes are Maelstrom's: 10 not supported, 11 temporarily unavailable, 13 crash (outcome
-    unknown), 14 abort, 20 key does not exist, 22 precondition failed, 30 transaction conflict. Use
-    1000 and above for your own.
+    Attributes:
+        code: One of Maelstrom's codes: 10 not supported, 11 temporarily unavailable, 13 crash
+            (outcome unknown), 14 abort, 20 key does not exist, 22 precondition failed, 30
+            transaction conflict. Use 1000 and above for your own.
+        text: An explanation for people.
+
+    Example:
+        >>> from labkit import Cluster, Error, Message, Node, on
+        >>> class Get(Message):
+        ...     key: str
+        >>> class Store(Node):
+        ...     @on(Get)
+        ...     def get(self, msg, sender):
+        ...         return Error(code=20, text=f"no key {msg.key}")
+        >>> Cluster(Store, size=1).client("c1").call("n1", Get(key="x"))
+        Traceback (most recent call last):
+        labkit.errors.RemoteError: the reply was error 20: no key x
     """
 
     code: int
@@ -61,110 +99,139 @@ class Error(Message):
 
 
 def by_value(message: Any) -> Any:
-    """Return a copy of the message, or the message itself if all its fields are immutable scalars.
+    """Validate a message and return a copy of it, or the message itself if it is flat.
 
-    Raises MessageError, naming the field, if a field cannot be encoded or is not of its declared
-    type.
+    Raises:
+        MessageError: A field cannot be encoded or is not of its declared type. The error names it.
     """
-    return message if is_flat[type(message)](message) else _copy(message)
+    return message if is_flat[type(message)](message) else _validated_copy(message)
 
 
 def another(message: Any) -> Any:
-    """Like `by_value`, for a message that has been validated already."""
+    """Like `by_value`, but faster, for a message that has been validated already."""
     kind = type(message)
     return message if is_flat[kind](message) else _decoders[kind](_encode(message))
 
 
 class _FlatnessTests(dict[type, Callable[[Any], bool]]):
-    """Maps a message class to a test of whether all fields of a message are scalars of their
-    declared types.
+    """Maps a message class to a function that tests whether one of its messages is flat.
+
+    A message is flat if all its fields are small scalars of their declared types. It is then valid
+    and immutable, so it can be sent without being encoded or copied.
     """
 
     def __missing__(self, kind: type) -> Callable[[Any], bool]:
-        test = self[kind] = _prepare(kind)
-        return test
+        if not issubclass(kind, Message) or kind is Message:
+            raise MessageError(
+                f"only a Message can be sent, not {kind.__name__!r}: "
+                f"declare `class {kind.__name__.title()}(Message): ...` with its fields"
+            )
+        try:
+            hints = typing.get_type_hints(kind)
+            _decoders[kind] = msgspec.msgpack.Decoder(kind).decode
+        except (NameError, TypeError) as error:
+            raise MessageError(
+                f"the declaration of {kind.__name__} cannot be used: {error}"
+            ) from error
+
+        self[kind] = _compile_flatness_test(kind, hints)
+        return self[kind]
 
 
 is_flat = _FlatnessTests()
-_decoders: dict[type, Callable[[bytes], Any]] = {}
+_decoders: dict[type, Callable[[bytes], Any]] = {}  # filled together with `is_flat`
 
 
-def _prepare(kind: type) -> Callable[[Any], bool]:
-    """The test and the decoder of one class. Raises MessageError if it is no class of messages."""
-    if not issubclass(kind, Message) or kind is Message:
-        raise MessageError(
-            f"only a Message can be sent, not {kind.__name__!r}: "
-            f"declare `class {kind.__name__.title()}(Message): ...` with its fields"
-        )
-    try:
-        hints = typing.get_type_hints(kind)
-        _decoders[kind] = msgspec.msgpack.Decoder(kind).decode
-    except (NameError, TypeError) as error:
-        raise MessageError(f"the declaration of {kind.__name__} cannot be used: {error}") from error
-    tests = []
-    names = {}
+def _compile_flatness_test(kind: type[Message], hints: dict[str, Any]) -> Callable[[Any], bool]:
+    """Generate the flatness test of a message class.
+
+    The test runs for every message that is sent, so it is compiled to one expression without loops.
+    For a class with the field `note: str`, that is::
+
+        lambda message: type(message.note) is type_0 and len(message.note) <= 65535
+    """
+    conditions = []
+    namespace: dict[str, Any] = {}
     for index, field in enumerate(kind.__struct_fields__):
-        allowed = _scalars_of(hints.get(field))
+        allowed = _allowed_scalars(hints.get(field))
         if not allowed:
-            tests = ["False"]  # a container or another message: always copied
-            break
-        names[f"t{index}"] = allowed[0] if len(allowed) == 1 else allowed
-        tests.append(f"type(m.{field}) {'is' if len(allowed) == 1 else 'in'} t{index}")
-        for sized, test in _SMALL.items():
-            if allowed == (sized,):
-                tests.append(test.format(f"m.{field}"))
-            elif sized in allowed:
-                tests.append(
-                    f"(type(m.{field}) is not {sized.__name__} or {test.format(f'm.{field}')})"
-                )
-    return eval(f"lambda m: {' and '.join(tests) or 'True'}", names)  # type: ignore[no-any-return]
+            return lambda message: False
+
+        value = f"message.{field}"
+        is_union = len(allowed) > 1
+        if is_union:
+            namespace[f"types_{index}"] = allowed
+            conditions.append(f"type({value}) in types_{index}")
+        else:
+            namespace[f"type_{index}"] = allowed[0]
+            conditions.append(f"type({value}) is type_{index}")
+
+        for scalar in allowed:
+            if is_small := _size_condition(scalar, value):
+                if is_union:
+                    is_small = f"(type({value}) is not {scalar.__name__} or {is_small})"
+                conditions.append(is_small)
+
+    expression = " and ".join(conditions) or "True"
+    return eval(f"lambda message: {expression}", namespace)  # type: ignore[no-any-return]
 
 
-def _scalars_of(hint: Any) -> tuple[type, ...]:
-    """The scalar types that a declared type allows, or nothing if it allows anything else."""
+def _size_condition(scalar: type, value: str) -> str | None:
+    """Return source code that tests whether `value` is small, or None if its type always is."""
+    if scalar is int:
+        return f"{MIN_INT} <= {value} <= {MAX_INT}"
+    if scalar in (str, bytes):
+        return f"len({value}) <= {_MAX_UNCHECKED_LENGTH}"
+    return None
+
+
+def _allowed_scalars(hint: Any) -> tuple[type, ...]:
+    """Return the scalar types that a type hint allows, or () if it also allows anything else."""
     if hint in _SCALARS:
         return (hint,)
     if typing.get_origin(hint) in (typing.Union, types.UnionType):
-        parts = [_scalars_of(part) for part in typing.get_args(hint)]
-        if all(parts):
-            return tuple(scalar for part in parts for scalar in part)
+        alternatives = [_allowed_scalars(member) for member in typing.get_args(hint)]
+        if all(alternatives):
+            return tuple(scalar for alternative in alternatives for scalar in alternative)
     return ()
 
 
-def _copy(message: Message) -> Message:
-    """The message after a trip through its encoding."""
+def _validated_copy(message: Message) -> Message:
+    """Encode and decode a message. Raise MessageError unless the copy equals the original."""
     kind = type(message)
     try:
-        data = _encode(message)
-        copy = _decoders[kind](data)
+        encoded = _encode(message)
+        copy = _decoders[kind](encoded)
     except Exception as error:
         raise MessageError(_explain(message, error)) from None
-    if len(data) > LARGEST:
+
+    if len(encoded) > MAX_MESSAGE_BYTES:
         raise MessageError(
-            f"{kind.__name__} is too large: {len(data):,} bytes, but a message may have at most "
-            f"{LARGEST:,}; send the data in parts"
+            f"{kind.__name__} is too large: {len(encoded):,} bytes, but a message may have at most "
+            f"{MAX_MESSAGE_BYTES:,}; send the data in parts"
         )
     if copy != message:
         for field in kind.__struct_fields__:
             sent = getattr(message, field)
-            got = getattr(copy, field)
-            if sent != got and sent == sent:
+            received = getattr(copy, field)
+            is_nan = sent != sent
+            if sent != received and not is_nan:
                 raise MessageError(
                     f"{kind.__name__}.{field} would arrive changed: sent {sent!r}, received "
-                    f"{got!r}. Declare the field's exact type (for example list[tuple[int, "
+                    f"{received!r}. Declare the field's exact type (for example list[tuple[int, "
                     "str]]), or send plain lists and dicts"
                 )
     return copy
 
 
 def _explain(message: Message, error: Exception) -> str:
-    """Which field cannot be sent, and why."""
+    """Return an error text that says which field of a message cannot be sent, and why."""
     kind = type(message)
     hints = typing.get_type_hints(kind)
     for field in kind.__struct_fields__:
         value = getattr(message, field)
         try:
-            data = _encode(value)
+            encoded = _encode(value)
         except Exception as cause:
             return (
                 f"{kind.__name__}.{field} cannot be sent: {cause}. A message can contain only "
@@ -172,7 +239,7 @@ def _explain(message: Message, error: Exception) -> str:
                 f"{type(value).__name__})"
             )
         try:
-            msgspec.msgpack.decode(data, type=hints[field])
+            msgspec.msgpack.decode(encoded, type=hints[field])
         except Exception as cause:
             return (
                 f"{kind.__name__}.{field} does not match its declared type: {cause} (it holds "

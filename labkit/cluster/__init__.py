@@ -1,6 +1,4 @@
-"""`Cluster`: a whole distributed system in one process, in virtual time, with its faults, forks and
-membership.
-"""
+"""`Cluster`: a whole distributed system in one process, in virtual time."""
 
 from labkit.cluster.simulation import Cluster
 

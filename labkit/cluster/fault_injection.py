@@ -17,6 +17,9 @@ if TYPE_CHECKING:
     from labkit.engine.latency import Latency
     from labkit.engine.network import Network
 
+# The error about a message that is not in flight lists at most this many that are.
+_MAX_LISTED_MESSAGES = 8
+
 
 class FaultInjection:
     """Mixin that gives `Cluster` one method for each kind of fault."""
@@ -25,59 +28,65 @@ class FaultInjection:
     scripted: bool
     network: Network
 
-    if TYPE_CHECKING:  # the cluster's own
+    if TYPE_CHECKING:  # `Cluster` defines these.
 
-        def check_id(self, id: Any, clients: bool = False) -> str: ...
+        def check_id(self, id: Any, clients: bool = False) -> str: ...  # noqa: D102
+        def do(self, fault: Fault) -> None: ...  # noqa: D102
         def _check_new_id(self, id: Any) -> None: ...
         def _injection_time(self) -> float: ...
-        def do(self, fault: Fault) -> None: ...
+
+    # --- nodes
 
     def crash(self, id: str) -> None:
         """Crash the node `id`, unless it is down.
 
-        It loses its state and keeps what was synced to its disk.
+        It loses its state, and keeps what was synced to its disk.
         """
-        self.do(Fault(self._injection_time(), "crash", self.check_id(id)))
+        self._do_to_node("crash", id)
 
     def restart(self, id: str, *, wipe: bool = False) -> None:
-        """Boot the node `id`, crashing it first if it is running.
+        """Boot a node, crashing it first if it is running.
 
-        With `wipe`, it boots with an empty disk.
+        Args:
+            id: The node's id.
+            wipe: Whether it boots with an empty disk.
         """
-        self.do(
-            Fault(
-                self._injection_time(),
-                "restart",
-                self.check_id(id),
-                **({"wipe": True} if wipe else {}),
-            )
-        )
+        options = {"wipe": True} if wipe else {}
+        self._do_to_node("restart", id, **options)
 
     def add(self, id: str, *, like: str | None = None, peers: Iterable[str] = ()) -> None:
         """Add a node to the cluster.
 
-        It runs the same class as the node `like`, by default the first node.
+        The other nodes' `peers` do not change: membership is up to the protocol.
 
-        The new node knows only `peers`, and the other nodes' `peers` do not change: membership is
-        up to the protocol. Raises LabkitError if the id is taken or the cluster has a topology.
+        Args:
+            id: The new node's id.
+            like: The node whose class it runs. By default this is the first node.
+            peers: The nodes that it knows.
+
+        Raises:
+            LabkitError: The id is taken, or the cluster has a topology.
         """
-        options: dict[str, Any] = {} if like is None else {"like": self.check_id(like)}
+        options: dict[str, Any] = {}
+        if like is not None:
+            options["like"] = self.check_id(like)
         if peers:
-            options["peers"] = [
-                self.check_id(peer) for peer in ([peers] if isinstance(peers, str) else peers)
-            ]
+            options["peers"] = [self.check_id(peer) for peer in _as_ids(peers)]
         self._check_new_id(id)
         self.do(Fault(self._injection_time(), "add", id, **options))
 
     def twin(self, id: str) -> None:
-        """Make a node Byzantine by booting a second copy of it, which has its identity and a copy
-        of its disk (Bano et al., "Twins: BFT Systems Made Robust", 2021).
+        """Make the node `id` Byzantine by booting a second copy of it.
 
-        Each copy follows the protocol, but together they equivocate.
+        The copy has the node's identity and a copy of its disk. Each of the two follows the
+        protocol, but together they equivocate (Bano et al., "Twins: BFT Systems Made Robust",
+        2021).
 
         The twin of n1 is called n1' in faults, in the trace and by clients. Nodes cannot tell the
-        two apart: both get what is sent to n1, and both send and sign as n1. Raises LabkitError if
-        the node has a twin or is one, or if the cluster has a topology.
+        two apart: both get what is sent to n1, and both send and sign as n1.
+
+        Raises:
+            LabkitError: The node has a twin or is one, or the cluster has a topology.
         """
         fault = Fault(self._injection_time(), "twin", self.check_id(id))
         if not self.scripted:
@@ -89,46 +98,91 @@ class FaultInjection:
 
         No other node is notified, and messages to it are lost.
         """
-        self.do(Fault(self._injection_time(), "remove", self.check_id(id)))
+        self._do_to_node("remove", id)
 
     def pause(self, id: str) -> None:
         """Pause the node `id`, like a long garbage collection.
 
         Its messages and timers wait until `resume`.
         """
-        self.do(Fault(self._injection_time(), "pause", self.check_id(id)))
+        self._do_to_node("pause", id)
 
     def resume(self, id: str) -> None:
         """Resume the paused node `id`. It handles the waiting messages and timers in order."""
-        self.do(Fault(self._injection_time(), "resume", self.check_id(id)))
+        self._do_to_node("resume", id)
 
     def slow(self, id: str, seconds: Latency | None) -> None:
-        """Make the node `id` spend `seconds` (a number, a pair of bounds or a distribution) on each
-        message and timer.
+        """Make a node spend time on each message and timer. Events queue while it is busy.
 
-        Events queue while it is busy. 0 or None restores the normal speed.
+        Args:
+            id: The node's id.
+            seconds: The virtual time for one event: a number, a pair of bounds or a distribution.
+                0 or None restores the normal speed.
         """
-        self.do(Fault(self._injection_time(), "slow", self.check_id(id), seconds=seconds))
+        self._do_to_node("slow", id, seconds=seconds)
+
+    def clock(self, id: str, **settings: Any) -> None:
+        """Set or skew a node's local clock.
+
+        Timers, sleeps and timeouts use the node's monotonic clock: a jump does not move them, and a
+        new rate applies only to those that are set afterwards.
+
+        Args:
+            id: The node's id.
+            **settings: Either `offset` (seconds, default 0) and `rate` (default 1), which make the
+                clock read `offset + rate * time`, or `jump` and `drift`, which adjust it:
+                `jump=0.5` moves it by 0.5 s, and `drift=0.01` makes it gain 1%.
+        """
+        self._do_to_node("clock", id, **settings)
+
+    def disk(self, id: str, **settings: Any) -> None:
+        """Make a node's disk slow, full or faulty.
+
+        Args:
+            id: The node's id.
+            **settings: Any of the following. The others keep their values.
+
+        Keyword Args:
+            latency: Seconds per sync, given as for a link. The node blocks meanwhile, and its later
+                sends wait.
+            full: True makes writes raise OSError (ENOSPC).
+            survive: Which unsynced writes survive a crash: "prefix", "subset" or "none".
+            torn: The probability that the first write lost in a crash is half written.
+            lost: The probability that a write never reaches the disk.
+            misdirect: The probability that a write lands on another key.
+            rot: The probability of silent corruption, for each value and boot.
+            checksum: If True (the default), reading a corrupt value raises OSError (EIO). If False,
+                it returns that value.
+        """
+        self._do_to_node("disk", id, **settings)
+
+    def _do_to_node(self, action: str, id: str, /, **options: Any) -> None:
+        self.do(Fault(self._injection_time(), action, self.check_id(id), **options))
+
+    # --- links
 
     def partition(self, *groups: Any, one_way: bool = False) -> None:
-        """Split the network: `partition({"n1", "n2"}, {"n3"})`.
+        """Split the network, as in `partition({"n1", "n2"}, {"n3"})`.
 
-        Messages pass only within a group; nodes not named form one more group. A node in several
-        groups is a bridge between them. With `one_way`, messages also pass from a later group to an
-        earlier one.
+        Messages pass only within a group, but clients reach every group. A new partition replaces
+        the old one.
 
-        Clients reach every group. A new partition replaces the old one.
+        Args:
+            *groups: Collections of node ids, or single ids. The nodes that are not named form one
+                more group. A node in several groups is a bridge between them.
+            one_way: Whether messages still pass from a later group to an earlier one.
         """
-        sides = [
-            [group] if isinstance(group, str) else sorted(group, key=self._place)
-            for group in groups
-        ]
-        named = {self.check_id(id) for side in sides for id in side}
-        rest = [id for id in self.ids if id not in named] if named else []
+        sides = [sorted(_as_ids(group), key=self._position) for group in groups]
+        named = {id for side in sides for id in side}
+        others = [id for id in self.ids if id not in named]
+        if named and others:
+            sides.append(others)
+
         options = {"one_way": True} if one_way else {}
-        self.do(
-            Fault(self._injection_time(), "partition", *sides, *([rest] if rest else []), **options)
-        )
+        self.do(Fault(self._injection_time(), "partition", *sides, **options))
+
+    def _position(self, id: str) -> int:
+        return self.ids.index(self.check_id(id))
 
     def heal(self) -> None:
         """End the partition, all cuts and all clogs.
@@ -140,72 +194,62 @@ class FaultInjection:
     def link(
         self, a: str | None = None, b: str | None = None, *, one_way: bool = False, **settings: Any
     ) -> None:
-        """Change the link between `a` and `b`, in both directions unless `one_way`.
+        """Change the settings of one or more links.
 
-        An omitted id matches every node.
+        Args:
+            a: The node or client at one end. None matches all.
+            b: The node or client at the other end. None matches all.
+            one_way: Whether to change only the direction from `a` to `b`.
+            **settings: Any of the following. The others keep their values.
 
-        latency: seconds, (shortest, longest), a distribution, or None for the cluster's default.
-        loss, duplicate, reorder, corrupt: probabilities per message. A corrupted message is dropped
-        on arrival; with checksum=False it is delivered with one wrong field. burst: the mean number
-        of consecutive losses, or None for independent losses. bandwidth: bytes per second in each
-        direction. queue: how many messages may wait before more are dropped. cut: True drops all
-        messages. clog: True holds all messages, and False releases them in order. withhold:
-        patterns of messages to hold until the setting changes, such as [{"$": "Vote", "term": 2}],
-        where "$" is the class name. A message is held if it, or a message inside it, has all the
-        values of one pattern. clients: False leaves the links of clients alone. Settings that are
-        not given keep their values.
+        Keyword Args:
+            latency: Seconds, (shortest, longest), a distribution, or None for the cluster's
+                default.
+            loss: The probability that a message is lost.
+            burst: The mean number of consecutive losses, or None for independent losses.
+            duplicate: The probability that a message arrives twice.
+            reorder: The probability that a message is delayed, so that later ones overtake it.
+            corrupt: The probability that a message is corrupted.
+            checksum: If True (the default), a corrupted message is dropped on arrival. If False, it
+                is delivered with one wrong field.
+            bandwidth: Bytes per second in each direction.
+            queue: How many messages may wait for that bandwidth before more are dropped.
+            cut: True drops all messages.
+            clog: True holds all messages, and False releases them in order.
+            withhold: Patterns of messages to hold until the setting changes, such as
+                `[{"$": "Vote", "term": 2}]`, where "$" is the class name. A message is held if it,
+                or a message inside it, has all the values of one pattern.
+            clients: False leaves the links of clients alone.
         """
         for id in (a, b):
             if id is not None:
                 self.check_id(id, clients=True)
-        self.do(
-            Fault(
-                self._injection_time(),
-                "link",
-                a,
-                b,
-                **settings,
-                **({"one_way": True} if one_way else {}),
-            )
-        )
+        if one_way:
+            settings["one_way"] = True
+        self.do(Fault(self._injection_time(), "link", a, b, **settings))
 
-    def clock(self, id: str, **settings: Any) -> None:
-        """Set or skew the local clock of the node `id`, with these `settings`.
-
-        offset (seconds, default 0) and rate (default 1) make it read `offset + rate * time`.
-        Alternatively, jump=0.5 moves it by 0.5 s and drift=0.01 makes it gain 1%. Timers, sleeps
-        and timeouts use the node's monotonic clock: a jump does not move them, and a new rate
-        applies only to those set afterwards.
-        """
-        self.do(Fault(self._injection_time(), "clock", self.check_id(id), **settings))
-
-    def disk(self, id: str, **settings: Any) -> None:
-        """Make the disk of the node `id` slow, full or faulty.
-
-        Any `settings` that are not given keep their values.
-
-        latency: seconds per sync, as for a link. The node blocks meanwhile, and its later sends
-        wait. full: True makes writes raise OSError (ENOSPC). survive: which unsynced writes survive
-        a crash: "prefix", "subset" or "none". torn: the probability that the first write lost in a
-        crash is half written. lost, misdirect: the probability that a write never reaches the disk,
-        or lands on another key. rot: the probability, per value and boot, of silent corruption.
-        checksum: if True (the default), reading a corrupt value raises OSError (EIO); if False, it
-        returns that value.
-        """
-        self.do(Fault(self._injection_time(), "disk", self.check_id(id), **settings))
+    # --- single messages
 
     def drop(self, sender: str, receiver: str, kind: str | None = None, number: int = 1) -> None:
-        """Drop one message that is in flight from `sender` to `receiver`.
+        """Drop one message that is in flight.
 
-        kind: its class name, or None for any. number: its position among those in flight, from 1 in
-        sending order. Raises LabkitError if there is no such message; a scheduled `Fault` does
-        nothing in that case.
+        Args:
+            sender: The id of its sender.
+            receiver: The id of its receiver.
+            kind: Its class name, or None for any.
+            number: Its position among such messages in flight, in sending order, from 1.
+
+        Raises:
+            LabkitError: There is no such message. A scheduled `Fault` does nothing in that case.
         """
-        self._do_to_message("drop", sender, receiver, kind, number)
+        self._do_to_message("drop", (sender, receiver, kind, number))
 
     def deliver(self, sender: str, receiver: str, kind: str | None = None, number: int = 1) -> None:
-        """Deliver one message now. sender, receiver, kind, number: as for `drop`."""
-        self._do_to_message("deliver", sender, receiver, kind, number)
+        """Deliver one message now.
+
+        `sender`, `receiver`, `kind` and `number` identify it, as for `drop`.
+        """
+        self._do_to_message("deliver", (sender, receiver, kind, number))
 
     def delay(
         self,
@@ -216,8 +260,11 @@ class FaultInjection:
         *,
         seconds: float = 0.1,
     ) -> None:
-        """Delay one message by `seconds`. sender, receiver, kind, number: as for `drop`."""
-        self._do_to_message("delay", sender, receiver, kind, number, seconds=seconds)
+        """Delay one message by `seconds` of virtual time.
+
+        `sender`, `receiver`, `kind` and `number` identify it, as for `drop`.
+        """
+        self._do_to_message("delay", (sender, receiver, kind, number), seconds)
 
     def duplicate(
         self,
@@ -228,24 +275,30 @@ class FaultInjection:
         *,
         seconds: float | None = None,
     ) -> None:
-        """Duplicate one message.
+        """Duplicate one message. The copy arrives right after it, or `seconds` from now.
 
-        The copy arrives right after it, or `seconds` from now. sender, receiver, kind, number: as
-        for `drop`.
+        `sender`, `receiver`, `kind` and `number` identify it, as for `drop`.
         """
-        self._do_to_message("duplicate", sender, receiver, kind, number, seconds=seconds)
+        self._do_to_message("duplicate", (sender, receiver, kind, number), seconds)
 
-    def _do_to_message(self, action: str, *args: Any, **options: Any) -> None:
-        for id in args[:2]:
-            self.check_id(id, clients=True)
-        options = {name: value for name, value in options.items() if value is not None}
-        fault = Fault(self._injection_time(), action, *args, **options)
-        if not self.scripted and find_pending(self.network, *args) is None:
-            there = ", ".join(map(str, in_flight(self.network)[:8])) or "none"
+    def _do_to_message(
+        self, action: str, message: tuple[str, str, str | None, int], seconds: float | None = None
+    ) -> None:
+        sender, receiver, _, _ = message
+        self.check_id(sender, clients=True)
+        self.check_id(receiver, clients=True)
+        options: dict[str, Any] = {} if seconds is None else {"seconds": seconds}
+        fault = Fault(self._injection_time(), action, *message, **options)
+
+        if not self.scripted and find_pending(self.network, *message) is None:
+            pending = in_flight(self.network)[:_MAX_LISTED_MESSAGES]
+            listing = ", ".join(map(str, pending)) or "none"
             raise LabkitError(
-                f"no such message is in flight at {round(fault.time, 9):g} s; in flight: {there}"
+                f"no such message is in flight at {round(fault.time, 9):g} s; in flight: {listing}"
             )
         self.do(fault)
 
-    def _place(self, id: str) -> int:
-        return self.ids.index(self.check_id(id))
+
+def _as_ids(ids: str | Iterable[str]) -> Iterable[str]:
+    """Accept a single id in place of a collection of ids."""
+    return [ids] if isinstance(ids, str) else ids

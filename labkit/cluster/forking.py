@@ -7,9 +7,8 @@ detect nondeterminism.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterable
-from itertools import count as counter
-from itertools import islice
 from math import inf, nextafter
 from typing import Any, NamedTuple, Protocol
 
@@ -21,22 +20,32 @@ from labkit.engine.timetable import Priorities, Timetable
 from labkit.engine.trace import Trace, have_same_prefix
 from labkit.errors import LabkitError
 
-STEP_LIMIT = 1 << 62  # the original has taken as many
+# A replay needs no budget: it takes only steps that the original run has taken.
+_UNLIMITED_STEPS = 1 << 62
 
 
 class Input(NamedTuple):
-    """One external action on a cluster, with the exact point of the run at which it happened."""
+    """One external action on a cluster, with the exact point of the run at which it happened.
+
+    Attributes:
+        started: Whether the nodes had been booted.
+        time: The virtual time.
+        steps: The number of steps that the loop had taken.
+        events: The length of the trace.
+        action: "fault", "inject", "follow" or "invoke".
+        args: The arguments of the action.
+    """
 
     started: bool
     time: float
-    steps: int  # of the loop until then
-    events: int  # in the trace by then
-    do: str  # "fault", "inject", "follow" or "invoke"
+    steps: int
+    events: int
+    action: str
     args: tuple[Any, ...]
 
 
 class Replayable(Protocol):
-    """What a replay needs of a cluster."""
+    """The part of `Cluster` that a replay uses."""
 
     inputs: list[Input]
     loop: VirtualLoop
@@ -44,44 +53,50 @@ class Replayable(Protocol):
     started: bool
     scripted: bool
 
-    def start(self) -> None: ...
-    def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None: ...
-    def do(self, fault: Fault) -> None: ...
-    def inject(self, faults: Iterable[Fault]) -> None: ...
-    def follow(self, schedule: Timetable | Priorities) -> None: ...
-    def client(self, name: str) -> Client: ...
-    def forget_errors(self) -> None: ...
+    def start(self) -> None: ...  # noqa: D102
+    def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None: ...  # noqa: D102
+    def do(self, fault: Fault) -> None: ...  # noqa: D102
+    def inject(self, faults: Iterable[Fault]) -> None: ...  # noqa: D102
+    def follow(self, schedule: Timetable | Priorities) -> None: ...  # noqa: D102
+    def client(self, name: str) -> Client: ...  # noqa: D102
+    def forget_errors(self) -> None: ...  # noqa: D102
 
 
 def replay(
-    cluster: Replayable, other: Replayable, at: int | float | None, faults: Iterable[Fault]
+    original: Replayable, fork: Replayable, at: int | float | None, faults: Iterable[Fault]
 ) -> None:
-    """Bring the new cluster `other` to the point `at` of `cluster`'s run. See `Cluster.fork`."""
-    time, events = _fork_point(cluster, at)
-    other.scripted = cluster.scripted
-    given = Faults(faults)
-    for one in cluster.inputs:
-        if one.started and given:
-            other.inject(_not_before(given, time))
-            given = Faults()
-        if one.started and (one.time > time or (events is not None and one.events >= events)):
+    """Bring the new cluster `fork` to the point `at` of the original run. See `Cluster.fork`."""
+    time, events = _fork_point(original, at)
+    fork.scripted = original.scripted
+
+    # The additional faults are scheduled after the original's setup, and before the nodes boot.
+    for entry in original.inputs:
+        if not entry.started:
+            _repeat(fork, entry)
+    _inject_additional(fork, Faults(faults), time)
+
+    for entry in original.inputs:
+        if not entry.started:
+            continue
+        if entry.time > time or (events is not None and entry.events >= events):
             break
-        _repeat(other, one)
-    if given:
-        other.inject(_not_before(given, time))
-    if cluster.started:
+        _advance_to(fork, entry)
+        _repeat(fork, entry)
+
+    if original.started:
         if events is None:
-            other.advance(time)
+            fork.advance(time)
         else:
-            other.advance(time, lambda: len(other.trace) >= events)
-    other.scripted = False
-    other.forget_errors()
-    _compare(cluster, other)
+            fork.advance(time, lambda: len(fork.trace) >= events)
+    fork.scripted = False
+    fork.forget_errors()
+    _check_same_prefix(original, fork)
 
 
 def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int | None]:
-    """The time of the fork and, unless it is after all that happens at that time, how many events
-    come before it.
+    """Return the time of the fork, and the number of events before it.
+
+    The number is None if the fork comes after all events at that time.
     """
     if at is None:
         return cluster.loop.now, None
@@ -103,44 +118,50 @@ def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int
     return at, None
 
 
-def _not_before(faults: Faults, time: float) -> Faults:
+def _inject_additional(fork: Replayable, faults: Faults, fork_time: float) -> None:
     for fault in faults:
-        if fault.time < time and not isinstance(fault.when, int):
-            raise LabkitError(f"{fault!r} comes before the fork, at {time:g} s")
-    return faults
+        # A fault that waits for an event number may be armed early.
+        if fault.time < fork_time and not isinstance(fault.when, int):
+            raise LabkitError(f"{fault!r} comes before the fork, at {fork_time:g} s")
+    if faults:
+        fork.inject(faults)
 
 
-def _repeat(cluster: Replayable, given: Input) -> None:
-    """Bring the cluster to the point at which something was done, and do it."""
-    loop = cluster.loop
-    if given.started:
-        cluster.start()
-        before = nextafter(given.time, -inf)
-        if before > loop.now:
-            loop.advance(before, STEP_LIMIT)
-        wanted = given.steps - loop.taken
-        if wanted > 0:
-            asked = counter()
-            loop.advance(given.time, STEP_LIMIT, lambda: next(asked) >= wanted)
-        loop.now = max(loop.now, given.time)
-    cluster.forget_errors()  # the original has told of its errors
-    if given.do == "fault":
-        cluster.do(given.args[0])
-    elif given.do == "inject":
-        cluster.inject(given.args[0])
-    elif given.do == "follow":
-        cluster.follow(given.args[0])
+def _advance_to(fork: Replayable, entry: Input) -> None:
+    """Run a fork up to the exact step at which the original received an input."""
+    loop = fork.loop
+    fork.start()
+    just_before = nextafter(entry.time, -inf)
+    if just_before > loop.now:
+        loop.advance(just_before, _UNLIMITED_STEPS)
+
+    # The input may have come between two steps at the same instant, so count those.
+    missing_steps = entry.steps - loop.steps_taken
+    if missing_steps > 0:
+        step_counter = itertools.count()
+        loop.advance(entry.time, _UNLIMITED_STEPS, lambda: next(step_counter) >= missing_steps)
+    loop.now = max(loop.now, entry.time)
+
+
+def _repeat(fork: Replayable, entry: Input) -> None:
+    fork.forget_errors()  # The original has already printed them.
+    if entry.action == "fault":
+        fork.do(*entry.args)
+    elif entry.action == "inject":
+        fork.inject(*entry.args)
+    elif entry.action == "follow":
+        fork.follow(*entry.args)
     else:
-        client, to, message, timeout = given.args
-        cluster.client(client).invoke(to, message, timeout=timeout)
+        client, to, message, timeout = entry.args
+        fork.client(client).invoke(to, message, timeout=timeout)
 
 
-def _compare(cluster: Replayable, other: Replayable) -> None:
-    """Raises LabkitError with the first difference, if the fork did not go the same way."""
-    size = len(other.trace)
-    if have_same_prefix(other.trace, cluster.trace, size):
+def _check_same_prefix(original: Replayable, fork: Replayable) -> None:
+    """Raise LabkitError with the first difference, if the replay differs from the original."""
+    length = len(fork.trace)
+    if have_same_prefix(fork.trace, original.trace, length):
         return
-    difference = first_difference(islice(rows(cluster.trace), size), other.trace)
+    difference = first_difference(itertools.islice(rows(original.trace), length), fork.trace)
     raise LabkitError(
         f"this run cannot be forked: replaying it gives a different trace.\n{difference}\nEither "
         "the code is not deterministic (it reads the clock, uses random instead of self.random, "

@@ -1,6 +1,4 @@
-"""Cluster membership: which class runs at which id, the links between nodes, and the mapping of
-running nodes.
-"""
+"""The members of a cluster: their classes, their links, and the mapping of running nodes."""
 
 from __future__ import annotations
 
@@ -16,23 +14,25 @@ from labkit.node import Node
 if TYPE_CHECKING:
     import networkx as nx
 
-
+# The keys of a node class's attribute `drawn`. Each names something that a view can display.
 DRAWN = (
-    "label", "badge",
-    "role", "term", "vote", "log", "commit", "discarded", "applied", "promised", "accepted", "value", "tried", "chosen",
-    "part", "waiting", "active", "rumour", "replica", "tokens", "keys", "space",
+    "label", "badge", "role", "term", "vote", "log", "commit", "discarded", "applied", "promised",
+    "accepted", "value", "tried", "chosen", "part", "waiting", "active", "rumour", "replica",
+    "tokens", "keys", "space",
 )  # fmt: skip
+
+Edges = list[list[str]]  # pairs of node ids
 
 
 class Membership(Protocol):
-    """What `Nodes` needs of a cluster."""
+    """The part of `Cluster` that `Nodes` uses."""
 
     ids: tuple[str, ...]
     network: Network
     started: bool
 
-    def check_id(self, id: str) -> str: ...
-    def up(self, id: str) -> bool: ...
+    def check_id(self, id: str) -> str: ...  # noqa: D102
+    def up(self, id: str) -> bool: ...  # noqa: D102
 
 
 class Nodes(Displayable, Mapping[str, Node]):
@@ -43,14 +43,13 @@ class Nodes(Displayable, Mapping[str, Node]):
 
     def __getitem__(self, id: str) -> Node:
         process = self._cluster.network.machines[self._cluster.check_id(id)].process
-        if process is None:
-            why = (
-                "it crashed"
-                if self._cluster.started
-                else "the cluster has not started; call cluster.run(0) first"
-            )
-            raise NodeDown(f"{id} is not running: {why}")
-        return process.node  # type: ignore[attr-defined,no-any-return]
+        if process is not None:
+            return process.node  # type: ignore[attr-defined,no-any-return]
+        if self._cluster.started:
+            raise NodeDown(f"{id} is not running: it crashed")
+        raise NodeDown(
+            f"{id} is not running: the cluster has not started; call cluster.run(0) first"
+        )
 
     def __iter__(self) -> Iterator[str]:
         return (id for id in self._cluster.ids if self._cluster.up(id))
@@ -59,7 +58,7 @@ class Nodes(Displayable, Mapping[str, Node]):
         return sum(1 for _ in self)
 
     def __repr__(self) -> str:
-        return f"{{{', '.join(f'{id!r}: {node!r}' for id, node in self.items())}}}"
+        return repr(dict(self))
 
 
 def assign(
@@ -67,41 +66,68 @@ def assign(
     size: int | None,
     nodes: Mapping[str, type[Node]] | None,
     topology: nx.Graph | None,
-) -> tuple[dict[str, type[Node]], list[list[str]] | None]:
-    """Return the class of each node id, and the links (None: all pairs).
+) -> tuple[dict[str, type[Node]], Edges | None]:
+    """Interpret the arguments of `Cluster` that describe its nodes.
 
-    Raises LabkitError for invalid arguments.
+    Returns:
+        The class of each node by id, and the links, or None if all nodes are linked.
+
+    Raises:
+        LabkitError: The arguments are invalid or contradict each other.
     """
     programs: dict[str, Any]
     edges = None
     if nodes is not None:
-        programs = dict(nodes)
         if node is not None or size is not None:
             raise LabkitError("pass either a class and a size, or nodes={...}, not both")
+        programs = dict(nodes)
+        if topology is not None:
+            if set(topology.nodes) != set(programs):
+                raise LabkitError("nodes={...} and the topology name different nodes")
+            edges = _edges(topology, ids={id: id for id in programs})
     elif topology is not None:
-        ids = {
-            name: name if isinstance(name, str) else f"n{number}"
-            for number, name in enumerate(topology.nodes, 1)
-        }
-        programs = {ids[name]: data.get("node", node) for name, data in topology.nodes(data=True)}
-        if size not in (None, len(programs)):
-            raise LabkitError(
-                f"size={size}, but the topology has {len(programs)} nodes; leave out the size"
-            )
+        programs, edges = _from_topology(topology, node, size)
     else:
-        if size is None:
-            raise LabkitError(
-                "the number of nodes is missing: pass a size, as in Cluster(Player, size=5)"
-            )
-        if not isinstance(size, int) or size < 1:
-            raise LabkitError(f"size={size!r}: a cluster needs at least one node")
-        programs = {f"n{number}": node for number in range(1, size + 1)}
-    if topology is not None:
-        names = list(topology.nodes)
-        known = ids if nodes is None else {name: name for name in programs}
-        if nodes is not None and set(names) != set(programs):
-            raise LabkitError("nodes={...} and the topology name different nodes")
-        edges = [[known[a], known[b]] for a, b in topology.edges if a != b]
+        programs = dict.fromkeys(_numbered_ids(size), node)
+
+    _check_programs(programs)
+    return programs, edges
+
+
+def _numbered_ids(size: int | None) -> list[str]:
+    if size is None:
+        raise LabkitError(
+            "the number of nodes is missing: pass a size, as in Cluster(Player, size=5)"
+        )
+    if not isinstance(size, int) or size < 1:
+        raise LabkitError(f"size={size!r}: a cluster needs at least one node")
+    return [f"n{number}" for number in range(1, size + 1)]
+
+
+def _from_topology(
+    topology: nx.Graph, default_program: type[Node] | None, size: int | None
+) -> tuple[dict[str, Any], Edges]:
+    """Return the classes and links of a graph. A vertex that is no string gets an id such as n1."""
+    ids = {
+        vertex: vertex if isinstance(vertex, str) else f"n{number}"
+        for number, vertex in enumerate(topology.nodes, start=1)
+    }
+    programs = {
+        ids[vertex]: attributes.get("node", default_program)
+        for vertex, attributes in topology.nodes(data=True)
+    }
+    if size not in (None, len(programs)):
+        raise LabkitError(
+            f"size={size}, but the topology has {len(programs)} nodes; leave out the size"
+        )
+    return programs, _edges(topology, ids)
+
+
+def _edges(topology: nx.Graph, ids: Mapping[Any, str]) -> Edges:
+    return [[ids[start], ids[end]] for start, end in topology.edges if start != end]
+
+
+def _check_programs(programs: dict[Any, Any]) -> None:
     if not programs:
         raise LabkitError("a cluster needs at least one node")
     for id, program in programs.items():
@@ -112,67 +138,90 @@ def assign(
             )
         if not isinstance(id, str) or not id:
             raise LabkitError(f"{id!r} is not a valid node id: use a string, such as 'n1'")
-    return programs, edges
+
+
+def neighbourhoods(
+    ids: tuple[str, ...], edges: Edges | None
+) -> Iterator[tuple[str, tuple[str, ...], frozenset[str] | None]]:
+    """Yield each node's id, its peers in the order of `ids`, and the nodes that it can send to.
+
+    Without a topology, the last is None: it can send to all nodes, even to those that join later.
+    """
+    if edges is None:
+        for index, id in enumerate(ids):
+            yield id, ids[:index] + ids[index + 1 :], None
+        return
+
+    reachable = {id: {id} for id in ids}
+    for start, end in edges:
+        reachable[start].add(end)
+        reachable[end].add(start)
+    for id, reach in reachable.items():
+        peers = tuple(other for other in ids if other in reach and other != id)
+        yield id, peers, frozenset(reach)
 
 
 def drawings(programs: Mapping[str, type[Node]]) -> dict[str, dict[str, Any]]:
-    """Collect and validate the class attribute `drawn` of each node, which tells the views what to
-    display.
+    """Collect the class attribute `drawn` of each node, which tells the views what to display.
 
     `drawn = {"label": "ballot", "badge": "queue", "log": "journal"}` shows the attribute `ballot`
-    below the node's name and `queue` on a badge, and says that its log is in `journal`. Raises
-    LabkitError for a key that is not in `DRAWN`, or a value that is not the name of a public
-    attribute.
+    below the node's name and `queue` on a badge, and says that its log is in `journal`.
 
     `"says": {"rallies": "{} has won {} rallies."}` captions a change of `rallies` with the node and
     the new value.
+
+    Raises:
+        LabkitError: A key is not in `DRAWN`, or a value is not the name of a public attribute.
     """
-    found = {}
+    drawn_by_id = {}
     for id, program in programs.items():
         drawn = getattr(program, "drawn", None)
         if drawn is None:
             continue
-        name = f"{program.__name__}.drawn"
-        if not isinstance(drawn, Mapping):
-            raise LabkitError(
-                f'{name} is {drawn!r}: it must be a dict such as {{"label": "ballot"}}'
-            )
-        for sign, attribute in drawn.items():
-            if sign == "says":
-                _check_sentences(name, attribute)
-                continue
-            if sign not in DRAWN:
-                near = difflib.get_close_matches(str(sign), DRAWN, n=1)
-                guess = f" Did you mean {near[0]!r}?" if near else ""
-                raise LabkitError(
-                    f"{name} has the unknown key {sign!r}.{guess} The valid keys are "
-                    f"{', '.join(DRAWN)}, says"
-                )
-            if not isinstance(attribute, str) or not all(map(_is_public, attribute.split("."))):
-                raise LabkitError(
-                    f"{name} has {sign!r}: {attribute!r}: use the name of a public attribute of "
-                    "the node, as a string"
-                )
+        _check_drawn(f"{program.__name__}.drawn", drawn)
         if drawn:
-            found[id] = dict(drawn)
-    return found
+            drawn_by_id[id] = dict(drawn)
+    return drawn_by_id
 
 
-def _is_public(name: str) -> bool:
-    return name.isidentifier() and not name.startswith("_")
-
-
-def _check_sentences(name: str, says: Any) -> None:
-    """Raises LabkitError unless `says` gives a sentence for each of some attributes."""
-    if not isinstance(says, Mapping) or not all(
-        isinstance(text, str) for text in (*says, *says.values())
-    ):
-        raise LabkitError(
-            f'{name} has "says": {says!r}: it must be a dict such as {{"rallies": "{{}} has won {{}} rallies."}}'
-        )
-    for attribute, text in says.items():
-        if text.count("{}") > 2:
+def _check_drawn(name: str, drawn: Any) -> None:
+    if not isinstance(drawn, Mapping):
+        raise LabkitError(f'{name} is {drawn!r}: it must be a dict such as {{"label": "ballot"}}')
+    for key, value in drawn.items():
+        if key == "says":
+            _check_caption_templates(name, value)
+        elif key not in DRAWN:
+            similar = difflib.get_close_matches(str(key), DRAWN, n=1)
+            suggestion = f" Did you mean {similar[0]!r}?" if similar else ""
             raise LabkitError(
-                f"{name} has the template {text!r} for {attribute}: it needs two placeholders "
+                f"{name} has the unknown key {key!r}.{suggestion} The valid keys are "
+                f"{', '.join(DRAWN)}, says"
+            )
+        elif not _is_public_attribute(value):
+            raise LabkitError(
+                f"{name} has {key!r}: {value!r}: use the name of a public attribute of "
+                "the node, as a string"
+            )
+
+
+def _is_public_attribute(path: Any) -> bool:
+    """Return whether `path` is a public name, or a dotted path of such names."""
+    if not isinstance(path, str):
+        return False
+    return all(name.isidentifier() and not name.startswith("_") for name in path.split("."))
+
+
+def _check_caption_templates(name: str, templates: Any) -> None:
+    maps_strings_to_strings = isinstance(templates, Mapping) and all(
+        isinstance(text, str) for text in (*templates, *templates.values())
+    )
+    if not maps_strings_to_strings:
+        example = '{"rallies": "{} has won {} rallies."}'
+        raise LabkitError(f'{name} has "says": {templates!r}: it must be a dict such as {example}')
+
+    for attribute, template in templates.items():
+        if template.count("{}") > 2:
+            raise LabkitError(
+                f"{name} has the template {template!r} for {attribute}: it needs two placeholders "
                 "{}, for the node and the new value"
             )

@@ -3,24 +3,25 @@
 from __future__ import annotations
 
 import hashlib
+import math
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from labkit import display
 from labkit.client import Client, ClientNode
 from labkit.cluster.fault_injection import FaultInjection
 from labkit.cluster.forking import Input, replay
-from labkit.cluster.membership import Nodes, assign, drawings
+from labkit.cluster.membership import Nodes, assign, drawings, neighbourhoods
 from labkit.engine import fault_effects
-from labkit.engine.disk import Store
 from labkit.engine.faults import Fault, Faults
+from labkit.engine.faulty_disk import FaultyStore
 from labkit.engine.latency import DEFAULT, Latency
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Machine, Network
 from labkit.engine.process import Process
-from labkit.engine.timetable import Priorities, Timetable
+from labkit.engine.timetable import Priorities, Timetable, make_scheduler
 from labkit.engine.trace import Trace, compact
 from labkit.engine.triggers import FaultTriggers
 from labkit.engine.values import plain
@@ -32,37 +33,80 @@ from labkit.node import Node
 if TYPE_CHECKING:
     import networkx as nx
 
-STEP_LIMIT = 20_000_000  # steps of one run
-_FIRST_INSTANT = (
-    # the smallest time above zero: what is done at time 0 after the boot is not what is done before
-    # it
-    5e-324
-)
+# The most steps that one call of `run` or `advance` takes, unless `Cluster.limit` sets a budget.
+STEP_LIMIT = 20_000_000
+
+# A fault at time 0 takes effect before the nodes boot. One that is injected right after the boot
+# therefore gets the smallest time above 0.
+_FIRST_INSTANT = math.nextafter(0.0, 1.0)
+
+# Creates the process for a machine's boot, given the seed of its random numbers.
 Launch = Callable[["Cluster", Machine, str], ProcessHandle]
-# gets a new cluster and its seed, and says which seed it is to have
+# Receives a new cluster and its seed, and returns the seed to use instead.
 Examiner = Callable[["Cluster", int], int]
+
+
+class _NodeError(NamedTuple):
+    """An exception that crashed a node."""
+
+    node: str
+    time: float
+    traceback: str
 
 
 class Cluster(FaultInjection, display.Displayable):
     """A set of nodes and the simulated network between them.
 
-    `Cluster(Player, size=5)` runs five nodes n1 to n5 of one class; `nodes={"n1": A, "n2": B}`
-    names and mixes them; `topology=graph` takes nodes and links from a networkx graph (a node's
-    class may be its attribute "node").
+    Give the nodes in one of three ways: as a class and a `size`, as `nodes`, or as a `topology`.
 
-    seed: the source of all random choices. The same code, seed and faults give the same trace.
-    latency: the one-way delay in virtual seconds: a number, the two bounds of a uniform
-    distribution, or a distribution such as `latency.Exponential(mean=0.02)`. bandwidth: bytes per
-    second of a healthy link, in each direction; unlimited by default. faults: the faults to inject,
-    such as another run's `cluster.faults` or the result of `nemesis`. trace: False records nothing,
-    for speed. title: the heading of its views; by default the first node's class name. launch: for
-    the grader; a function that starts a node's process.
+    Args:
+        node: The class of the nodes.
+        size: The number of nodes. Their ids are n1, n2, and so on.
+        nodes: Maps each id to a class, as in `{"server": Server, "client": Client}`.
+        topology: A networkx graph of the nodes and links. A node's attribute "node" overrides
+            its class. By default every node has a link to every other.
+        seed: The source of all random choices. The same code, seed and faults give the same trace.
+        latency: The one-way delay in virtual seconds: a number, the two bounds of a uniform
+            distribution, or a distribution such as `latency.Exponential(mean=0.02)`.
+        bandwidth: Bytes per second of a healthy link, in each direction. Unlimited by default.
+        faults: The faults to inject, such as another run's `cluster.faults` or the result of
+            `nemesis`.
+        trace: Whether to record events. False is faster.
+        title: The heading of its views. By default it is the first node's class name.
+        launch: A function that starts a node's process. The grader uses this for its sandboxes.
 
-    Raises LabkitError for invalid arguments, as its methods do; for an unknown node id, the
-    subclass UnknownNode.
+    Attributes:
+        ids: The ids of the current members, whether they are up or down.
+        programs: Maps each id to the node's class.
+        faults: The faults that have been injected so far.
+        schedule: The schedule that was passed to `follow`, or None.
+        started: Whether the nodes have been booted.
+        scripted: If True, the fault methods do nothing, and only scheduled faults take effect.
+
+    Raises:
+        LabkitError: An argument is invalid. The methods raise it too, and for an unknown node id
+            they raise its subclass UnknownNode.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node, on
+        >>> class Hello(Message):
+        ...     pass
+        >>> class Greeter(Node):
+        ...     def start(self):
+        ...         self.heard = set()
+        ...         self.broadcast(Hello())
+        ...
+        ...     @on(Hello)
+        ...     def hello(self, msg, sender):
+        ...         self.heard.add(sender)
+        >>> cluster = Cluster(Greeter, size=3, seed=1)
+        >>> cluster.partition({"n1", "n2"}, {"n3"})
+        >>> cluster.run(1.0)
+        >>> cluster.nodes["n1"].heard
+        {'n2'}
     """
 
-    # is shown every new cluster, for `labkit doctor --determinism`
+    # `labkit doctor --determinism` sets this, to see every new cluster.
     examiner: ClassVar[Examiner | None] = None
 
     def __init__(
@@ -82,6 +126,8 @@ class Cluster(FaultInjection, display.Displayable):
     ):
         if Cluster.examiner is not None:
             seed = Cluster.examiner(self, seed)
+
+        # A fork is built from the same arguments, and then repeats the same inputs.
         self.arguments: dict[str, Any] = {
             "node": node,
             "size": size,
@@ -94,48 +140,42 @@ class Cluster(FaultInjection, display.Displayable):
             "title": title,
             "launch": launch,
         }
-        programs, edges = assign(node, size, nodes, topology)
+        self.inputs: list[Input] = []
+
+        self.programs, edges = assign(node, size, nodes, topology)
         if not isinstance(seed, int):
             raise LabkitError(f"seed={seed!r}: the seed must be an integer")
-        self.ids = tuple(programs)
+        self.ids = tuple(self.programs)
         self.seed = seed
-        self.title = title or next(iter(programs.values())).__name__
+        self.title = title or self.programs[self.ids[0]].__name__
         self.trace = Trace(title=self.title, seed=seed, nodes=self.ids, edges=edges)
-        self.trace.drawn = drawings(programs)
+        self.trace.drawn = drawings(self.programs)
+        self.nodes: Mapping[str, Node] = Nodes(self)
         self.faults = Faults()
         self.schedule: Timetable | Priorities | None = None
-        # if True, fault methods do nothing and only scheduled faults take effect
+        self.started = False
         self.scripted = False
-        self.nodes: Mapping[str, Node] = Nodes(self)
-        self.programs = programs
-        self.launch = launch or _launch
-        self.loop = VirtualLoop()  # type: ignore[abstract]  # what it lacks, it refuses by name
+        self.endless = ""  # the traceback of a step that never ended, in a run with a budget
+
+        self._launch = launch or _launch_in_this_process
+        self._clients: dict[str, Client] = {}
+        self._step_budget: int | None = None
+        self._watchers: list[Callable[[], None]] = []
+        self._unreported_errors: list[_NodeError] = []
+        self._future_ids: set[str] = set()  # the nodes that scheduled faults add
+
+        self.loop = VirtualLoop()  # type: ignore[abstract]  # A decorator adds the other methods.
         self.loop.tidy_up = partial(compact, self.trace)
         self.network = self._make_network(seed, latency, self.trace if trace else None)
-        self.network.links.limit(bandwidth)
-        self.network.on_failure = self._failed
-        self._watch = FaultTriggers(self.network, self.trace, self._apply)
-        self._clients: dict[str, Client] = {}
-        self.started = False
-        self._steps_left: int | None = None  # of a run with a budget
-        self.endless = ""  # the traceback of the step that exceeded that budget, if one did
-        self._watchers: list[Callable[[], None]] = []
-        self._unreported: list[tuple[str, float, str]] = []
-        self.inputs: list[Input] = []  # what a fork does again
-        self._expected: set[str] = set()  # nodes that scheduled faults add
-        linked: dict[str, set[str]] = {id: set() for id in self.ids}
-        for one, other in edges or ():
-            linked[one].add(other)
-            linked[other].add(one)
-        for place, id in enumerate(self.ids):
-            reach = None if edges is None else frozenset(linked[id] | {id})
-            peers = self.ids[:place] + self.ids[place + 1 :]
-            if reach is not None:
-                peers = tuple(peer for peer in peers if peer in reach)
+        self.network.links.set_default_bandwidth(bandwidth)
+        self.network.on_failure = self._handle_node_error
+        self._triggers = FaultTriggers(self.network, self.trace, self._apply)
+        for id, peers, reach in neighbourhoods(self.ids, edges):
             self.network.add(id, peers, reach)
         self.inject(faults or ())
 
     def _make_network(self, seed: int, latency: Latency, trace: Trace | None) -> Network:
+        """Create the network. `TcpCluster` overrides this."""
         return Network(seed, latency, self.loop, trace)
 
     # --- running
@@ -152,143 +192,158 @@ class Cluster(FaultInjection, display.Displayable):
         until: Callable[[Cluster], bool] | None = None,
         limit: float = 60.0,
     ) -> bool | None:
-        """Run for `seconds` of virtual time, or until `until(cluster)` is true, for at most `limit`
-        seconds.
+        """Run for some virtual time, or until a condition holds.
 
-        `until` is evaluated before every step. Returns whether it became true (None without
-        `until`). An exception in a node crashes it and is printed. Raises BudgetExceeded if time
-        stands still or messages multiply without end.
+        An exception in a node crashes that node, and is printed.
+
+        Args:
+            seconds: How long to run, in virtual seconds. Pass either this or `until`.
+            until: A condition, which is called with the cluster before every step.
+            limit: The longest time to wait for `until`, in virtual seconds.
+
+        Returns:
+            Whether `until` became true, or None without `until`.
+
+        Raises:
+            BudgetExceeded: Time stands still, or messages multiply without end.
         """
         if (seconds is None) == (until is None):
             raise LabkitError(
                 "specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, "
                 "limit=60)"
             )
-        span = limit if seconds is None else seconds
-        if not isinstance(span, int | float) or not span >= 0:
+        duration = limit if seconds is None else seconds
+        if not isinstance(duration, int | float) or not duration >= 0:
             raise LabkitError(
-                f"cannot run for {span!r} s: pass a non-negative number of virtual seconds"
+                f"cannot run for {duration!r} s: pass a non-negative number of virtual seconds"
             )
+
         try:
             if until is None:
-                self.advance(self.now + span)
+                self.advance(self.now + duration)
                 return None
-            predicate = until
-            self.advance(self.now + span, lambda: predicate(self))
-            return bool(predicate(self))
+            self.advance(self.now + duration, stop=partial(until, self))
+            return bool(until(self))
         finally:
-            self._report()
+            self._print_errors()
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
-        """Run until the virtual time `to`, or until `stop()` is true.
+        """Run up to a virtual time. Unlike `run`, this does not print the nodes' errors.
 
-        Does not print the nodes' errors.
+        Args:
+            to: Virtual seconds since the start.
+            stop: Called before every step. If it returns True, the run stops early.
+
+        Raises:
+            BudgetExceeded: Time stands still, or messages multiply without end.
         """
         self.start()
+        max_steps = STEP_LIMIT
+        if self._step_budget is not None:
+            max_steps = max(0, self._step_budget - self.loop.steps_taken)
         try:
-            budget = (
-                STEP_LIMIT
-                if self._steps_left is None
-                else max(0, self._steps_left - self.loop.taken)
-            )
-            self.loop.advance(to, budget, stop)
-            if not (stop is not None and stop()):
+            self.loop.advance(to, max_steps, stop)
+            if stop is None or not stop():
                 self.loop.now = max(self.loop.now, to)
         finally:
-            self.trace.now = self.loop.now
             self._notify_watchers()
 
     def limit(self, steps: int, seconds: float, still: int) -> None:
-        """Set a budget: `steps` for the whole run, `seconds` of CPU time per step, and `still`
-        steps at one instant.
+        """Set a budget for the run.
 
         A run that exceeds it raises BudgetExceeded, with the node's traceback if a step never
         ended.
+
+        Args:
+            steps: The number of steps in the whole run.
+            seconds: The CPU time of one step.
+            still: The number of consecutive steps at one instant.
         """
-        self._steps_left = steps
-        self.loop.patience = seconds
-        self.loop.standstill = still
+        self._step_budget = steps
+        self.loop.step_cpu_limit = seconds
+        self.loop.standstill_limit = still
 
     def start(self) -> None:
         """Boot the nodes, unless they have been booted."""
-        if not self.started:
-            self.started = True
-            with self.loop.running():
-                for id in self.ids:
-                    self._boot(self.network.machines[id])
+        if self.started:
+            return
+        self.started = True
+        with self.loop.running():
+            for id in self.ids:
+                self._boot(self.network.machines[id])
 
     def _boot(self, machine: Machine) -> None:
-        if machine.boots < 0:  # crashed before the start
+        if machine.boots < 0:  # It was crashed before the start, so it stays down.
             machine.boots = 0
             return
         machine.boots += 1
-        self.network.record((self.now, "start", machine.id, None, machine.boots, None, None))
+        self._record("start", machine.id, id=machine.boots)
         machine.store.boot()
-        process = self.launch(self, machine, _node_seed(self.seed, machine))
+        process = self._launch(self, machine, _node_seed(self.seed, machine))
         machine.run(process)
         process.boot()
 
-    def _failed(self, process: ProcessHandle) -> None:
-        """A node's program raised an error: a crash, by itself."""
-        self._unreported.append((process.id, self.now, process.traceback))
-        self._down(self.network.machines[process.id], "error")
-        if self._steps_left is not None and (
-            "\nEndlessLoop" in process.traceback or "\nFlood" in process.traceback
-        ):
-            self.endless = process.traceback
-            raise BudgetExceeded(process.traceback)
+    def _record(
+        self,
+        kind: str,
+        node: str | None,
+        *,
+        peer: str | None = None,
+        id: int | None = None,
+        data: Any = None,
+    ) -> None:
+        self.network.record((self.now, kind, node, peer, id, None, data))
 
-    def _down(self, machine: Machine, why: str) -> None:
-        machine.process = None
-        stream = self.network.stream(f"disk/{machine.id}/{machine.boots}")
-        faulty = type(machine.store) is not Store  # it records its damage, which follows the crash
-        if not faulty and (survived := machine.store.crash(stream)) and self.network.traced:
-            # triggers no fault
-            self.trace.record((self.now, "disk", machine.id, None, None, None, plain(survived)))
-        self.network.record((self.now, "crash", machine.id, None, None, None, why))
-        if faulty:
-            machine.store.crash(stream)
-        if machine.gate is not None:
-            machine.gate.crash()
+    # --- errors of nodes
+
+    def _handle_node_error(self, process: ProcessHandle) -> None:
+        """Treat an exception in a node's code as a crash of the node."""
+        traceback = process.traceback
+        self._unreported_errors.append(_NodeError(process.id, self.now, traceback))
+        self._down(self.network.machines[process.id], "error")
+
+        # A process in a sandbox reports only the text of its traceback.
+        stopped_by_watchdog = "\nEndlessLoop" in traceback or "\nFlood" in traceback
+        if stopped_by_watchdog and self._step_budget is not None:
+            self.endless = traceback
+            raise BudgetExceeded(traceback)
 
     def forget_errors(self) -> None:
-        """Discard the nodes' exceptions that have not been printed yet."""
-        self._unreported.clear()
+        """Discard the nodes' exceptions that have not been printed yet, such as after `advance`."""
+        self._unreported_errors.clear()
 
-    def _report(self) -> None:
-        """Print the errors of nodes since the last report, each text once."""
-        texts: dict[str, list[tuple[str, float]]] = {}
-        for id, time, text in self._unreported:
-            texts.setdefault(text, []).append((id, time))
-        self._unreported.clear()
-        for text, where in texts.items():
-            id, time = where[0]
-            more = f" (and {len(where) - 1} more with the same error)" if len(where) > 1 else ""
-            print(f"{id} crashed at {time:.3f} s{more}:\n{text}", file=sys.stderr)
+    def _print_errors(self) -> None:
+        """Print the nodes' new exceptions, each distinct traceback only once."""
+        by_traceback: dict[str, list[_NodeError]] = {}
+        for error in self._unreported_errors:
+            by_traceback.setdefault(error.traceback, []).append(error)
+        self._unreported_errors.clear()
 
-    # --- faults
+        for traceback, (first, *others) in by_traceback.items():
+            heading = f"{first.node} crashed at {first.time:.3f} s"
+            if others:
+                heading += f" (and {len(others)} more with the same error)"
+            print(f"{heading}:\n{traceback}", file=sys.stderr)
+
+    # --- faults and schedules
 
     def inject(self, faults: Iterable[Fault]) -> None:
-        """Schedule faults at their virtual times.
+        """Schedule `faults` at their virtual times.
 
-        A fault with `when=` is armed at its time and takes effect at that event. Raises LabkitError
-        if a time is in the past.
+        A fault with `when=` is armed at its time, and takes effect at that event.
+
+        Raises:
+            LabkitError: A fault's time is in the past, or it names a node that will not exist.
         """
         faults = Faults(faults)
-        expected = self._expected.copy()
+        future_ids = self._future_ids.copy()
         for fault in faults:
             if fault.creates is not None:
-                self._check_new_id(fault.creates, expected)
-                expected.add(fault.creates)
-            for id in fault.nodes:
-                if id not in expected:
-                    self.check_id(id)
-            if fault.time < self.now or (self.started and not fault.time):
-                raise LabkitError(
-                    f"{fault!r} is in the past, because the time is {self.now:g} s; "
-                    "faults.shift(cluster.now) makes the times relative to now"
-                )
-        self._expected = expected
+                self._check_new_id(fault.creates, future_ids)
+                future_ids.add(fault.creates)
+            self._check_schedulable(fault, future_ids)
+        self._future_ids = future_ids
+
         if faults:
             self._log_input("inject", faults)
         for fault in faults:
@@ -297,11 +352,37 @@ class Cluster(FaultInjection, display.Displayable):
             else:
                 self.loop.push_last(fault.time, self._activate, fault)
 
-    def follow(self, schedule: Timetable | Priorities) -> None:
-        """Let a `Timetable` or `Priorities` decide when messages arrive.
+    def _check_schedulable(self, fault: Fault, future_ids: Collection[str]) -> None:
+        for id in fault.nodes:
+            if id not in future_ids:
+                self.check_id(id)
+        if fault.time < self.now or (self.started and fault.time == 0):
+            raise LabkitError(
+                f"{fault!r} is in the past, because the time is {self.now:g} s; "
+                "faults.shift(cluster.now) makes the times relative to now"
+            )
 
-        A timetable overrides the links' latency, loss and duplication; partitions and cuts still
-        apply. Raises LabkitError if the run has started or already follows a schedule.
+    def do(self, fault: Fault) -> None:
+        """Inject a `fault` now. This does nothing in a `scripted` cluster."""
+        if self.scripted:
+            return
+        self._log_input("fault", fault)
+        if self.loop.is_running():
+            self._activate(fault)
+        else:
+            with self.loop.running():  # A restart runs the node's code.
+                self._activate(fault)
+        self._print_errors()
+        self._notify_watchers()
+
+    def follow(self, schedule: Timetable | Priorities) -> None:
+        """Let a `schedule` decide when messages arrive.
+
+        A timetable overrides the links' latency, loss and duplication. Partitions and cuts still
+        apply.
+
+        Raises:
+            LabkitError: The run has started, or already follows a schedule.
         """
         if self.started or self.schedule is not None:
             raise LabkitError(
@@ -309,14 +390,15 @@ class Cluster(FaultInjection, display.Displayable):
             )
         self._log_input("follow", schedule)
         self.schedule = schedule
-        self.network.schedule = schedule.scheduler(self.network)
-        self.network.record((0.0, "link", None, None, None, None, {"schedule": schedule.withholds}))
+        self.network.scheduler = make_scheduler(schedule, self.network)
+        self._record("link", None, data={"schedule": schedule.withholds})
         self.network.disturb(self.network.machines)
 
     def _injection_time(self) -> float:
-        """The time of a fault injected now.
+        """Run the steps that are due now, and return the time for a fault that is injected now.
 
-        Events that are due run first, so that a replay is exact.
+        A scheduled fault comes after all other steps at its time. An immediate one must do the
+        same, or a run with `faults=cluster.faults` would differ.
         """
         if not self.started:
             return 0.0
@@ -328,90 +410,102 @@ class Cluster(FaultInjection, display.Displayable):
         self.loop.now = max(self.now, _FIRST_INSTANT)
         return self.now
 
-    def do(self, fault: Fault) -> None:
-        """Inject a fault now."""
-        if self.scripted:
-            return
-        self._log_input("fault", fault)
-        if self.loop.is_running():
-            self._activate(fault)
-        else:
-            with self.loop.running():
-                self._activate(fault)
-        self._report()
-        self._notify_watchers()
-
-    def _log_input(self, do: str, *args: Any) -> None:
-        """Internal: log the external input `do` with its `args`, so that a fork can replay it."""
-        self.inputs.append(
-            Input(self.started, self.now, self.loop.taken, len(self.trace), do, args)
-        )
-
     def _activate(self, fault: Fault) -> None:
+        """Apply a fault whose time has come, or arm it if it has a trigger."""
         self.faults.append(fault)
         if fault.when is None:
             self._apply(fault)
         else:
-            self._watch.arm(fault)
+            self._triggers.arm(fault)
 
     def _apply(self, fault: Fault) -> None:
-        if fault.action == "add":
-            self._add(fault.args[0], **fault.options)
-            return
-        if fault.action != "partition" and not all(id in self.ids for id in fault.nodes):
-            return  # the node was removed, or has not joined yet
-        if fault.action == "twin":
-            self._add(str(fault.creates), fault.args[0], twin=True)
-            return
-        if fault.action not in ("crash", "restart", "remove"):
-            fault_effects.apply(self.network, fault)
-            return
-        machine = self.network.machines[fault.args[0]]
-        self._crash(machine, "removed" if fault.action == "remove" else "fault")
-        if fault.action == "remove":
-            machine.removed = True
-            self.ids = tuple(id for id in self.ids if id != machine.id)
-            self.network.record((self.now, "remove", machine.id, None, None, None, None))
-        elif fault.action == "restart":
-            if fault.options.get("wipe") and (lost := machine.store.wipe()):
-                damage = {"how": "wiped", "disk": plain(dict.fromkeys(lost))}
-                self.network.record((self.now, "damage", machine.id, None, None, None, damage))
-            if self.started:
-                self._boot(machine)
-            else:
-                machine.boots = 0
+        has_absent_target = any(id not in self.ids for id in fault.nodes)
+        if has_absent_target and fault.action not in ("add", "partition"):
+            return  # The node was removed, or has not joined yet.
+
+        machines = self.network.machines
+        match fault.action:
+            case "add":
+                self._add(fault.args[0], **fault.options)
+            case "twin":
+                self._add(str(fault.creates), like=fault.args[0], is_twin=True)
+            case "crash":
+                self._crash(machines[fault.args[0]], "fault")
+            case "restart":
+                self._restart(machines[fault.args[0]], **fault.options)
+            case "remove":
+                self._remove(machines[fault.args[0]])
+            case _:
+                fault_effects.apply(self.network, fault)
+
+    def _crash(self, machine: Machine, reason: str) -> None:
+        if machine.process is not None:
+            machine.process.stop()
+            self._down(machine, reason)
+        elif not self.started:
+            machine.boots = -1  # This makes `_boot` skip it once.
+
+    def _down(self, machine: Machine, reason: str) -> None:
+        """Record the crash of a machine whose process has stopped, and crash its disk."""
+        machine.process = None
+        rng = self.network.stream(f"disk/{machine.id}/{machine.boots}")
+        if isinstance(machine.store, FaultyStore):
+            # It records its damage itself, which belongs after the crash in the trace.
+            self._record("crash", machine.id, data=reason)
+            machine.store.crash(rng)
+        else:
+            survivors = machine.store.crash(rng)
+            if survivors and self.network.traced:
+                # This goes directly to the trace, so that it cannot trigger a fault.
+                self.trace.record(
+                    (self.now, "disk", machine.id, None, None, None, plain(survivors))
+                )
+            self._record("crash", machine.id, data=reason)
+
+        if machine.gate is not None:
+            machine.gate.crash()
+
+    def _restart(self, machine: Machine, wipe: bool = False) -> None:
+        self._crash(machine, "fault")
+        if wipe and (lost_keys := machine.store.wipe()):
+            damage = {"how": "wiped", "disk": plain(dict.fromkeys(lost_keys))}
+            self._record("damage", machine.id, data=damage)
+        if self.started:
+            self._boot(machine)
+        else:
+            machine.boots = 0  # It boots with the others after all.
+
+    def _remove(self, machine: Machine) -> None:
+        self._crash(machine, "removed")
+        machine.removed = True
+        self.ids = tuple(id for id in self.ids if id != machine.id)
+        self._record("remove", machine.id)
 
     def _add(
-        self, id: str, like: str | None = None, peers: Iterable[str] = (), twin: bool = False
+        self, id: str, like: str | None = None, peers: Iterable[str] = (), is_twin: bool = False
     ) -> None:
         like = like or next(iter(self.programs))
         if id in self.network.machines or like not in self.programs:
-            return  # as for a message that a scheduled fault does not find
+            return  # A scheduled fault that no longer fits the run does nothing.
         self.programs[id] = self.programs[like]
         self.ids = (*self.ids, id)
-        self.trace.nodes = (*self.trace.nodes, id)
-        self.trace.joined = (*self.trace.joined, id)
-        if like in self.trace.drawn:
-            self.trace.drawn[id] = self.trace.drawn[like]
-        machine = (
-            self.network.add_twin(id, self.network.machines[like])
-            if twin
-            else self.network.add(id, tuple(peers))
-        )
-        self.network.record(
-            (self.now, "add", id, like, 1 if twin else None, None, list(machine.peers))
-        )
+
+        trace = self.trace
+        trace.nodes = (*trace.nodes, id)
+        trace.joined = (*trace.joined, id)
+        if like in trace.drawn:
+            trace.drawn[id] = trace.drawn[like]
+
+        if is_twin:
+            machine = self.network.add_twin(id, self.network.machines[like])
+        else:
+            machine = self.network.add(id, tuple(peers))
+        twin_flag = 1 if is_twin else None
+        self._record("add", id, peer=like, id=twin_flag, data=list(machine.peers))
         if self.started:
             self._boot(machine)
 
-    def _crash(self, machine: Machine, why: str) -> None:
-        if machine.process is not None:
-            machine.process.stop()
-            self._down(machine, why)
-        elif not self.started:
-            machine.boots = -1
-
-    # --- other runs
+    # --- forks
 
     def fork(
         self,
@@ -420,26 +514,46 @@ class Cluster(FaultInjection, display.Displayable):
         *,
         title: str | None = None,
     ) -> Cluster:
-        """Return a new cluster that has replayed this run up to `at`, and can continue differently
-        from there.
+        """Replay this run up to some point in a new cluster, which can then continue differently.
 
-        at: an event number (int) or virtual seconds (float); by default now. faults: additional
-        faults from then on. title: that of the new cluster. Raises LabkitError if `at` is outside
-        this run, or if the replay differs because the code is not deterministic or a node was
-        modified from outside.
+        Args:
+            at: An event number (int) or virtual seconds (float). By default it is now.
+            faults: Additional faults from then on.
+            title: The title of the new cluster.
+
+        Returns:
+            The new cluster.
+
+        Raises:
+            LabkitError: `at` is outside this run, or the replay differs because the code is not
+                deterministic or a node was modified from outside.
         """
-        other = type(self)(
-            **(self.arguments if title is None else self.arguments | {"title": title})
-        )
-        replay(self, other, at, faults)
-        return other
+        arguments = dict(self.arguments)
+        if title is not None:
+            arguments["title"] = title
+        fork = type(self)(**arguments)
+        replay(self, fork, at, faults)
+        return fork
 
-    # --- clients and watchers
+    def _log_input(self, action: str, *args: Any) -> None:
+        """Log an external input, so that a fork can repeat it at the same point."""
+        entry = Input(
+            started=self.started,
+            time=self.now,
+            steps=self.loop.steps_taken,
+            events=len(self.trace),
+            action=action,
+            args=args,
+        )
+        self.inputs.append(entry)
+
+    # --- clients
 
     def client(self, name: str) -> Client:
         """Return the client `name`, such as "c1", creating it on first use.
 
-        Raises LabkitError for a node's id.
+        Raises:
+            LabkitError: The name is the id of a node.
         """
         if name in self.programs:
             raise LabkitError(
@@ -449,76 +563,98 @@ class Cluster(FaultInjection, display.Displayable):
             self._clients[name] = Client(self, name, self._prepare_request)
         return self._clients[name]
 
+    @property
+    def history(self) -> list[Any]:
+        """All operations of all clients, in the order in which they were invoked."""
+        operations = [
+            operation for client in self._clients.values() for operation in client.operations
+        ]
+        return sorted(operations, key=lambda operation: operation.invoked)
+
     def _prepare_request(self, id: str, to: str, msg: Message, timeout: float | None) -> Any:
         """Log a request of the client `id`. Return its process, which boots on first use."""
         self.check_id(to)
         self._log_input("invoke", id, to, msg, timeout)
         self.start()
+
         machine = self.network.machines.get(id)
         if machine is None:
-            machine = self.network.add(id, (), None, is_client=True)
-            process = _process(self, machine, ClientNode, f"{self.seed}/client/{id}", traced=False)
+            machine = self.network.add(id, peers=(), is_client=True)
+            seed = f"{self.seed}/client/{id}"
+            process = _create_process(self, machine, ClientNode, seed, traced=False)
             machine.run(process)
             with self.loop.running():
                 process.boot()
         return machine.process
 
-    @property
-    def history(self) -> list[Any]:
-        """All operations of all clients, in the order in which they were invoked."""
-        return sorted(
-            (operation for client in self._clients.values() for operation in client.operations),
-            key=lambda operation: operation.invoked,
-        )
+    # --- observing
 
     def up(self, id: str) -> bool:
-        """Whether the node `id` is running, that is, has booted and not crashed since."""
+        """Return whether the node `id` is running, that is, has booted and not crashed since."""
         return self.network.machines[self.check_id(id)].process is not None
 
     def watch(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Call `callback()` after every run and fault. Returns a function that unregisters it."""
+        """Call `callback()` after every run and every fault.
+
+        Returns:
+            A function that unregisters the callback.
+        """
+
+        def unregister() -> None:
+            if callback in self._watchers:
+                self._watchers.remove(callback)
+
         self._watchers.append(callback)
-        return lambda: self._watchers.remove(callback) if callback in self._watchers else None
+        return unregister
 
     def _notify_watchers(self) -> None:
-        """Call the callbacks that were registered with `watch`."""
         self.trace.now = self.now
         for watcher in tuple(self._watchers):
             watcher()
 
     def view(self, *views: str, **options: Any) -> Any:
-        """Show the cluster live, with its controls, in a notebook: `cluster.view()`, or with the
-        views that you name, `cluster.view("cluster", "logs")`.
+        """Show the cluster live in a notebook, with its controls.
 
-        The options are those of `labkit.view.show`.
+        Args:
+            *views: The names of the views, as in `cluster.view("cluster", "logs")`. By default
+                labkit chooses them.
+            **options: The options of `labkit.view.show`.
         """
         from labkit.view import show
 
         return show(self, *views, **options)
 
+    def __repr__(self) -> str:
+        text = f"Cluster of {len(self.ids)} {self.title}, {self.now:g} s, seed {self.seed}"
+        down = [id for id in self.ids if not self.up(id)]
+        if self.started and down:
+            text += f", down: {', '.join(down)}"
+        return f"<{text}>"
+
     # --- ids
 
     def check_id(self, id: Any, clients: bool = False) -> str:
-        """Return `id`. Raises UnknownNode unless it names a node or, if `clients` is true, a
-        client.
+        """Return `id` if it names a member of the cluster.
+
+        Args:
+            id: The id to check.
+            clients: Whether the id of a client is valid too.
+
+        Raises:
+            UnknownNode: There is no such node, or it has been removed.
         """
-        if (id in self.programs and not self.network.machines[id].removed) or (
-            clients and id in self._clients
-        ):
+        is_member = id in self.programs and not self.network.machines[id].removed
+        if is_member or (clients and id in self._clients):
             return id  # type: ignore[no-any-return]
-        why = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
-        also = (
-            ", and a client exists only after cluster.client(...) has been called"
-            if clients
-            else ""
-        )
-        raise UnknownNode(f"{why} this cluster; the nodes are {', '.join(self.ids)}{also}")
+
+        problem = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
+        message = f"{problem} this cluster; the nodes are {', '.join(self.ids)}"
+        if clients:
+            message += ", and a client exists only after cluster.client(...) has been called"
+        raise UnknownNode(message)
 
     def _check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
-        """Raises LabkitError if a node `id` cannot be added.
-
-        expected: the ids of nodes that will be added before it.
-        """
+        """Raise LabkitError if a node `id` cannot be added after those with the `expected` ids."""
         if self.trace.edges is not None:
             raise LabkitError(
                 f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed"
@@ -530,40 +666,34 @@ class Cluster(FaultInjection, display.Displayable):
                 f"{id} cannot join: the name has already been used in this run; choose a new one"
             )
 
-    def __repr__(self) -> str:
-        down = [id for id in self.ids if self.started and not self.up(id)]
-        end = f", down: {', '.join(down)}" if down else ""
-        return f"<Cluster of {len(self.ids)} {self.title}, {self.now:g} s, seed {self.seed}{end}>"
-
 
 def _node_seed(seed: int, machine: Machine) -> str:
-    """Where one boot's random numbers come from.
+    """Return the seed for the random numbers of a machine's current boot.
 
-    A hash, so that a node cannot work out the seed of the whole run.
+    It is a hash, so that a node cannot work out the seed of the whole run.
     """
     return hashlib.sha256(f"{seed}/node/{machine.id}/{machine.boots}".encode()).hexdigest()
 
 
-def _launch(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
-    """Run a node in this process, from its class."""
-    return _process(cluster, machine, cluster.programs[machine.id], seed)
+def _launch_in_this_process(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
+    program = cluster.programs[machine.id]
+    return _create_process(cluster, machine, program, seed, traced=cluster.network.traced)
 
 
-def _process(
-    cluster: Cluster, machine: Machine, program: type[Node], seed: str, traced: bool = True
+def _create_process(
+    cluster: Cluster, machine: Machine, program: type[Node], seed: str, traced: bool
 ) -> Process:
-    network = cluster.network
     return Process(
         program,
         machine.id,
         machine.peers,
         loop=cluster.loop,
-        world=network,
+        world=cluster.network,
         seed=seed,
         boot=machine.boots,
         clock=machine.clock,
         stored=machine.store.durable,
-        traced=traced and network.traced,
+        traced=traced,
         broken=machine.store.broken,
         identity=machine.identity,
     )

@@ -2,20 +2,17 @@
 
 Each operation has an equivalent in `Cluster` and `Node`:
 
-| DistributedSystem | Cluster |
-|---|---|
-| `system.add_node("a", A)` | `Cluster(nodes={"a": A, ...})` |
-| `system.connect("a", "b")` | `Cluster(topology=...)`: an edge; without any, everybody reaches everybody |
-| `system.start()` | `cluster.run(0)`, which boots the nodes, or `cluster.restart` of those that were stopped |
-| `system.run(seconds)` | `cluster.run(seconds)` |
-| `system.stop("a")`, `system.start("a")` | `cluster.crash("a")`, `cluster.restart("a")` |
-| `system.nodes["a"].connections` | `cluster.nodes["a"].peers` |
-| `system.cluster` | the cluster itself: its trace, its view, its faults |
+- `system.add_node("a", A)` is `Cluster(nodes={"a": A, ...})`.
+- `system.connect("a", "b")` is an edge of `Cluster(topology=...)`.
+- `system.start()` is `cluster.run(0)`, and `cluster.restart` for the nodes that were stopped.
+- `system.run(seconds)` is `cluster.run(seconds)`.
+- `system.stop("a")` is `cluster.crash("a")`, and `system.start("a")` is `cluster.restart("a")`.
+- `system.nodes["a"].connections` is `cluster.nodes["a"].peers`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit.cluster.simulation import Cluster
@@ -24,19 +21,26 @@ from labkit.node import Node
 
 
 class DistributedSystem:
-    """A cluster that is built node by node, then started and stopped::
+    """A cluster that is built node by node, then started and stopped.
 
-        system = DistributedSystem(seed=1)
-        system.add_node("a", Greeter)
-        system.add_node("b", Greeter)
-        system.connect("a", "b")
-        system.start()
-        system.run(1.0)
-        system.stop("a")
+    Nodes are ordinary `Node` classes, and `self.connections` lists a node's neighbours. If no nodes
+    are connected, all are. Stopping a node crashes it: it loses its state and keeps its disk.
 
-    The options are those of `Cluster` (seed, latency, faults, ...). Nodes are ordinary `Node`
-    classes, and `self.connections` lists a node's neighbours. Stopping a node crashes it: it loses
-    its state and keeps its disk.
+    Args:
+        **options: The options of `Cluster`, such as `seed`, `latency` and `faults`.
+
+    Example:
+        >>> from labkit import DistributedSystem, Node
+        >>> system = DistributedSystem(seed=1)
+        >>> for id in ("a", "b", "c"):
+        ...     _ = system.add_node(id, Node)
+        >>> system.connect("a", "b")
+        >>> system.start()
+        >>> system.nodes["a"].connections
+        ('b',)
+        >>> system.stop("a")
+        >>> list(system.nodes)
+        ['b', 'c']
     """
 
     def __init__(self, **options: Any):
@@ -46,9 +50,14 @@ class DistributedSystem:
         self._cluster: Cluster | None = None
 
     def add_node(self, id: str, node: type[Node]) -> str:
-        """Add a node and return its id.
+        """Add a node, and return its id.
 
-        Raises LabkitError if the id is taken or the system has started.
+        Args:
+            id: A unique id, such as "a".
+            node: Its class.
+
+        Raises:
+            LabkitError: The id is taken, or the system has started.
         """
         self._check_not_started("add a node")
         if id in self._programs:
@@ -57,9 +66,10 @@ class DistributedSystem:
         return id
 
     def connect(self, a: str, b: str) -> None:
-        """Link the nodes `a` and `b`.
+        """Link the nodes `a` and `b`, in both directions.
 
-        Raises LabkitError if one is unknown, they are equal, or the system started.
+        Raises:
+            LabkitError: A node is unknown, the two are the same, or the system has started.
         """
         self._check_not_started("connect nodes")
         for id in (a, b):
@@ -74,18 +84,19 @@ class DistributedSystem:
 
     @property
     def cluster(self) -> Cluster:
-        """The underlying `Cluster`.
+        """The underlying `Cluster`, with its trace, its view and its faults.
 
         After the first access, no nodes or connections can be added.
         """
         if self._cluster is None:
             options = dict(self._options)
             if self._edges:
-                import networkx as nx
+                import networkx as nx  # here, so that `import labkit` stays fast
 
-                options["topology"] = graph = nx.Graph()
+                graph = nx.Graph()
                 graph.add_nodes_from(self._programs)
                 graph.add_edges_from(self._edges)
+                options["topology"] = graph
             self._cluster = Cluster(nodes=self._programs, **options)
         return self._cluster
 
@@ -95,24 +106,35 @@ class DistributedSystem:
         return self.cluster.nodes
 
     def start(self, id: str | None = None) -> None:
-        """Start the node `id`, or all nodes that are not running. Raises UnknownNode."""
+        """Start the node `id`, or by default all nodes that are not running.
+
+        Raises:
+            UnknownNode: There is no such node.
+        """
         self.cluster.run(0)
-        for each in self.cluster.ids if id is None else [id]:
-            if not self.cluster.up(each):
-                self.cluster.restart(each)
+        for node_id in self._selected(id):
+            if not self.cluster.up(node_id):
+                self.cluster.restart(node_id)
 
     def stop(self, id: str | None = None) -> None:
-        """Crash the node `id`, or all nodes. Raises UnknownNode."""
-        for each in self.cluster.ids if id is None else [id]:
-            self.cluster.crash(each)
+        """Crash the node `id`, or by default all nodes.
+
+        Raises:
+            UnknownNode: There is no such node.
+        """
+        for node_id in self._selected(id):
+            self.cluster.crash(node_id)
 
     def run(self, seconds: float) -> None:
         """Run the system for `seconds` of virtual time."""
         self.cluster.run(seconds)
 
-    def _check_not_started(self, what: str) -> None:
+    def _selected(self, id: str | None) -> Sequence[str]:
+        return self.cluster.ids if id is None else [id]
+
+    def _check_not_started(self, action: str) -> None:
         if self._cluster is not None:
-            raise LabkitError(f"the system has already started: {what} before you start it")
+            raise LabkitError(f"the system has already started: {action} before you start it")
 
     def __repr__(self) -> str:
         return f"<DistributedSystem of {', '.join(self._programs) or 'no nodes yet'}>"

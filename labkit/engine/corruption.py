@@ -4,54 +4,56 @@ from __future__ import annotations
 
 import math
 import random
+import string
 from collections.abc import Iterator
 from typing import Any
 
+from msgspec.structs import asdict
+
 from labkit.message import Message
 
-Path = tuple[Any, ...]
+Path = tuple[Any, ...]  # the field names, indices and keys that lead to a value inside another
 
 
 def alter(value: Any, rng: random.Random) -> Any:
-    """The value with one scalar in it changed to another of the same type; the value itself if
-    there is none.
+    """Return a copy of the value in which one random scalar is changed, but keeps its type.
 
-    Enums, keys of dicts and members of sets stay as they are.
+    Enums, keys of dicts and members of sets are never changed. If there is nothing else, the value
+    is returned as it is.
     """
-    places = list(_scalars(value))
-    if not places:
+    candidates = list(_scalars(value))
+    if not candidates:
         return value
-    path, scalar = rng.choice(places)
-    return _put(value, path, _flip(scalar, rng))
+    path, scalar = rng.choice(candidates)
+    return _replace_at(value, path, _flip(scalar, rng))
 
 
 def mix(old: Any, new: Any, rng: random.Random) -> Any:
-    """Return the result of a torn write: a prefix of the new value followed by the rest of the old
-    one.
+    """Return the result of a torn write: a prefix of the new value, and the rest of the old one.
 
-    Returns None for values that are written atomically, such as numbers.
+    Return None for values that are written atomically, such as numbers.
     """
-    if isinstance(new, Message) and type(old) is type(new):
-        fields = type(new).__struct_fields__
-        cut = rng.randint(0, len(fields))
-        return type(new)(**{f: getattr(new if i < cut else old, f) for i, f in enumerate(fields)})
-    if type(new) is not type(old) or type(new) not in (str, bytes, list, tuple, dict):
+    if type(old) is not type(new):
         return None
+    if isinstance(new, Message):
+        return type(new)(**mix(asdict(old), asdict(new), rng))
+    if type(new) not in (str, bytes, list, tuple, dict):
+        return None
+
     cut = rng.randint(0, len(new))
     if isinstance(new, dict):
-        keys = list(new)
-        written = {key: new[key] for key in keys[:cut]}
+        written = dict(list(new.items())[:cut])
         return old | written
     return new[:cut] + old[cut:]
 
 
 def _scalars(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
+    """Yield every scalar inside a value that `_flip` can change, with its path."""
     kind = type(value)
     if kind in (bool, int, float) or (kind in (str, bytes) and value):
         yield path, value
     elif isinstance(value, Message):
-        for field in kind.__struct_fields__:
-            yield from _scalars(getattr(value, field), (*path, field))
+        yield from _scalars(asdict(value), path)
     elif kind in (list, tuple):
         for index, item in enumerate(value):
             yield from _scalars(item, (*path, index))
@@ -60,35 +62,40 @@ def _scalars(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
             yield from _scalars(item, (*path, key))
 
 
-def _put(value: Any, path: Path, scalar: Any) -> Any:
-    """A copy of the value with another scalar at this place."""
+def _replace_at(value: Any, path: Path, scalar: Any) -> Any:
+    """Return a copy of the value that has `scalar` at `path`."""
     if not path:
         return scalar
-    first = path[0]
-    rest = path[1:]
     if isinstance(value, Message):
-        fields = {field: getattr(value, field) for field in type(value).__struct_fields__}
-        return type(value)(**fields | {first: _put(fields[first], rest, scalar)})
+        return type(value)(**_replace_at(asdict(value), path, scalar))
+
+    key = path[0]
+    new_item = _replace_at(value[key], path[1:], scalar)
     if isinstance(value, dict):
-        return value | {first: _put(value[first], rest, scalar)}
+        return value | {key: new_item}
     items = list(value)
-    items[first] = _put(items[first], rest, scalar)
+    items[key] = new_item
     return tuple(items) if isinstance(value, tuple) else items
 
 
 def _flip(scalar: Any, rng: random.Random) -> Any:
+    """Return a different value of the same type, such as a flipped bit could produce."""
     if isinstance(scalar, bool):
         return not scalar
     if isinstance(scalar, int):
-        return scalar ^ (1 << rng.randrange(max(2, abs(scalar).bit_length())))
+        # Flip one of the low bits that the number uses, so that the result stays plausible.
+        bits = max(2, abs(scalar).bit_length())
+        return scalar ^ (1 << rng.randrange(bits))
     if isinstance(scalar, float):
         if not scalar or not math.isfinite(scalar):
             return 1.0
         return -scalar if rng.random() < 0.5 else scalar * 2
-    place = rng.randrange(len(scalar))
+
+    index = rng.randrange(len(scalar))
+    replacement: Any
     if isinstance(scalar, bytes):
-        return (
-            scalar[:place] + bytes([scalar[place] ^ (1 << rng.randrange(8))]) + scalar[place + 1 :]
-        )
-    letters = [letter for letter in "abcdefghijklmnopqrstuvwxyz" if letter != scalar[place]]
-    return scalar[:place] + rng.choice(letters) + scalar[place + 1 :]
+        replacement = bytes([scalar[index] ^ (1 << rng.randrange(8))])
+    else:
+        other_letters = [letter for letter in string.ascii_lowercase if letter != scalar[index]]
+        replacement = rng.choice(other_letters)
+    return scalar[:index] + replacement + scalar[index + 1 :]

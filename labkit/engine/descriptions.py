@@ -14,7 +14,7 @@ from labkit.message import Message
 if TYPE_CHECKING:
     from labkit.engine.trace import Trace
 
-_LOST = {
+_DROP_REASONS = {
     "loss": "the network dropped it",
     "partition": "a partition blocked it",
     "cut": "the link is cut",
@@ -22,99 +22,135 @@ _LOST = {
     "corrupt": "its checksum did not match",
     "queue": "the queue was full",
 }
-_WAITS = {
+_WAIT_REASONS = {
     "pause": "the node is paused",
     "slow": "the node is busy",
     "disk": "the node is waiting for its disk",
     "clog": "the link is clogged",
     "withhold": "the network withholds it",
 }
-_PLAIN = {
-    "heal": "the partition heals", "pause": "{node} pauses", "resume": "{node} resumes", "note": "{node} notes: {data}",
-    "timer": "{node}'s timer {data} fires", "set": "{node} sets its timer {data}", "cancel": "{node} cancels a timer",
-    "remove": "{node} is removed from the cluster", "info": (
-"{node} does not know the outcome: {data}"
-),
-}  # fmt: skip
-_SET = {"clock": "clock", "slow": "speed", "faulty": "disk"}
+
+# Templates for events whose data is text or absent.
+_TEXT_TEMPLATES = {
+    "heal": "the partition heals",
+    "pause": "{node} pauses",
+    "resume": "{node} resumes",
+    "note": "{node} notes: {data}",
+    "timer": "{node}'s timer {data} fires",
+    "set": "{node} sets its timer {data}",
+    "cancel": "{node} cancels a timer",
+    "remove": "{node} is removed from the cluster",
+    "info": "{node} does not know the outcome: {data}",
+}
+# Templates for events whose data is a message.
+_MESSAGE_TEMPLATES = {
+    "send": "{node} sends {message} to {peer}",
+    "duplicate": "the network duplicates a message to {peer}: {message}",
+    "corrupt": "the network corrupts a message to {peer}: {message}",
+    "invoke": "{node} asks {peer}: {message}",
+    "ok": "{node} receives the reply {message}",
+}
+# Templates for events whose data maps names to new values.
+_SETTINGS_TEMPLATES = {
+    "state": "{node}: {settings}",
+    "disk": "{node} writes to disk: {settings}",
+    "clock": "{node}'s clock: {settings}",
+    "slow": "{node}'s speed: {settings}",
+    "faulty": "{node}'s disk: {settings}",
+}
+
+# With less room than this, `brief` gives the size of a long collection instead of its first items.
+_MIN_LENGTH_FOR_ITEMS = 60
 
 
 def describe(event: Event, trace: Trace | None = None) -> str:
-    """An event in words.
+    """Describe an event in one line.
 
-    With its trace, the words tell which message was delivered, dropped or held.
+    Args:
+        event: The event.
+        trace: Its trace. With it, the text names the message that was delivered, dropped or held.
     """
-    node = event.node
-    peer = event.peer
-    data = event.data
     kind = event.kind
-    if kind in _PLAIN:
-        return _PLAIN[kind].format(node=node, data=data)
-    if kind in ("deliver", "drop", "wait"):
-        message = _message(event, trace)
-        if kind == "deliver":
-            return f"{node} receives {message} from {peer}"
-        if kind == "drop":
-            return f"{message} from {peer} to {node} is lost: {_LOST.get(data, data)}"
-        return f"{message} from {peer} to {node} waits: {_WAITS.get(data, data)}"
-    if kind == "retime":
-        how = "is delivered early" if data == "deliver" else f"is delayed to {event.due:g} s"
-        return f"{_message(event, trace)} from {peer} to {node} {how}"
-    if kind == "send":
-        return f"{node} sends {brief(data)} to {peer}"
-    if kind in ("duplicate", "corrupt"):
-        return (
-            f"the network {'duplicates' if kind == 'duplicate' else 'corrupts'} a message to "
-            f"{peer}: {brief(data)}"
-        )
-    if kind == "start":
-        return f"{node} restarts" if (event.id or 2) > 1 else f"{node} starts"
-    if kind == "crash":
-        return f"{node} crashes" + (" with an error" if data == "error" else "")
-    if kind == "error":
-        return f"{node} fails: {data['error']}"
-    if kind == "add" and event.id:
-        return f"{node} starts as a twin of {peer}"
-    if kind == "add":
-        return f"{node} joins the cluster, and knows {' '.join(data) or 'nobody'}"
-    if kind == "state":
-        return f"{node}: " + _settings(data)
-    if kind == "disk":
-        return f"{node} writes to disk: {_settings(data)}"
-    if kind == "damage":
-        return f"{node}'s disk: {', '.join(map(str, data['disk']))} {data['how']}"
+    if kind in _TEXT_TEMPLATES:
+        return _TEXT_TEMPLATES[kind].format(node=event.node, data=event.data)
+    if kind in _MESSAGE_TEMPLATES:
+        message = brief(event.data)
+        return _MESSAGE_TEMPLATES[kind].format(node=event.node, peer=event.peer, message=message)
+    if kind in _SETTINGS_TEMPLATES:
+        return _SETTINGS_TEMPLATES[kind].format(node=event.node, settings=_settings(event.data))
+    if kind in ("deliver", "drop", "wait", "retime"):
+        return _describe_message_in_transit(event, _message(event, trace))
     if kind == "partition":
-        return "partition: " + sides(data)
+        return f"partition: {sides(event.data)}"
     if kind == "link":
-        return f"link from {node or 'any node'} to {peer or 'any node'}: {_settings(data)}"
-    if kind in _SET:
-        return f"{node}'s {_SET[kind]}: {_settings(data)}"
-    if kind == "invoke":
-        return f"{node} asks {peer}: {brief(data)}"
-    if kind == "ok":
-        return f"{node} receives the reply {brief(data)}"
-    return f"{node} {kind}s"
+        src = event.node or "any node"
+        to = event.peer or "any node"
+        return f"link from {src} to {to}: {_settings(event.data)}"
+    return _describe_node_event(event)
+
+
+def _describe_message_in_transit(event: Event, message: str) -> str:
+    if event.kind == "deliver":
+        return f"{event.node} receives {message} from {event.peer}"
+
+    subject = f"{message} from {event.peer} to {event.node}"
+    reason = event.data
+    if event.kind == "drop":
+        return f"{subject} is lost: {_DROP_REASONS.get(reason, reason)}"
+    if event.kind == "wait":
+        return f"{subject} waits: {_WAIT_REASONS.get(reason, reason)}"
+    if reason == "deliver":
+        return f"{subject} is delivered early"
+    return f"{subject} is delayed to {event.due:g} s"
+
+
+def _describe_node_event(event: Event) -> str:
+    node = event.node
+    data = event.data
+    match event.kind:
+        case "start":
+            is_first_boot = event.id == 1
+            return f"{node} starts" if is_first_boot else f"{node} restarts"
+        case "crash":
+            return f"{node} crashes with an error" if data == "error" else f"{node} crashes"
+        case "error":
+            return f"{node} fails: {data['error']}"
+        case "add" if event.id:
+            return f"{node} starts as a twin of {event.peer}"
+        case "add":
+            return f"{node} joins the cluster, and knows {' '.join(data) or 'nobody'}"
+        case "damage":
+            return f"{node}'s disk: {', '.join(map(str, data['disk']))} {data['how']}"
+        case _:
+            return f"{node} {event.kind}s"
 
 
 def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:
-    """The groups of a partition: "n1 n2 | n3 n4 n5"; a group of more than `most` as their number."""
-    shown = [list(group) for group in groups]
-    return " | ".join(f"{len(ids)} nodes" if len(ids) > most else " ".join(ids) for ids in shown)
+    """Format the groups of a partition, as in "n1 n2 | n3 n4 n5".
+
+    A group of more than `most` nodes is shown by its size.
+    """
+    texts = []
+    for group in groups:
+        ids = list(group)
+        texts.append(f"{len(ids)} nodes" if len(ids) > most else " ".join(ids))
+    return " | ".join(texts)
 
 
 def id_list(ids: Sequence[str], most: int = 6) -> str:
     """Join node ids as "n1, n2", abbreviating a list of more than `most`."""
-    return (
-        ", ".join(ids)
-        if len(ids) <= most
-        else f"{', '.join(ids[: most - 1])} and {len(ids) - most + 1} more"
-    )
+    if len(ids) <= most:
+        return ", ".join(ids)
+    listed = ids[: most - 1]
+    return f"{', '.join(listed)} and {len(ids) - len(listed)} more"
 
 
 def _message(event: Event, trace: Trace | None) -> str:
+    if trace is None:
+        return "a message"
     try:
-        return "a message" if trace is None else brief(trace.message(event))
-    except LabkitError:  # sent before this trace began, or by a process whose trace is another
+        return brief(trace.message(event))
+    except LabkitError:  # It was sent before this trace began, or by a process with its own trace.
         return "a message"
 
 
@@ -123,25 +159,29 @@ def _settings(data: Any) -> str:
 
 
 def brief(value: Any, length: int = 90) -> str:
-    """Format `value` in one line of at most `length` characters: messages as constructor calls,
-    strings unquoted.
+    """Format `value` in one line of at most `length` characters.
+
+    Messages appear as constructor calls, and a string appears without quotes.
     """
-    text = " ".join((value if isinstance(value, str) else _python(value)).split())
+    text = value if isinstance(value, str) else _as_source(value)
+    text = " ".join(text.split())
     if len(text) <= length:
         return text
-    if isinstance(value, list | tuple | set | frozenset) and length < 60:
-        return f"{len(value)} item{'s' * (len(value) != 1)}"
+    if isinstance(value, list | tuple | set | frozenset) and length < _MIN_LENGTH_FOR_ITEMS:
+        return "1 item" if len(value) == 1 else f"{len(value)} items"
     return f"{text[: length - 1]}…"
 
 
-def _python(value: Any) -> str:
-    """As `repr`, and messages of a trace that was read from a file as they were."""
+def _as_source(value: Any) -> str:
+    """Like `repr`, but a message in its plain form also appears as a constructor call."""
     if isinstance(value, Message):
         value = {"$": type(value).__name__, **structs.asdict(value)}
     if isinstance(value, list):
-        return f"[{', '.join(map(_python, value))}]"
+        return f"[{', '.join(map(_as_source, value))}]"
     if isinstance(value, dict) and "$" in value:
-        return f"{value['$']}({', '.join(f'{name}={_python(item)}' for name, item in value.items() if name != '$')})"
+        fields = [f"{name}={_as_source(item)}" for name, item in value.items() if name != "$"]
+        return f"{value['$']}({', '.join(fields)})"
     if isinstance(value, dict):
-        return f"{{{', '.join(f'{key!r}: {_python(item)}' for key, item in value.items())}}}"
+        items = [f"{key!r}: {_as_source(item)}" for key, item in value.items()]
+        return "{" + ", ".join(items) + "}"
     return repr(value)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
@@ -11,13 +11,19 @@ from typing import Any
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 
-Row = list[Any]  # time, kind, node, peer, id, due, data: an event as JSON
+Row = list[Any]  # an event as JSON data: time, kind, node, peer, id, due, data
+
+_MAX_VALUE_LENGTH = 160  # characters of one value in a description
 
 
 @dataclass(frozen=True)
 class Difference:
-    """The event number `seq` at which two runs differ, and that event in each (None: that run has
-    ended).
+    """The first point at which two runs differ.
+
+    Attributes:
+        seq: The number of the event.
+        first: That event in the first run, or None if the run had ended.
+        second: The same for the second run.
     """
 
     seq: int
@@ -26,81 +32,95 @@ class Difference:
 
     @property
     def time(self) -> float:
-        """When it happened, in virtual seconds: the earlier of the two."""
-        return min(row[0] for row in (self.first, self.second) if row is not None)
+        """The time of the earlier of the two events, in virtual seconds."""
+        return min(time for time, *_ in self._rows())
 
     @property
     def nodes(self) -> list[str]:
-        """The nodes that did it."""
-        return sorted({row[2] for row in (self.first, self.second) if row is not None and row[2]})
+        """The nodes at which the two events happened."""
+        return sorted({node for _, _, node, *_ in self._rows() if node})
+
+    def _rows(self) -> list[Row]:
+        return [row for row in (self.first, self.second) if row is not None]
 
     def __str__(self) -> str:
         first = describe(self.first)
         second = describe(self.second)
-        if first == second:  # what differs is too small, or too far on, for a sentence
+        if first == second:  # Rounding or abbreviating has hidden the difference.
             first = json.dumps(self.first)
             second = json.dumps(self.second)
         where = f" on {' and '.join(self.nodes)}" if self.nodes else ""
         return (
-            f"event {self.seq}, at {self.time:.6g} s{where}\n  one run:     {first}\n  the other: "
-            f"  {second}"
+            f"event {self.seq}, at {self.time:.6g} s{where}\n"
+            f"  one run:     {first}\n"
+            f"  the other:   {second}"
         )
 
 
-def rows(trace: Trace) -> Iterable[Row]:
-    """The events of a trace as JSON data."""
-    return (json.loads(json.dumps([*event[1:-1], plain(event.data)])) for event in trace)
+def rows(trace: Trace) -> Iterator[Row]:
+    """Yield the events of a trace as JSON data."""
+    for _, *values, data in trace:
+        # The round trip makes a row equal to one that another process has sent as JSON.
+        yield json.loads(json.dumps([*values, plain(data)]))
 
 
 def first_difference(
     first: Iterable[Row] | Trace, second: Iterable[Row] | Trace
 ) -> Difference | None:
-    """The first event in which two runs differ, or None if there is none."""
-    a, b = (rows(run) if isinstance(run, Trace) else run for run in (first, second))
-    for seq, (one, other) in enumerate(zip_longest(a, b)):
-        if one != other:
-            return Difference(seq, one, other)
+    """Return the first event in which two runs differ, or None if they are equal."""
+    first_rows = rows(first) if isinstance(first, Trace) else first
+    second_rows = rows(second) if isinstance(second, Trace) else second
+    for seq, (first_row, second_row) in enumerate(zip_longest(first_rows, second_rows)):
+        if first_row != second_row:
+            return Difference(seq, first_row, second_row)
     return None
 
 
 def describe(row: Row | None) -> str:
-    """An event in words."""
+    """Describe an event in one line, with the exact times and ids in which runs may differ."""
     if row is None:
         return "the run is over"
     time, kind, node, peer, id, due, data = row
-    what = {
-        "send": lambda: f"{node} sends {_value(data)} to {peer}, to arrive at {due:.6g} s",
-        "duplicate": lambda: (
-            f"the network duplicates {_value(data)} from {node} to {peer}, to arrive at {due:.6g} s"
-        ),
-        "deliver": lambda: f"{node} receives message {id} from {peer}",
-        "drop": lambda: f"message {id} from {peer} to {node} is lost ({data})",
-        "start": lambda: f"{node} starts (boot {id})",
-        "set": lambda: f"{node} sets timer {data} for {due:.6g} s",
-        "cancel": lambda: f"{node} cancels timer {id}",
-        "timer": lambda: f"{node}'s timer {data} fires",
-        "state": lambda: f"{node}'s state becomes {_value(data)}",
-        "disk": lambda: f"{node} writes {_value(data)} to its disk",
-        "note": lambda: f"{node} notes {data!r}",
-        "error": lambda: f"{node} fails with {data['error']} ({data['where']})",
-        "crash": lambda: f"{node} crashes ({data})",
-        "invoke": lambda: f"{node} asks {peer} for {_value(data)}",
-        "ok": lambda: f"{node} gets {_value(data)} from {peer}",
-    }.get(
-        kind,
-        lambda: " ".join(
-            [kind, *(_value(part) for part in (node, peer, data) if part is not None)]
-        ),
-    )
-    return f"{time:.6g} s: {what()}"
+    if kind == "error":
+        text = f"{node} fails with {data['error']} ({data['where']})"
+    elif kind in _TEMPLATES:
+        text = _TEMPLATES[kind].format(
+            node=node, peer=peer, id=id, due=due, data=data, value=_abbreviate(data)
+        )
+    else:
+        details = [_abbreviate(value) for value in (node, peer, data) if value is not None]
+        text = " ".join([kind, *details])
+    return f"{time:.6g} s: {text}"
 
 
-def _value(data: Any, length: int = 160) -> str:
+# The fields are the event's columns. `value` is its data, abbreviated.
+_TEMPLATES = {
+    "send": "{node} sends {value} to {peer}, to arrive at {due:.6g} s",
+    "duplicate": "the network duplicates {value} from {node} to {peer}, to arrive at {due:.6g} s",
+    "deliver": "{node} receives message {id} from {peer}",
+    "drop": "message {id} from {peer} to {node} is lost ({data})",
+    "start": "{node} starts (boot {id})",
+    "set": "{node} sets timer {data} for {due:.6g} s",
+    "cancel": "{node} cancels timer {id}",
+    "timer": "{node}'s timer {data} fires",
+    "state": "{node}'s state becomes {value}",
+    "disk": "{node} writes {value} to its disk",
+    "note": "{node} notes {data!r}",
+    "crash": "{node} crashes ({data})",
+    "invoke": "{node} asks {peer} for {value}",
+    "ok": "{node} gets {value} from {peer}",
+}
+
+
+def _abbreviate(data: Any) -> str:
     if isinstance(data, dict) and "$" in data:
-        fields = ", ".join(f"{name}={_value(value)}" for name, value in data.items() if name != "$")
-        text = f"{data['$']}({fields})"
+        fields = [f"{name}={_abbreviate(value)}" for name, value in data.items() if name != "$"]
+        text = f"{data['$']}({', '.join(fields)})"
     elif isinstance(data, dict):
         text = ", ".join(f"{name} = {value!r}" for name, value in data.items())
     else:
         text = data if isinstance(data, str) else repr(data)
-    return text if len(text) <= length else f"{text[: length - 1]}…"
+
+    if len(text) <= _MAX_VALUE_LENGTH:
+        return text
+    return f"{text[: _MAX_VALUE_LENGTH - 1]}…"

@@ -17,59 +17,64 @@ Write = tuple[Any, Any, bool]  # key, value, deleted
 
 
 class Store:
-    """The contents of a machine's disk: durable data and pending writes.
+    """The contents of a machine's disk, which outlive the machine's processes.
 
-    It outlives the machine's processes.
+    Attributes:
+        full: Whether writes fail for lack of space.
+        broken: The keys whose values can no longer be read.
+        durable: The data that survives a crash.
+        pending: The writes since the last sync.
+        survive: How many of the pending writes survive a crash. If None, the number is random.
     """
 
     full = False
-    broken: tuple[Any, ...] = ()  # keys whose values can no longer be read
+    broken: tuple[Any, ...] = ()
 
     def __init__(self) -> None:
         self.durable: dict[Any, Any] = {}
         self.pending: list[Write] = []
-        # how many of the pending writes a crash leaves; None: chance decides
         self.survive: int | None = None
 
     def write(self, key: Any, value: Any, deleted: bool) -> None:
+        """Add a pending write or deletion."""
         self.pending.append((key, value, deleted))
 
     def boot(self) -> None:
-        """The machine boots, and its node is about to read what is there."""
+        """Prepare for a boot of the machine. A faulty store lets its data rot here."""
 
     def sync(self) -> dict[Any, Any]:
         """Make the pending writes durable.
 
-        Returns what they changed, for the trace (None: deleted).
+        Returns:
+            The changes for the trace: the new value of each key, or None if it was deleted.
         """
-        changed = {}
+        changed: dict[Any, Any] = {}
         for key, value, deleted in self.pending:
-            changed[key] = None if deleted else value
             if deleted:
                 self.durable.pop(key, None)
+                changed[key] = None
             else:
                 self.durable[key] = value
+                changed[key] = value
         self.pending.clear()
         return changed
 
     def wipe(self) -> list[Any]:
-        """Lose all contents. Returns the keys."""
+        """Erase all contents, and return the keys that were lost."""
         keys = list(self.durable)
         self.durable = {}
         self.broken = ()
         return keys
 
     def crash(self, rng: random.Random) -> dict[Any, Any]:
-        """Keep a prefix of the pending writes and lose the rest.
-
-        Returns what they changed, as `sync` does.
-        """
-        if self.pending:
-            del self.pending[
-                rng.randint(0, len(self.pending)) if self.survive is None else self.survive :
-            ]
-            return self.sync()
-        return {}
+        """Keep a prefix of the pending writes and lose the rest. Return changes as `sync` does."""
+        if not self.pending:
+            return {}
+        survivors = self.survive
+        if survivors is None:
+            survivors = rng.randint(0, len(self.pending))
+        del self.pending[survivors:]
+        return self.sync()
 
 
 class Disk(MutableMapping[Any, Any]):
@@ -77,20 +82,33 @@ class Disk(MutableMapping[Any, Any]):
 
     Values are copied on read and on write.
 
-    Every write is durable at once, unless `autosync` is False. Then writes are durable when
-    `sync()` returns, and a crash may lose any suffix of the writes since the last sync.
-
     A faulty disk (`Cluster.disk`) raises OSError: ENOSPC for a write when it is full, EIO for a
     read of corrupt data. A running node reads its own writes from memory, as from a page cache, so
     corruption shows only after a restart.
+
+    Attributes:
+        autosync: If True (the default), every write is durable at once. If False, writes are
+            durable when `sync` returns, and a crash may lose any suffix of the writes since the
+            last sync.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> class Counter(Node):
+        ...     def start(self):
+        ...         self.disk["boots"] = self.disk.get("boots", 0) + 1
+        >>> cluster = Cluster(Counter, size=1)
+        >>> cluster.run(1.0)
+        >>> cluster.restart("n1")
+        >>> cluster.nodes["n1"].disk
+        Disk({'boots': 2})
     """
 
     def __init__(self, process: Process, stored: dict[Any, Any]):
         self._process = process
         self._data = dict(stored)
         self._broken: set[Any] = set()
-        self._prefix = ""  # of the keys, on the disk of a part
-        self._corners: tuple[str, ...] = ()  # the prefixes of the parts' keys
+        self._prefix = ""  # On the disk of a part, all keys are stored with this prefix.
+        self._part_prefixes: tuple[str, ...] = ()  # Keys with these prefixes belong to parts.
         self.autosync = True
 
     def __getitem__(self, key: Any) -> Any:
@@ -98,20 +116,21 @@ class Disk(MutableMapping[Any, Any]):
 
     def __setitem__(self, key: Any, value: Any) -> None:
         if not self._process.traced:
-            # as a trace would: so a log's entries are copied once, however often it is written
+            # Tracing fills the cache of messages in `values` as a side effect. Without that cache,
+            # every write of a log would copy all its entries again.
             values.plain(value)
         value = values.copy(value, f"disk[{key!r}]")
-        self._write(key, value, False)
+        self._write(key, value, deleted=False)
         self._data[key] = value
 
     def __delitem__(self, key: Any) -> None:
         if key not in self._data:
             raise KeyError(key)
-        self._write(key, None, True)
+        self._write(key, None, deleted=True)
         del self._data[key]
 
     def _write(self, key: Any, value: Any, deleted: bool) -> None:
-        if self._corners and isinstance(key, str) and key.startswith(self._corners):
+        if self._part_prefixes and isinstance(key, str) and key.startswith(self._part_prefixes):
             raise LabkitError(f"disk[{key!r}] belongs to a part of this node: choose another key")
         if self._process.alive:
             stored_key = _with_prefix(key, self._prefix) if self._prefix else key
@@ -135,9 +154,7 @@ class Disk(MutableMapping[Any, Any]):
 
 
 class CorruptDisk(Disk):
-    """A disk some of whose values cannot be read: they fail their checksum until they are written
-    anew.
-    """
+    """A disk on which some values fail their checksum until they are rewritten."""
 
     def __init__(self, process: Process, stored: dict[Any, Any], broken: Collection[Any]):
         super().__init__(process, stored | dict.fromkeys(broken))
@@ -157,6 +174,7 @@ class CorruptDisk(Disk):
 
 
 def open_disk(process: Process, stored: dict[Any, Any], broken: Collection[Any]) -> Disk:
+    """Return the disk for a process that boots with this data and these unreadable keys."""
     return CorruptDisk(process, stored, broken) if broken else Disk(process, stored)
 
 
@@ -171,7 +189,7 @@ def split_off_part(disk: Disk, name: str) -> Disk:
             stored[part_key] = disk._data.pop(key)
             if key in disk._broken:
                 broken.append(part_key)
-    disk._corners = (*disk._corners, prefix)
+    disk._part_prefixes = (*disk._part_prefixes, prefix)
 
     part_disk = open_disk(disk._process, stored, broken)
     part_disk._prefix = disk._prefix + prefix

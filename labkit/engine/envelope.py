@@ -8,18 +8,23 @@ from typing import Any, NamedTuple
 class Envelope(NamedTuple):
     """A message in transit from `sender` to `receiver`.
 
-    For speed, the heap of a fault-free run holds bare tuples of the same six values;
-    `Envelope._make` names them.
+    For speed, the heap of a fault-free run holds plain tuples of the same six values.
+    `Envelope._make` converts one.
+
+    Attributes:
+        id: Unique within a run. It is 0 in an exhaustive search, where equal messages are
+            interchangeable.
+        call: The sender's number for its call, if it awaits a reply.
+        reply: The number of the call that this message answers, if any.
     """
 
-    # unique within a run; 0 in an exhaustive search, where equal messages are interchangeable
     id: int
     sender: str
     receiver: str
     message: Any
-    call: int | None = None  # the sender's number for a call that awaits an answer
-    reply: int | None = None  # the number of the call that this message answers
+    call: int | None = None
+    reply: int | None = None
 
-    def carrying(self, message: Any) -> Envelope:
-        """The same envelope with another message."""
-        return Envelope(self.id, self.sender, self.receiver, message, self.call, self.reply)
+    def with_message(self, message: Any) -> Envelope:
+        """Return the same envelope with another message. This is faster than `_replace`."""
+        return Envelope._make((self.id, self.sender, self.receiver, message, self.call, self.reply))

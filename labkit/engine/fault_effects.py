@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from labkit.engine import message_faults
 from labkit.engine.faults import MESSAGE_ACTIONS, Fault
 from labkit.engine.faulty_disk import FaultyStore
-from labkit.engine.links import SCOPE
+from labkit.engine.links import without_scope
 from labkit.engine.values import plain
 
 if TYPE_CHECKING:
@@ -19,14 +19,15 @@ if TYPE_CHECKING:
 
 
 def apply(network: Network, fault: Fault) -> None:
-    """Carry out a fault, and record it."""
+    """Carry out a fault, and record it in the trace."""
     _EFFECTS[fault.action](network, fault)
 
 
 def _partition(network: Network, fault: Fault) -> None:
     groups = [list(group) for group in fault.args]
     one_way = fault.options.get("one_way", False)
-    network.record((network.now, "partition", None, None, 1 if one_way else None, None, groups))
+    one_way_flag = 1 if one_way else None
+    network.record((network.now, "partition", None, None, one_way_flag, None, groups))
     network.links.partition(groups, one_way)
 
 
@@ -36,12 +37,14 @@ def _heal(network: Network, fault: Fault) -> None:
 
 
 def _link(network: Network, fault: Fault) -> None:
-    settings = {name: value for name, value in fault.options.items() if name not in SCOPE}
-    a, b = (*fault.args, None, None)[:2]
-    network.record((network.now, "link", a, b, None, None, plain(fault.options)))
-    network.links.set(a, b, settings, fault.options.get("clients", True))
-    if not fault.options.get("one_way") and (a or b):
-        network.links.set(b, a, settings, fault.options.get("clients", True))
+    src, to = (*fault.args, None, None)[:2]  # A missing end matches every node.
+    network.record((network.now, "link", src, to, None, None, plain(fault.options)))
+
+    settings = without_scope(fault.options)
+    clients = fault.options.get("clients", True)
+    network.links.set(src, to, settings, clients)
+    if (src or to) and not fault.options.get("one_way"):
+        network.links.set(to, src, settings, clients)
 
 
 def _pause(network: Network, fault: Fault) -> None:
@@ -65,20 +68,19 @@ def _slow(network: Network, fault: Fault) -> None:
 
 
 def _clock(network: Network, fault: Fault) -> None:
-    """Set the clock, or change it from what it shows: a jump moves it, a drift only changes how
-    fast it goes.
-    """
+    """Set a clock, or adjust it. A jump moves its reading, and a drift changes only its rate."""
     machine = _machine(network, fault)
     options = fault.options
     clock = machine.clock
     if "jump" in options or "drift" in options:
-        shown = clock.offset + clock.rate * network.now + options.get("jump", 0.0)
+        reading = clock.offset + clock.rate * network.now + options.get("jump", 0.0)
         if "drift" in options:
             clock.rate = 1.0 + options["drift"]
-        clock.offset = shown - clock.rate * network.now
+        clock.offset = reading - clock.rate * network.now
     else:
         clock.offset = float(options.get("offset", 0.0))
         clock.rate = float(options.get("rate", 1.0))
+
     data = {"offset": clock.offset, "rate": clock.rate}
     if "jump" in options:
         data["jump"] = options["jump"]
@@ -88,10 +90,9 @@ def _clock(network: Network, fault: Fault) -> None:
 def _disk(network: Network, fault: Fault) -> None:
     machine = _machine(network, fault)
     network.record((network.now, "faulty", machine.id, None, None, None, plain(fault.options)))
-    store = machine.store
-    if not isinstance(store, FaultyStore):
-        machine.store = store = FaultyStore(network, machine)
-    store.set(fault.options)
+    if not isinstance(machine.store, FaultyStore):
+        machine.store = FaultyStore(network, machine)
+    machine.store.set(fault.options)
 
 
 def _machine(network: Network, fault: Fault) -> Machine:

@@ -3,56 +3,80 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, SupportsIndex, overload
 
 from labkit.display import Displayable
 from labkit.engine import faulty_disk, latency, links
+from labkit.engine.values import is_number
 from labkit.errors import LabkitError
 
-# a seq, or a kind of event, its node (None: any), and how many of them
+# A fault's trigger: the number of an event, or (kind of event, node or None for any, count).
 When = int | tuple[str, str | None, int]
 
-CLOCK = ("offset", "rate", "drift", "jump")
-ADD = ("like", "peers")
-NODE_OPTIONS = {
-    "clock": CLOCK,
-    "disk": tuple(faulty_disk.HEALTHY),
-    "slow": ("seconds",),
-    "add": ADD,
-    "crash": ("within",),
-    "restart": ("wipe",),
-}
 NODE_ACTIONS = (
-    "crash",
-    "restart",
-    "pause",
-    "resume",
-    "slow",
-    "clock",
-    "disk",
-    "add",
-    "remove",
-    "twin",
-)
+    "crash", "restart", "pause", "resume", "slow", "clock", "disk", "add", "remove", "twin",
+)  # fmt: skip
 MESSAGE_ACTIONS = ("drop", "deliver", "delay", "duplicate")
 ACTIONS = (*NODE_ACTIONS, *MESSAGE_ACTIONS, "link", "partition", "heal")
 
+# The kinds of events that can trigger a fault: those of the trace, and "write" for a disk write.
+KINDS = (
+    "write", "start", "send", "duplicate", "corrupt", "retime", "deliver", "drop", "wait", "set",
+    "cancel", "timer", "state", "disk", "damage", "note", "error", "crash", "pause", "resume",
+    "slow", "faulty", "partition", "heal", "link", "clock", "add", "remove", "invoke", "ok", "info",
+)  # fmt: skip
+
+# The names of each action's options. Actions that are not listed have none.
+_OPTIONS: dict[str, tuple[str, ...]] = {
+    "crash": ("within",),
+    "restart": ("wipe",),
+    "slow": ("seconds",),
+    "clock": ("offset", "rate", "drift", "jump"),
+    "disk": tuple(faulty_disk.HEALTHY),
+    "add": ("like", "peers"),
+    "delay": ("seconds",),
+    "duplicate": ("seconds",),
+    "link": (*links.SETTINGS, *links.SCOPE),
+    "partition": ("one_way",),
+}
+_BOOLEAN_OPTIONS = ("one_way", "clients", "wipe")
+
+# Shrinking halves a time or a number only while it is further than this from its target.
+_SHRINK_RESOLUTION = 0.001
+# Halving these options would not give a weaker, valid fault.
+_UNSHRINKABLE_OPTIONS = ("queue", "bandwidth", "burst")
+
 
 class Fault(Displayable):
-    """A fault at a virtual `time`, in seconds.
+    """A fault at a virtual time.
 
-    `action` names a method of `Cluster`, which takes `args` and `options`.
+    It takes effect after all other events at that time. At time 0 it takes effect before the nodes
+    boot.
 
-    It takes effect after all other events at that time; at time 0, before the nodes boot.
+    With `when`, the fault is armed at `time`, and takes effect right after its trigger. A crash
+    that is triggered by the node's own send, write or sync interrupts the handler at that point.
+    A crash with the option `within=seconds` is disarmed after that long.
 
-    With `when`, it is armed at `time` and takes effect right after a trigger: `("deliver", "n2",
-    3)` is the third delivery at n2 (None: at any node), `("write", "n2", 1)` the next write to its
-    disk, and `120` the event with that number. A crash that is triggered by the node's own send,
-    write or sync interrupts the handler at that point. A crash with `within=seconds` is disarmed
-    after that long.
+    Args:
+        time: Virtual seconds since the start of the run.
+        action: The name of a method of `Cluster`, such as "crash" or "partition".
+        *args: The positional arguments of that method.
+        when: The trigger. `("deliver", "n2", 3)` is the third delivery at n2, and None in place of
+            the node matches any. `("write", "n2", 1)` is the next write to its disk. `120` is the
+            event with that number.
+        **options: The keyword arguments of that method.
 
-    Raises LabkitError if the arguments are invalid.
+    Raises:
+        LabkitError: An argument is invalid.
+
+    Example:
+        >>> from labkit import Cluster, Fault, Node
+        >>> cluster = Cluster(Node, size=3, faults=[Fault(1.0, "crash", "n2")])
+        >>> cluster.run(2.0)
+        >>> cluster.up("n2")
+        False
     """
 
     __slots__ = ("action", "args", "options", "time", "when")
@@ -60,29 +84,30 @@ class Fault(Displayable):
     def __init__(
         self, time: float, action: str, *args: Any, when: When | None = None, **options: Any
     ):
-        if action not in ACTIONS:
-            raise LabkitError(f"unknown fault {action!r}; the faults are {', '.join(ACTIONS)}")
-        if not (_is_number(time) and 0 <= time < float("inf")):
+        _check_action(action)
+        if not _is_duration(time):
             raise LabkitError(
                 f"a fault's time must be a non-negative number of virtual seconds, not {time!r}"
             )
         self.time = float(time)
         self.action = action
-        self.when = _check_when(when)
-        self.args = tuple(_plain(arg) for arg in args)
-        self.options = {name: _plain(value) for name, value in options.items()}
-        _check(action, self.args, self.options)
+        self.when = _parse_trigger(when)
+        self.args = tuple(_as_in_json(arg) for arg in args)
+        self.options = {name: _as_in_json(value) for name, value in options.items()}
+        _check_arguments(action, self.args, self.options)
+        _check_option_names(action, self.options)
+        _check_option_values(action, self.args, self.options)
 
     @property
     def count(self) -> int:
-        """How many occurrences of its trigger it waits for."""
+        """How many occurrences of its trigger the fault waits for."""
         return self.when[2] if isinstance(self.when, tuple) else 1
 
     @property
     def nodes(self) -> list[str]:
-        """The nodes that it targets.
+        """The nodes that the fault targets.
 
-        Empty for link and message faults, whose endpoints may be clients.
+        The list is empty for link and message faults, whose endpoints may be clients.
         """
         if self.action == "partition":
             return [id for group in self.args for id in group]
@@ -90,39 +115,39 @@ class Fault(Displayable):
 
     @property
     def creates(self) -> str | None:
-        """The id of the node that it adds, if any.
+        """The id of the node that the fault adds, if any.
 
         A twin has the id of its original with a prime: n1'.
         """
-        return (
-            f"{self.args[0]}'"
-            if self.action == "twin"
-            else self.args[0]
-            if self.action == "add"
-            else None
-        )
+        if self.action == "twin":
+            return f"{self.args[0]}'"
+        if self.action == "add":
+            return self.args[0]
+        return None
 
     def waits_for(self, seq: int, kind: str, node: str | None) -> bool:
-        """Whether the event with the number `seq`, of this `kind` and at this `node`, matches its
-        trigger.
+        """Return whether an event matches the fault's trigger.
+
+        Args:
+            seq: The event's number in the trace.
+            kind: The event's kind.
+            node: The node at which it happened.
         """
         if isinstance(self.when, tuple):
-            return kind == self.when[0] and self.when[1] in (None, node)
+            trigger_kind, trigger_node, _ = self.when
+            return kind == trigger_kind and trigger_node in (None, node)
         return self.when is not None and seq >= self.when
 
     def at(self, time: float) -> Fault:
-        """The same fault at another time."""
+        """Return the same fault at another `time`."""
         return Fault(time, self.action, *self.args, when=self.when, **self.options)
 
     def __repr__(self) -> str:
-        options = ({} if self.when is None else {"when": self.when}) | self.options
-        parts = [
-            repr(self.time),
-            repr(self.action),
-            *map(repr, self.args),
-            *(f"{k}={v!r}" for k, v in options.items()),
-        ]
-        return f"Fault({', '.join(parts)})"
+        arguments = [repr(value) for value in (self.time, self.action, *self.args)]
+        if self.when is not None:
+            arguments.append(f"when={self.when!r}")
+        arguments += [f"{name}={value!r}" for name, value in self.options.items()]
+        return f"Fault({', '.join(arguments)})"
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Fault) and repr(self) == repr(other)
@@ -132,10 +157,24 @@ class Fault(Displayable):
 
 
 class Faults(Displayable, list[Fault]):
-    """A list of `faults`, sorted by time.
+    """A list of faults, sorted by time.
 
-    `print(faults)` gives Python source, and `a + b` merges two lists. Raises LabkitError if an item
-    is not a `Fault`.
+    `print(faults)` gives Python source, and `a + b` merges two lists.
+
+    Args:
+        faults: The faults, in any order.
+
+    Raises:
+        LabkitError: An item is not a `Fault`.
+
+    Example:
+        >>> from labkit import Fault, Faults
+        >>> faults = Faults([Fault(2.0, "restart", "n1"), Fault(1.0, "crash", "n1")])
+        >>> print(faults.shift(0.5))
+        Faults([
+            Fault(1.5, 'crash', 'n1'),
+            Fault(2.5, 'restart', 'n1'),
+        ])
     """
 
     def __init__(self, faults: Iterable[Fault] = ()):
@@ -155,10 +194,8 @@ class Faults(Displayable, list[Fault]):
 
     __str__ = __repr__
 
-    # --- to combine
-
     def __add__(self, other: Any) -> Faults:  # type: ignore[override]
-        """Both, in the order of their times; at the same time, these before the others."""
+        """Merge two lists by time. Among equal times, the faults of this list come first."""
         return Faults([*self, *other])
 
     @overload
@@ -166,65 +203,68 @@ class Faults(Displayable, list[Fault]):
     @overload
     def __getitem__(self, index: slice) -> Faults: ...
     def __getitem__(self, index: SupportsIndex | slice) -> Fault | Faults:
-        return (
-            Faults(super().__getitem__(index))
-            if isinstance(index, slice)
-            else super().__getitem__(index)
-        )
+        if isinstance(index, slice):
+            return Faults(super().__getitem__(index))
+        return super().__getitem__(index)
 
     def shift(self, seconds: float) -> Faults:
-        """The same faults `seconds` of virtual time later, or earlier if that is negative (but not
-        before 0).
+        """Return the same faults at later or earlier times.
+
+        Args:
+            seconds: The virtual seconds to add. If it is negative, no time goes below 0.
         """
         return Faults(fault.at(max(0.0, fault.time + seconds)) for fault in self)
 
     def only(self, *actions: str, where: Callable[[Fault], bool] = lambda fault: True) -> Faults:
-        """The faults with these `actions` (none: any) that satisfy `where`.
+        """Return a selection of the faults.
 
-        Raises LabkitError for an unknown one.
+        Args:
+            *actions: The actions to keep. By default all are kept.
+            where: A further condition that a fault must satisfy.
+
+        Raises:
+            LabkitError: An action is unknown.
         """
         for action in actions:
-            if action not in ACTIONS:
-                raise LabkitError(f"unknown fault {action!r}; the faults are {', '.join(ACTIONS)}")
-        return Faults(
-            fault for fault in self if (not actions or fault.action in actions) and where(fault)
-        )
+            _check_action(action)
+        wanted = actions or ACTIONS
+        return Faults(fault for fault in self if fault.action in wanted and where(fault))
 
     def smaller(self) -> Iterator[Faults]:
-        """Yield simpler lists for shrinking, the most aggressive first: without large chunks
-        (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", TSE 2002),
-        without single faults, then with one fault earlier or weaker.
-        """
-        size = len(self)
-        part = size
-        while part:
-            for start in range(0, size, part):
-                yield Faults([*self[:start], *self[start + part :]])
-            part //= 2
-        for place, fault in enumerate(self):
-            for other in _weaker(fault, self[place - 1].time if place else 0.0):
-                yield Faults([*self[:place], other, *self[place + 1 :]])
+        """Yield simpler lists for shrinking, the most aggressive first.
 
-    # --- to keep
+        The first ones lack a chunk of faults, and the chunks halve down to single faults (Zeller
+        and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", TSE 2002). In the
+        others, one fault is earlier or weaker.
+        """
+        chunk_size = len(self)
+        while chunk_size:
+            for start in range(0, len(self), chunk_size):
+                yield Faults([*self[:start], *self[start + chunk_size :]])
+            chunk_size //= 2
+
+        previous_time = 0.0
+        for index, fault in enumerate(self):
+            for simpler in _simpler_variants(fault, previous_time):
+                yield Faults([*self[:index], simpler, *self[index + 1 :]])
+            previous_time = fault.time
 
     def to_json(self) -> str:
-        """JSON: a list of [time, action, arguments, options], where `when` is among the options."""
-        rows = [
-            [
-                fault.time,
-                fault.action,
-                list(fault.args),
-                fault.options | ({} if fault.when is None else {"when": fault.when}),
-            ]
-            for fault in self
-        ]
+        """Return a JSON list of [time, action, arguments, options], with `when` as an option."""
+        rows = []
+        for fault in self:
+            options = dict(fault.options)
+            if fault.when is not None:
+                options["when"] = fault.when
+            rows.append([fault.time, fault.action, list(fault.args), options])
         return json.dumps(rows, default=latency.to_json)
 
     @classmethod
     def from_json(cls, text: str) -> Faults:
         """Parse the `text` that `to_json` returned.
 
-        Raises LabkitError if it is not a list of faults.
+        Raises:
+            LabkitError: The text is not a list of faults.
         """
         try:
             rows = json.loads(text, object_hook=latency.from_json)
@@ -235,96 +275,115 @@ class Faults(Displayable, list[Fault]):
             raise LabkitError(f"this is not a JSON list of faults: {error}") from error
 
 
-def _weaker(fault: Fault, before: float) -> Iterator[Fault]:
-    """The same fault a little simpler: sooner, and with each number halfway to none."""
-    if fault.time - before > 0.001:
-        yield fault.at(round((fault.time + before) / 2, 3))
+def _simpler_variants(fault: Fault, previous_time: float) -> Iterator[Fault]:
+    """Yield the fault with its time, one numeric option or its trigger's count halved.
+
+    The time moves towards that of the previous fault, and an option towards its harmless value.
+    """
+    if fault.time - previous_time > _SHRINK_RESOLUTION:
+        yield fault.at(round((fault.time + previous_time) / 2, 3))
+
     for name, value in fault.options.items():
-        if _is_number(value) and value and name not in ("queue", "bandwidth", "burst"):
-            rest = 1.0 if name == "rate" else 0.0
-            if abs(value - rest) > 0.001:
-                options = fault.options | {name: round((value + rest) / 2, 4)}
-                yield Fault(fault.time, fault.action, *fault.args, when=fault.when, **options)
-    if isinstance(fault.when, tuple) and fault.when[2] > 1:
-        fewer = (*fault.when[:2], fault.when[2] // 2)
-        yield Fault(fault.time, fault.action, *fault.args, when=fewer, **fault.options)
+        if not is_number(value) or value == 0 or name in _UNSHRINKABLE_OPTIONS:
+            continue
+        harmless = 1.0 if name == "rate" else 0.0
+        if abs(value - harmless) > _SHRINK_RESOLUTION:
+            options = fault.options | {name: round((value + harmless) / 2, 4)}
+            yield Fault(fault.time, fault.action, *fault.args, when=fault.when, **options)
+
+    if isinstance(fault.when, tuple) and fault.count > 1:
+        kind, node, count = fault.when
+        earlier_trigger = (kind, node, count // 2)
+        yield Fault(fault.time, fault.action, *fault.args, when=earlier_trigger, **fault.options)
 
 
-# --- what makes a fault
+def _as_in_json(value: Any) -> Any:
+    """Convert a tuple or a set to a list, so that a fault stays equal when saved and loaded."""
+    if isinstance(value, set | frozenset):
+        return sorted(value)
+    return list(value) if isinstance(value, tuple) else value
 
 
-def _check(action: str, args: tuple[Any, ...], options: dict[str, Any]) -> None:
-    """Raises LabkitError if these are no arguments of this action."""
-    known: tuple[str, ...] = ()
+# --- validation: each `_check` function raises LabkitError for an invalid argument
+
+
+def _check_action(action: str) -> None:
+    if action not in ACTIONS:
+        raise LabkitError(f"unknown fault {action!r}; the faults are {', '.join(ACTIONS)}")
+
+
+def _check_arguments(action: str, args: tuple[Any, ...], options: dict[str, Any]) -> None:
     if action in NODE_ACTIONS:
         if len(args) != 1 or not isinstance(args[0], str):
             raise LabkitError(
                 f"{action} takes the id of one node, as in Fault(1.0, {action!r}, 'n1'), not {args}"
             )
-        known = NODE_OPTIONS.get(action, ())
     elif action == "partition":
-        known = ("one_way",)
         _check_groups(args, options.get("one_way", False))
     elif action == "link":
-        known = (*links.SETTINGS, *links.SCOPE)
-        if len(args) > 2 or not all(arg is None or isinstance(arg, str) for arg in args):
+        if len(args) > 2 or not all(isinstance(arg, str | None) for arg in args):
             raise LabkitError(f"link takes zero, one or two node ids, not {args}")
-        links.check_settings(
-            {name: value for name, value in options.items() if name not in links.SCOPE}
-        )
+        links.check_settings(links.without_scope(options))
     elif action in MESSAGE_ACTIONS:
-        known = ("seconds",) if action in ("delay", "duplicate") else ()
-        _check_message(action, args, options)
+        _check_message_fault(action, args, options.get("seconds"))
     elif args:
         raise LabkitError(f"{action} takes no arguments, not {args}")
+
+
+def _check_option_names(action: str, options: dict[str, Any]) -> None:
+    known = _OPTIONS.get(action, ())
     for name in options:
         if name not in known:
-            takes = f"it has {', '.join(known)}" if known else "it has none"
-            raise LabkitError(f"{action} has no option {name!r}; {takes}")
-        if name in ("one_way", "clients", "wipe") and not isinstance(options[name], bool):
-            raise LabkitError(f"{name}={options[name]!r}: pass True or False")
-    if not _is_number(options.get("within", 0)):
-        raise LabkitError(f"within={options['within']!r}: pass a number of virtual seconds")
+            known_names = ", ".join(known) or "none"
+            raise LabkitError(f"{action} has no option {name!r}; it has {known_names}")
+
+
+def _check_option_values(action: str, args: tuple[Any, ...], options: dict[str, Any]) -> None:
+    for name, value in options.items():
+        if name in _BOOLEAN_OPTIONS and not isinstance(value, bool):
+            raise LabkitError(f"{name}={value!r}: pass True or False")
+        if name == "within" and not is_number(value):
+            raise LabkitError(f"within={value!r}: pass a number of virtual seconds")
+
     if action == "disk":
         faulty_disk.check_settings(options)
-    if action == "slow" and options.get("seconds") is not None:
+    elif action == "slow" and options.get("seconds") is not None:
         latency.check(options["seconds"], "seconds")
-    if action == "clock":
+    elif action == "clock":
         _check_clock(options)
-    if action == "add":
+    elif action == "add":
         _check_new_node(args[0], **options)
 
 
-def _check_message(action: str, args: tuple[Any, ...], options: dict[str, Any]) -> None:
-    sender, receiver, kind, number = (*args, *(None, None, None, 1)[len(args) :])[:4]
-    named = (
-        isinstance(sender, str)
-        and isinstance(receiver, str)
-        and (kind is None or isinstance(kind, str))
-    )
-    if (
-        len(args) > 4
-        or not named
-        or not isinstance(number, int)
-        or isinstance(number, bool)
-        or number < 1
-    ):
+def _check_message_fault(action: str, args: tuple[Any, ...], seconds: Any) -> None:
+    if len(args) > 4 or not _identifies_a_message(*args):
         raise LabkitError(
             f"{action} takes a sender, a receiver, the message type and the message's position "
             f"among those in flight (1 is the oldest), as in Fault(1.0, {action!r}, 'n1', 'n2', "
             f"'Vote', 1), not {args}"
         )
-    seconds = options.get("seconds")
     if seconds is None and action == "delay":
         raise LabkitError(
             "delay needs the option seconds=, as in Fault(1.0, 'delay', 'n1', 'n2', seconds=0.5)"
         )
-    if seconds is not None and not (_is_number(seconds) and 0 <= seconds < float("inf")):
+    if seconds is not None and not _is_duration(seconds):
         raise LabkitError(f"seconds={seconds!r}: pass a non-negative number of virtual seconds")
 
 
+def _identifies_a_message(
+    sender: Any = None, receiver: Any = None, kind: Any = None, number: Any = 1
+) -> bool:
+    return (
+        isinstance(sender, str)
+        and isinstance(receiver, str)
+        and isinstance(kind, str | None)
+        and _is_integer(number)
+        and number >= 1
+    )
+
+
 def _check_groups(groups: tuple[Any, ...], one_way: Any) -> None:
-    if not groups or not all(isinstance(group, list) for group in groups) or not any(groups):
+    if not all(isinstance(group, list) for group in groups) or not any(groups):
         raise LabkitError('partition() needs groups of node ids: partition({"n1", "n2"}, {"n3"})')
     if one_way and len(groups) < 2:
         raise LabkitError(f"a one-way partition needs two groups: {groups}")
@@ -336,14 +395,13 @@ def _check_groups(groups: tuple[Any, ...], one_way: Any) -> None:
 def _check_new_node(id: str, like: Any = None, peers: Any = None) -> None:
     if not id:
         raise LabkitError("a node id must be a non-empty string, such as 'n4'")
-    if not (like is None or isinstance(like, str)):
+    if not isinstance(like, str | None):
         raise LabkitError(
             f"like={like!r}: pass the id of the node whose program the new one runs, as in "
             "like='n1'"
         )
-    if peers is not None and not (
-        isinstance(peers, list) and all(isinstance(peer, str) for peer in peers)
-    ):
+    is_list_of_ids = isinstance(peers, list) and all(isinstance(peer, str) for peer in peers)
+    if peers is not None and not is_list_of_ids:
         raise LabkitError(
             f"peers={peers!r}: pass the ids of the nodes that {id} should know, as in peers=['n1']"
         )
@@ -351,35 +409,32 @@ def _check_new_node(id: str, like: Any = None, peers: Any = None) -> None:
 
 def _check_clock(options: dict[str, Any]) -> None:
     for name, value in options.items():
-        if not (_is_number(value) and abs(value) < float("inf")):
+        if not (is_number(value) and abs(value) < math.inf):
             raise LabkitError(f"{name}={value!r}: pass a number")
-    if not options.get("rate", 1.0) > 0:
+    if options.get("rate", 1.0) <= 0:
         raise LabkitError(
             f"rate={options['rate']!r}: a clock's rate must be positive (1.0 is accurate, 1.01 "
             "gains 1%)"
         )
-    if not options.get("drift", 0.0) > -1:
+    if options.get("drift", 0.0) <= -1:
         raise LabkitError(
             f"drift={options['drift']!r}: a clock's drift must be greater than -1 (0.01 gains 1%, "
             "-0.01 loses 1%)"
         )
-    if {"drift", "jump"} & options.keys() and {"offset", "rate"} & options.keys():
+    sets_clock = "offset" in options or "rate" in options
+    adjusts_clock = "jump" in options or "drift" in options
+    if sets_clock and adjusts_clock:
         raise LabkitError(
             "either set a clock (offset, rate) or adjust it (jump, drift), but not both at once"
         )
 
 
-def _check_when(when: Any) -> When | None:
-    if when is None or (isinstance(when, int) and not isinstance(when, bool) and when >= 0):
+def _parse_trigger(when: Any) -> When | None:
+    """Return a fault's `when` in its standard form. Raise LabkitError if it is invalid."""
+    if when is None or (_is_integer(when) and when >= 0):
         return when
-    if isinstance(when, tuple | list) and len(when) == 3:
-        kind, node, count = when
-        if (
-            isinstance(kind, str)
-            and (node is None or isinstance(node, str))
-            and isinstance(count, int)
-            and count > 0
-        ):
+    match when:
+        case (str() as kind, str() | None as node, int() as count) if count > 0:
             if kind not in KINDS:
                 raise LabkitError(
                     f"when={when!r}: unknown event kind {kind!r}; the kinds are {', '.join(KINDS)}"
@@ -391,19 +446,9 @@ def _check_when(when: Any) -> When | None:
     )
 
 
-KINDS = (
-    "write", "start", "send", "duplicate", "corrupt", "retime", "deliver", "drop", "wait", "set", "cancel",
-    "timer", "state", "disk", "damage", "note", "error", "crash", "pause", "resume", "slow", "faulty",
-    "partition", "heal", "link", "clock", "add", "remove", "invoke", "ok", "info",
-)  # fmt: skip
+def _is_integer(value: Any) -> bool:
+    return isinstance(value, int) and not isinstance(value, bool)
 
 
-def _plain(value: Any) -> Any:
-    """Lists for tuples and, in order, for sets, so that a fault is equal to what JSON keeps of it."""
-    if isinstance(value, set | frozenset):
-        return sorted(value)
-    return list(value) if isinstance(value, tuple) else value
-
-
-def _is_number(value: Any) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool)
+def _is_duration(value: Any) -> bool:
+    return is_number(value) and 0 <= value < math.inf

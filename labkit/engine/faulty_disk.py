@@ -1,8 +1,8 @@
-"""Disks that are slow, full or faulty, after what is known of real ones (Pillai et al., "All File
-Systems Are Not Created Equal", OSDI 2014; Bairavasundaram et al., "An Analysis of Data Corruption
-in the Storage Stack", FAST 2008).
+"""Disks that are slow, full or faulty.
 
-Every fault of every disk draws from a stream of its own.
+The faults follow studies of real storage (Pillai et al., "All File Systems Are Not Created Equal",
+OSDI 2014; Bairavasundaram et al., "An Analysis of Data Corruption in the Storage Stack", FAST
+2008). Each kind of fault on each disk has its own random stream.
 """
 
 from __future__ import annotations
@@ -15,12 +15,13 @@ from typing import TYPE_CHECKING, Any
 from labkit.engine import latency
 from labkit.engine.corruption import alter, mix
 from labkit.engine.disk import Store, Write
-from labkit.engine.values import plain
+from labkit.engine.values import is_number, plain
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
     from labkit.engine.network import Machine, Network
 
+# The settings of a disk without faults. `Cluster.disk` explains them.
 HEALTHY: dict[str, Any] = {
     "latency": None,
     "full": False,
@@ -35,7 +36,7 @@ SURVIVE = ("prefix", "subset", "none")
 
 
 def check_settings(settings: dict[str, Any]) -> None:
-    """Raises LabkitError if a disk setting is unknown or out of range."""
+    """Raise LabkitError if a disk setting is unknown or out of range."""
     for name, value in settings.items():
         if name not in HEALTHY:
             raise LabkitError(f"a disk has no setting {name!r}; it has {', '.join(HEALTHY)}")
@@ -48,16 +49,15 @@ def check_settings(settings: dict[str, Any]) -> None:
         elif name == "survive":
             if value not in SURVIVE:
                 raise LabkitError(f"survive={value!r}: pass one of {', '.join(map(repr, SURVIVE))}")
-        elif not (
-            isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value <= 1
-        ):
+        elif not (is_number(value) and 0 <= value <= 1):
             raise LabkitError(f"{name}={value!r}: pass a probability between 0 and 1")
 
 
 class FaultyStore(Store):
-    """A slow or faulty store.
+    """A slow or faulty store, which takes over the contents of the machine's healthy one.
 
-    A running node's reads are unaffected: corruption shows after a restart.
+    It records its changes in the trace itself, so `sync` and `crash` return none. A running node's
+    reads are unaffected: corruption shows after a restart.
     """
 
     def __init__(self, network: Network, machine: Machine):
@@ -66,29 +66,33 @@ class FaultyStore(Store):
         self._machine = machine
         self.durable = machine.store.durable
         self.pending = machine.store.pending
-        self.broken: tuple[Any, ...] = ()
         self._settings = dict(HEALTHY)
         self._streams: dict[str, random.Random] = {}
-        self._sample: Callable[[], float] | None = None
-        # writes that a slow disk is busy with, a list for each sync
-        self._landing: list[list[Write]] = []
+        self._sample_latency: Callable[[], float] | None = None
+        self._syncs_in_progress: list[list[Write]] = []  # the writes of each unfinished sync
 
     def set(self, settings: dict[str, Any]) -> None:
+        """Change the given settings, and keep the others."""
         self._settings |= settings
         self.full = self._settings["full"]
-        if "latency" in settings:
-            slow = settings["latency"]
-            self._sample = None if slow is None else latency.sampler(slow, self._stream("latency"))
+        if "latency" not in settings:
+            return
+        if settings["latency"] is None:
+            self._sample_latency = None
+        else:
+            self._sample_latency = latency.sampler(settings["latency"], self._stream("latency"))
 
     def _stream(self, fault: str) -> random.Random:
         if fault not in self._streams:
             self._streams[fault] = self._network.stream(f"disk/{self._machine.id}/{fault}")
         return self._streams[fault]
 
-    def _happens(self, fault: str) -> bool:
-        return bool(self._settings[fault]) and self._stream(fault).random() < self._settings[fault]
+    def _occurs(self, fault: str) -> bool:
+        """Decide at random whether a fault occurs, with the probability of its setting."""
+        probability = self._settings[fault]
+        return probability > 0 and self._stream(fault).random() < probability
 
-    # --- what a node does
+    # --- writing
 
     def write(self, key: Any, value: Any, deleted: bool) -> None:
         if self.full and not deleted:
@@ -96,44 +100,39 @@ class FaultyStore(Store):
         super().write(key, value, deleted)
 
     def sync(self) -> dict[Any, Any]:
-        """Make the pending writes durable; a slow disk blocks its node for as long as that takes."""
+        """Make the pending writes durable. A slow disk blocks its node until that is done."""
         if not self.pending:
             return {}
-        writes = self.pending[:]
+        writes = self.pending.copy()
         self.pending.clear()
-        if self._sample is None:
-            self._land(writes)
+        if self._sample_latency is None:
+            self._commit(writes)
         else:
-            self._landing.append(writes)
-            until = self._network.gate(self._machine).block(self._sample())
-            self._network.loop.push(until, self._landed, writes)
-        return {}  # this store records by itself what became durable
+            self._syncs_in_progress.append(writes)
+            done_at = self._network.gate(self._machine).block(self._sample_latency())
+            self._network.loop.push(done_at, self._finish_sync, writes)
+        return {}
 
-    def _landed(self, writes: list[Write]) -> None:
-        if any(writes is landing for landing in self._landing):  # else the node crashed before
-            self._landing = [landing for landing in self._landing if landing is not writes]
-            self._land(writes)
+    def _finish_sync(self, writes: list[Write]) -> None:
+        """Complete a slow sync, unless a crash has interrupted it."""
+        others = [batch for batch in self._syncs_in_progress if batch is not writes]
+        if len(others) < len(self._syncs_in_progress):
+            self._syncs_in_progress = others
+            self._commit(writes)
 
-    def _land(self, writes: list[Write]) -> None:
-        """The writes reach the disk: all of them, if the disk is to be believed."""
-        believed = {key: None if deleted else value for key, value, deleted in writes}
-        self._network.record(
-            (self._network.now, "disk", self._machine.id, None, None, None, plain(believed))
-        )
+    def _commit(self, writes: list[Write]) -> None:
+        """Report all writes as durable, although some may be lost or misdirected."""
+        reported = {key: None if deleted else value for key, value, deleted in writes}
+        self._record("disk", plain(reported))
         for key, value, deleted in writes:
-            if self._happens("lost"):
-                self._record_corruption("lost", key)
-            elif not deleted and self._happens("misdirect"):
-                others = [other for other in self.durable if other != key]
-                if others:
-                    victim = self._stream("misdirect").choice(others)
-                    self._record_corruption("lost", key)
-                    self._put("misdirected", victim, value)
+            if self._occurs("lost"):
+                self._record_damage("lost", key)
+            elif not deleted and self._occurs("misdirect"):
+                self._misdirect(key, value)
             else:
-                self._apply((key, value, deleted))
+                self._apply(key, value, deleted)
 
-    def _apply(self, write: Write) -> None:
-        key, value, deleted = write
+    def _apply(self, key: Any, value: Any, deleted: bool) -> None:
         self.broken = tuple(other for other in self.broken if other != key)
         if deleted:
             self.durable.pop(key, None)
@@ -143,58 +142,73 @@ class FaultyStore(Store):
     # --- damage
 
     def crash(self, rng: random.Random) -> dict[Any, Any]:
-        """Of the writes that were not durable yet, some survive; the first that does not may be
-        torn.
-        """
-        writes = [write for landing in self._landing for write in landing] + self.pending
-        self._landing = []
-        self.pending[:] = []
+        """Keep some of the writes that are not durable yet. The first lost one may be torn."""
+        writes = [write for batch in self._syncs_in_progress for write in batch] + self.pending
+        self._syncs_in_progress = []
+        self.pending.clear()
         if not writes:
             return {}
-        how = self._settings["survive"]
-        if how == "subset":
-            survives = [rng.random() < 0.5 for _ in writes]
-        else:
-            some = rng.randint(0, len(writes))
-            survives = [place < some and how == "prefix" for place in range(len(writes))]
-        torn = survives.index(False) if False in survives and self._happens("torn") else None
-        for place, write in enumerate(writes):
-            key, value, deleted = write
-            if survives[place]:
-                self._apply(write)
-            elif place == torn and not deleted:
+
+        survives = self._choose_survivors(len(writes), rng)
+        torn_index = None
+        if not all(survives) and self._occurs("torn"):
+            torn_index = survives.index(False)
+
+        for index, (key, value, deleted) in enumerate(writes):
+            if survives[index]:
+                self._apply(key, value, deleted)
+            elif index == torn_index and not deleted:
                 self._tear(key, value)
         return {}
 
-    def _tear(self, key: Any, value: Any) -> None:
-        if self._settings["checksum"]:
-            self._put("torn", key, None)
-        elif key in self.durable:
-            mixture = mix(self.durable[key], value, self._stream("torn"))
-            if mixture is not None:
-                self._put("torn", key, mixture)
+    def _choose_survivors(self, count: int, rng: random.Random) -> list[bool]:
+        """Return for each of `count` unsynced writes whether it survives a crash."""
+        policy = self._settings["survive"]
+        if policy == "subset":
+            return [rng.random() < 0.5 for _ in range(count)]
+        prefix_length = rng.randint(0, count) if policy == "prefix" else 0
+        return [index < prefix_length for index in range(count)]
 
     def boot(self) -> None:
         for key, value in list(self.durable.items()):
-            if self._happens("rot"):
-                self._put("rotten", key, alter(value, self._stream("rot")))
+            if self._occurs("rot"):
+                self._corrupt("rotten", key, alter(value, self._stream("rot")))
 
-    def _put(self, how: str, key: Any, value: Any) -> None:
-        """A value that its node did not put there: a checksum finds that out when it is read."""
+    def _misdirect(self, key: Any, value: Any) -> None:
+        """Write a value over that of another key, if there is one."""
+        other_keys = [other for other in self.durable if other != key]
+        if other_keys:
+            victim = self._stream("misdirect").choice(other_keys)
+            self._record_damage("lost", key)
+            self._corrupt("misdirected", victim, value)
+
+    def _tear(self, key: Any, value: Any) -> None:
+        """Leave a write half done."""
+        if self._settings["checksum"]:
+            self._corrupt("torn", key, None)
+        elif key in self.durable:
+            mixture = mix(self.durable[key], value, self._stream("torn"))
+            if mixture is not None:
+                self._corrupt("torn", key, mixture)
+
+    def _corrupt(self, how: str, key: Any, wrong_value: Any) -> None:
+        """Store a wrong value. With checksums, the key becomes unreadable instead."""
         if self._settings["checksum"]:
             self.durable.pop(key, None)
-            self.broken = (*(other for other in self.broken if other != key), key)
+            others = [other for other in self.broken if other != key]
+            self.broken = (*others, key)
         else:
-            self.durable[key] = value
-        self._record_corruption(how, key)
+            self.durable[key] = wrong_value
+        self._record_damage(how, key)
 
-    def _record_corruption(self, how: str, key: Any) -> None:
-        there = "unreadable" if key in self.broken else self.durable.get(key)
-        data = {"how": how, "disk": plain({key: there})}
-        self._network.record(
-            (self._network.now, "damage", self._machine.id, None, None, None, data)
-        )
+    def _record_damage(self, how: str, key: Any) -> None:
+        contents = "unreadable" if key in self.broken else self.durable.get(key)
+        self._record("damage", {"how": how, "disk": plain({key: contents})})
+
+    def _record(self, kind: str, data: Any) -> None:
+        self._network.record((self._network.now, kind, self._machine.id, None, None, None, data))
 
 
 def disk_full() -> OSError:
+    """Return the error that a write to a full disk raises."""
     return OSError(errno.ENOSPC, "the disk is full")

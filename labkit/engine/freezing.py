@@ -1,5 +1,4 @@
-"""Converts a program's state into a hashable key, so that a search can recognize states that it has
-visited.
+"""Converts a program's state into a hashable key, so that a search can recognize visited states.
 
 Equal keys imply equal future behaviour. A key therefore distinguishes 1 from True and 1.0, and two
 aliases of one list from two equal lists. A suspended coroutine is a chain of frames, each
@@ -16,10 +15,11 @@ from typing import Any
 
 import msgspec
 
-_PLAIN = frozenset({int, str, bytes, type(None)})
-_SUSPENDED = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
-_FRAMES = (("cr_frame", "cr_await"), ("gi_frame", "gi_yieldfrom"), ("ag_frame", "ag_await"))
-_NAMED = (type, types.ModuleType, types.BuiltinFunctionType, types.CodeType)
+_OWN_KEY_TYPES = frozenset({int, str, bytes, type(None)})  # Their values can serve as keys.
+_COMPARED_BY_IDENTITY = (type, types.ModuleType, types.BuiltinFunctionType, types.CodeType)
+_SUSPENDABLE = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
+_EMPTY_CELL = types.CellType()
+_PICKLE_PROTOCOL = 4  # the one that `copy` uses
 
 
 class NotComparable(Exception):
@@ -27,90 +27,110 @@ class NotComparable(Exception):
 
 
 def freeze(value: Any, known: Mapping[int, Any] | None = None) -> Any:
-    """The value as a key.
+    """Return a hashable key for a value.
 
-    `known` maps the `id` of some objects to what stands for them. Raises NotComparable.
+    Args:
+        value: Any value, including suspended coroutines.
+        known: Maps the `id` of some objects to the keys that stand for them.
+
+    Raises:
+        NotComparable: The value contains an object that cannot be compared, such as a lock.
     """
-    return value if type(value) in _PLAIN else _Freezer(known or {}).freeze(value)
+    if type(value) in _OWN_KEY_TYPES:
+        return value
+    return _Freezer(known or {}).freeze(value)
 
 
 class _Freezer:
+    """Builds one key, and keeps track of aliases while it does."""
+
     def __init__(self, known: Mapping[int, Any]):
         self._known = known
-        self._met: dict[int, int] = {}  # what can change and was met before, by identity
-        self._kept: list[Any] = []  # so that no identity is used twice meanwhile
+        self._visit_order: dict[int, int] = {}  # numbers the objects seen so far, by id
+        self._keep_alive: list[Any] = []  # stops Python from reusing the id of a temporary object
 
     def freeze(self, value: Any) -> Any:
         kind = type(value)
-        if kind in _PLAIN:
+        if kind in _OWN_KEY_TYPES:
             return value
         if kind is bool or kind is float:
-            # repr, because NaN is not equal to itself, and 0.0 is equal to -0.0
+            # Use `repr`, because NaN is not equal to itself, and 0.0 is equal to -0.0.
             return (kind, repr(value))
         if kind is tuple:
             return (tuple, *map(self.freeze, value))
         if id(value) in self._known:
             return ("known", self._known[id(value)])
-        if isinstance(value, _NAMED):
+        if isinstance(value, _COMPARED_BY_IDENTITY):
             return value
-        if id(value) in self._met:
-            return ("met before", self._met[id(value)])
-        self._met[id(value)] = len(self._met)
-        self._kept.append(value)
-        return self._compound(kind, value)
 
-    def _compound(self, kind: type, value: Any) -> Any:
+        if id(value) in self._visit_order:
+            return ("met before", self._visit_order[id(value)])
+        self._visit_order[id(value)] = len(self._visit_order)
+        self._keep_alive.append(value)
+        return self._freeze_compound(kind, value)
+
+    def _freeze_compound(self, kind: type, value: Any) -> Any:
         freeze = self.freeze
         if kind is list:
             return (kind, *map(freeze, value))
         if kind is dict:
-            return (
-                kind,
-                *sorted([(freeze(key), freeze(item)) for key, item in value.items()], key=repr),
-            )
+            items = [(freeze(key), freeze(item)) for key, item in value.items()]
+            return (kind, *sorted(items, key=repr))
         if kind is set or kind is frozenset:
             return (kind, *sorted(map(freeze, value), key=repr))
         if isinstance(value, msgspec.Struct):
             return (kind, *[freeze(getattr(value, name)) for name in value.__struct_fields__])
         if isinstance(value, types.FunctionType):
-            return (kind, value.__code__, *map(freeze, (value.__defaults__, value.__closure__)))
+            return (kind, value.__code__, freeze(value.__defaults__), freeze(value.__closure__))
         if isinstance(value, types.CellType):
-            return (kind, *([freeze(value.cell_contents)] if value != types.CellType() else []))
-        if isinstance(value, _SUSPENDED):
-            return (kind, *[self._frame(frame, here) for frame, here in _chain(value)])
-        return self._reduced(kind, value)
+            return (kind,) if value == _EMPTY_CELL else (kind, freeze(value.cell_contents))
+        if isinstance(value, _SUSPENDABLE):
+            return (kind, *[self._freeze_frame(frame, owner) for frame, owner in _frames(value)])
+        return self._freeze_as_pickled(kind, value)
 
-    def _reduced(self, kind: type, value: Any) -> Any:
-        """What `copy` and `pickle` would take to make the same object again."""
+    def _freeze_as_pickled(self, kind: type, value: Any) -> Any:
+        """Freeze the data from which `copy` and `pickle` would rebuild an object."""
         try:
-            parts = value.__reduce_ex__(4)
+            reduced = value.__reduce_ex__(_PICKLE_PROTOCOL)
         except Exception:
             raise NotComparable(f"an object of type {kind.__name__}") from None
-        if isinstance(parts, str):
-            return (kind, parts)
-        make, arguments, state, items, pairs = (*parts, None, None, None)[:5]
-        contents = [list(items or ()), dict(pairs or ())]
-        return (kind, make, *map(self.freeze, (arguments, state, *contents)))
+        if isinstance(reduced, str):  # the name of a global object
+            return (kind, reduced)
 
-    def _frame(self, frame: types.FrameType, here: Any) -> Any:
-        local = frame.f_locals
+        # The last three items are optional.
+        constructor, arguments, state, list_items, dict_items = (*reduced, None, None, None)[:5]
+        contents = (arguments, state, list(list_items or ()), dict(dict_items or ()))
+        return (kind, constructor, *map(self.freeze, contents))
+
+    def _freeze_frame(self, frame: types.FrameType, owner: Any) -> Any:
+        """Freeze the frame of the suspended coroutine or generator `owner`."""
+        local_variables = frame.f_locals
+        # Python has no API for a frame's value stack, but the stack is among its owner's referents.
         stack = [
-            thing
-            for thing in gc.get_referents(here)
-            if thing is not local and not isinstance(thing, types.CodeType | types.FrameType)
+            referent
+            for referent in gc.get_referents(owner)
+            if referent is not local_variables
+            and not isinstance(referent, types.CodeType | types.FrameType)
         ]
-        variables = [(name, self.freeze(local[name])) for name in sorted(local)]
+        variables = [(name, self.freeze(local_variables[name])) for name in sorted(local_variables)]
         return (frame.f_code, frame.f_lasti, *variables, *map(self.freeze, stack))
 
 
-def _chain(here: Any) -> Iterator[tuple[types.FrameType, Any]]:
-    """The frames of a coroutine, from the outermost in, each with the coroutine or generator that
-    it is of.
-    """
-    while isinstance(here, _SUSPENDED):
-        frame, awaited = next(names for names in _FRAMES if hasattr(here, names[0]))
-        found = getattr(here, frame)
-        if found is None:
+def _frames(owner: Any) -> Iterator[tuple[types.FrameType, Any]]:
+    """Follow a chain of awaits from the outside in. Yield each frame with its owner."""
+    while True:
+        if isinstance(owner, types.CoroutineType):
+            frame = owner.cr_frame
+            awaited = owner.cr_await
+        elif isinstance(owner, types.GeneratorType):
+            frame = owner.gi_frame
+            awaited = owner.gi_yieldfrom
+        elif isinstance(owner, types.AsyncGeneratorType):
+            frame = owner.ag_frame
+            awaited = owner.ag_await
+        else:
             return
-        yield found, here
-        here = getattr(here, awaited)
+        if frame is None:  # It has finished.
+            return
+        yield frame, owner
+        owner = awaited

@@ -18,9 +18,16 @@ if TYPE_CHECKING:
 
 
 class Waiter:
-    """Await it once, in the step that made it; `wake` or `fail` it from outside any task.
+    """A minimal future for one task.
 
-    The attributes that begin with an underscore are those that a Task looks for in a future.
+    Await it once, in the step that created it. Call `wake` or `fail` from outside any task. The
+    other methods, `result`, `_loop` and `_asyncio_future_blocking` are what a Task needs of a
+    future.
+
+    Attributes:
+        finished: Whether it has been woken, failed or cancelled.
+        reply: The reply to a call, once it has arrived.
+        result: Called by the task when it resumes. The task only cares whether it raises.
     """
 
     __slots__ = (
@@ -28,20 +35,19 @@ class Waiter:
         "_context",
         "_loop",
         "_wakeup",
-        "answer",
-        "over",
+        "finished",
+        "reply",
         "result",
     )
 
     _wakeup: Callable[[Waiter], None]
     _context: Context
-    answer: Any  # what a call was told, once it is over
+    reply: Any
 
     def __init__(self, loop: VirtualLoop):
         self._loop = loop
-        self.over = False
-        # the task asks whether it is to go on: anything but an exception says so
-        self.result: Callable[[], Any] = bool
+        self.finished = False
+        self.result: Callable[[], Any] = bool  # a fast function that does not raise
 
     def __await__(self) -> Generator[Waiter, None, None]:
         self._asyncio_future_blocking = True
@@ -52,30 +58,30 @@ class Waiter:
         self._context = context
 
     def wake(self, _: None = None) -> None:
-        """Let the task go on, now."""
-        self.over = True
+        """Resume the task immediately."""
+        self.finished = True
         self._context.run(self._wakeup, self)
 
     def fail(self, error: BaseException) -> None:
-        """Raise an exception where the task waits, now."""
+        """Resume the task immediately, raising `error` at its `await`."""
 
-        def result() -> NoReturn:
+        def raise_error() -> NoReturn:
             raise error
 
-        self.result = result
+        self.result = raise_error
         self.wake()
 
     def cancel(self, msg: object = None) -> bool:
-        """What Task.cancel calls."""
-        if self.over:
+        """Schedule the task to resume with CancelledError. `Task.cancel` calls this."""
+        if self.finished:
             return False
-        self.over = True
-        self.result = _cancelled
+        self.finished = True
+        self.result = _raise_cancelled
         self._loop.call_soon(self._wakeup, self, context=self._context)
         return True
 
 
-def _cancelled() -> NoReturn:
+def _raise_cancelled() -> NoReturn:
     raise asyncio.CancelledError
 
 
@@ -84,10 +90,15 @@ class Later:
     """A deferred reply, created by `Node.later` and sent by `Node.answer`.
 
     It is plain data, so a search can compare it as part of a node's state.
+
+    Attributes:
+        to: The sender of the request. It is empty until the handler has returned this object.
+        call: The sender's number for its call, if it made one.
+        early: The reply, if `Node.answer` was called before the handler returned.
+        part: The name of the part that the request came from, if any.
     """
 
     to: str = ""
     call: int | None = field(default=None, repr=False)
-    # the answer, where it was given before the handler returned
     early: Any = field(default=None, repr=False)
-    part: str = field(default="", repr=False)  # of the node that is answered
+    part: str = field(default="", repr=False)

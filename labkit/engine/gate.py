@@ -1,8 +1,6 @@
 """The queue of events at a node that is paused, slow, or blocked on its disk.
 
-Events leave it in order.
-
-A node that never had such a fault has no gate, and no overhead.
+A node that has never had such a fault has no gate, and so no overhead.
 """
 
 from __future__ import annotations
@@ -17,13 +15,14 @@ if TYPE_CHECKING:
     from labkit.engine.network import Machine, Network
     from labkit.engine.world import Event, ProcessHandle
 
-Call = tuple[float, Callable[[Any], Any], Any]  # when it was due, what to call, with what
+QueuedCall = tuple[float, Callable[[Any], Any], Any]  # original due time, callback, argument
 
 
 class Gate:
-    """The event queue of one node.
+    """The event queue of one node. It admits one event at a time, in order, when the node is free.
 
-    It admits one message or timer at a time, when the node is free.
+    Attributes:
+        blocked_until: The virtual time until which the node waits for its disk.
     """
 
     def __init__(self, network: Network, machine: Machine):
@@ -31,12 +30,13 @@ class Gate:
         self._machine = machine
         self.id = machine.id
         self.paused = False
-        self.blocked_until = 0.0  # by a slow disk
-        self._work: Callable[[], float] | None = None  # how long a message or a timer takes
-        self._queue: deque[Call] = deque()
-        self._serving = 0  # number of the event being served, 0: none
-        self._served = 0
-        self._letting_in = False
+        self.blocked_until = 0.0
+        self._sample_service_time: Callable[[], float] | None = None  # set while the node is slow
+        self._queue: deque[QueuedCall] = deque()
+        # Each admission on the heap has a ticket number, so that a crash can invalidate it.
+        self._last_ticket = 0
+        self._valid_ticket: int | None = None
+        self._is_admitting = False
 
     # --- faults
 
@@ -45,45 +45,54 @@ class Gate:
 
     def resume(self) -> None:
         self.paused = False
-        self._next()
+        self._schedule_next()
 
-    def slow(self, work: latency.Latency | None) -> None:
-        self._work = (
-            latency.sampler(work, self._network.stream(f"slow/{self.id}")) if work else None
-        )
+    def slow(self, service_time: latency.Latency | None) -> None:
+        """Make each message and timer take `service_time`, or no time if that is 0 or None."""
+        if service_time:
+            rng = self._network.stream(f"slow/{self.id}")
+            self._sample_service_time = latency.sampler(service_time, rng)
+        else:
+            self._sample_service_time = None
 
     def block(self, seconds: float) -> float:
-        """The node does nothing for so long. Returns until when."""
+        """Block the node for `seconds` more. Return the time at which it is free again."""
         self.blocked_until = max(self.blocked_until, self._network.now) + seconds
         return self.blocked_until
 
     def crash(self) -> None:
-        """The node crashed: what waits is lost with it.
+        """Discard the queue of a node that has crashed.
 
-        It will be no less slow after a restart, but not paused.
+        After a restart the node is still slow, but no longer paused.
         """
         self.paused = False
         self.blocked_until = 0.0
-        self._serving = 0
-        waited = list(self._queue)
+        self._valid_ticket = None
+        lost = list(self._queue)
         self._queue.clear()
-        for _, callback, argument in waited:
-            if callback == self._network.let_in:
+        for _, callback, argument in lost:
+            if callback == self._network.arrive_from_gate:
                 self._network.drop(argument, "down")
 
-    # --- what is due
+    # --- events
 
     def holds(self, callback: Callable[[Any], Any], argument: Any) -> str | None:
-        """Keep a call that is due now, if it has to wait.
+        """Queue a call that is due now, if the node is not free.
 
-        Returns why: "pause", "disk" or "slow".
+        Returns:
+            Why the call has to wait ("pause", "disk" or "slow"), or None if it can run now.
         """
-        if self._letting_in or self._is_open():
+        if self._is_admitting or self._is_open():
             return None
         now = self._network.now
         self._queue.append((now, callback, argument))
-        self._next()
-        return "pause" if self.paused else "disk" if self.blocked_until > now else "slow"
+        self._schedule_next()
+
+        if self.paused:
+            return "pause"
+        if self.blocked_until > now:
+            return "disk"
+        return "slow"
 
     def show(self, event: Event) -> None:
         """Record a state change once the preceding writes are durable.
@@ -91,57 +100,68 @@ class Gate:
         A crash before then discards it.
         """
         if self.blocked_until > self._network.now:
-            self._network.loop.push(
-                self.blocked_until, self._show_late, (event, self._machine.process)
-            )
+            deferred = (event, self._machine.process)
+            self._network.loop.push(self.blocked_until, self._record_deferred, deferred)
         else:
             self._network.record(event)
 
-    def _show_late(self, later: tuple[Event, ProcessHandle]) -> None:
-        (_, kind, node, peer, id, due, data), process = later
+    def _record_deferred(self, deferred: tuple[Event, ProcessHandle]) -> None:
+        event, process = deferred
         if self._machine.process is process:
-            self._network.record((self._network.now, kind, node, peer, id, due, data))
+            self._network.record((self._network.now, *event[1:]))
 
     def _is_open(self) -> bool:
-        busy = self._queue or self._serving or self._work is not None
-        return not (busy or self.paused or self.blocked_until > self._network.now)
+        return (
+            not self._queue
+            and self._valid_ticket is None
+            and self._sample_service_time is None
+            and not self.paused
+            and self.blocked_until <= self._network.now
+        )
 
-    def _next(self) -> None:
-        """Begin to serve the first of the queue, if the node is free."""
-        while self._queue and self._awaited(self._queue[0]) is False:
+    def _schedule_next(self) -> None:
+        """Schedule the admission of the first queued call, unless the node is paused or busy."""
+        while self._queue and self._is_live_event(self._queue[0]) is False:
             self._queue.popleft()
-        if self.paused or self._serving or not self._queue:
+        if self.paused or self._valid_ticket is not None or not self._queue:
             return
-        begin = max(self._network.now, self.blocked_until)
-        if self._work is not None and self._awaited(self._queue[0]):
-            begin += self._work()
-        self._served += 1
-        self._serving = self._served
-        self._network.loop.push(begin, self._serve, self._served)
 
-    def _awaited(self, call: Call) -> bool | None:
-        """Whether it is a message, or a timer that is still set; None for other calls, which take
-        no time.
+        admit_at = max(self._network.now, self.blocked_until)
+        if self._sample_service_time is not None and self._is_live_event(self._queue[0]):
+            admit_at += self._sample_service_time()
+        self._last_ticket += 1
+        self._valid_ticket = self._last_ticket
+        self._network.loop.push(admit_at, self._admit, self._last_ticket)
+
+    def _is_live_event(self, call: QueuedCall) -> bool | None:
+        """Classify a queued call.
+
+        Returns:
+            True for a message or a timer that is still set, False for a stale timer, and None for
+            any other call, such as the end of a sleep. Only the first kind takes service time.
         """
         due, callback, argument = call
         process = self._machine.process
-        if process is None or callback == self._network.let_in:
+        if process is None or callback == self._network.arrive_from_gate:
             return True
         return process.awaits(callback, argument, due)
 
-    def _serve(self, number: int) -> None:
-        if number != self._serving:
-            return  # the node crashed meanwhile
-        self._serving = 0
+    def _admit(self, ticket: int) -> None:
+        if ticket != self._valid_ticket:
+            return  # The node has crashed since this was scheduled.
+        self._valid_ticket = None
         if not self.paused:
-            due, callback, argument = self._queue.popleft()
-            process = self._machine.process
-            self._letting_in = True
-            try:
-                if process is None or callback == self._network.let_in:
-                    callback(argument)
-                else:
-                    process.late(callback, argument, due)
-            finally:
-                self._letting_in = False
-        self._next()
+            self._run(self._queue.popleft())
+        self._schedule_next()
+
+    def _run(self, call: QueuedCall) -> None:
+        due, callback, argument = call
+        process = self._machine.process
+        self._is_admitting = True  # The callback asks `holds` again, which must now let it pass.
+        try:
+            if process is None or callback == self._network.arrive_from_gate:
+                callback(argument)
+            else:
+                process.late(callback, argument, due)
+        finally:
+            self._is_admitting = False

@@ -9,65 +9,67 @@ from weakref import WeakKeyDictionary
 from labkit.errors import HandlerError
 
 Handler = Callable[..., Any]  # handler(node, message, sender)
-_MARK = "labkit_handles"
-_known: WeakKeyDictionary[type, dict[type, str]] = WeakKeyDictionary()
+_MARK = "labkit_handles"  # the attribute of a method that holds the message classes it handles
+_handled_cache: WeakKeyDictionary[type, dict[type, str]] = WeakKeyDictionary()
 
 
 def mark(method: Callable[..., Any], kinds: tuple[type, ...]) -> None:
-    """Let a method handle these messages."""
+    """Mark a method as the handler of these message classes."""
     setattr(method, _MARK, kinds)
 
 
 def own(program: type) -> dict[type, str]:
-    """The messages that a class handles itself, each with the name of the method.
+    """Map each message class that `program` handles, not counting its bases, to the method's name.
 
-    Raises HandlerError if two methods handle the same.
+    Raises:
+        HandlerError: Two methods handle the same class.
     """
-    found: dict[type, str] = {}
+    method_names: dict[type, str] = {}
     for name, method in vars(program).items():
         for kind in getattr(method, _MARK, ()):
-            if found.get(kind, name) != name:
+            if method_names.get(kind, name) != name:
                 raise HandlerError(
-                    f"{program.__name__} has two handlers for {kind.__name__}: {found[kind]} and "
-                    f"{name}; keep one"
+                    f"{program.__name__} has two handlers for {kind.__name__}: "
+                    f"{method_names[kind]} and {name}; keep one"
                 )
-            found[kind] = name
-    return found
+            method_names[kind] = name
+    return method_names
 
 
 def handled(program: type) -> dict[type, str]:
-    """All messages that nodes of this class handle, with the names of the methods."""
-    if program not in _known:
-        names: dict[type, str] = {}
+    """Map each message class that `program` or one of its bases handles to the method's name."""
+    if program not in _handled_cache:
+        method_names: dict[type, str] = {}
         for base in reversed(program.__mro__):
-            names |= own(base)
-        _known[program] = names
-    return _known[program]
+            method_names |= own(base)
+        _handled_cache[program] = method_names
+    return _handled_cache[program]
 
 
 def table(program: type) -> dict[type, Handler]:
-    """All messages that nodes of this class handle, with the functions."""
+    """Map each message class that `program` handles to the handler."""
     return {kind: getattr(program, name) for kind, name in handled(program).items()}
 
 
 def by_base(program: type, kind: type) -> Handler | None:
-    """The handler of a message whose own class has none, but a base of which has one."""
-    names = handled(program)
-    name = next((names[base] for base in kind.__mro__[1:] if base in names), None)
-    return None if name is None else getattr(program, name)  # type: ignore[no-any-return]
+    """Return the handler of the nearest base class of the message class `kind`, or None."""
+    method_names = handled(program)
+    for base in kind.__mro__[1:]:
+        if base in method_names:
+            return getattr(program, method_names[base])  # type: ignore[no-any-return]
+    return None
 
 
 def why_none(program: type, kind: type) -> str:
-    """The error text for a message class that `program` has no handler for."""
+    """Return the error text for a message class that `program` has no handler for."""
     name = kind.__name__
-    known = handled(program)
-    if any(other.__name__ == name for other in known):
+    handled_names = sorted(handled_kind.__name__ for handled_kind in handled(program))
+    if name in handled_names:
         return (
             f"{program.__name__} handles an outdated version of {name}: {name} has since been "
             f"redefined, so run the cell that defines {program.__name__} again"
         )
-    names = ", ".join(sorted(other.__name__ for other in known))
     return (
-        f"{program.__name__} has no handler for {name} (it handles {names}): add a method with "
-        f"@on({name})"
+        f"{program.__name__} has no handler for {name} (it handles {', '.join(handled_names)}): "
+        f"add a method with @on({name})"
     )

@@ -1,7 +1,7 @@
-"""Message latencies: a number of virtual seconds, a pair of uniform bounds, or one of the
-distributions below.
+"""Message latencies.
 
-All are plain data that print as Python and serialize as JSON.
+A latency is a number of virtual seconds, a pair of bounds of a uniform distribution, or one of the
+distributions below. All are plain data that print as Python and serialize as JSON.
 
 The distributions sample by inverse transform and round to a nanosecond, so that platforms whose
 logarithms differ in the last bit give the same run.
@@ -16,42 +16,66 @@ from typing import Any
 
 import msgspec
 
+from labkit.engine.values import is_number
 from labkit.errors import LabkitError
 
 __all__ = ["Exponential", "LogNormal", "Measured", "Model", "Pareto"]
 
+# `random()` can return 0, at which the inverse of the normal distribution is undefined.
+_SMALLEST_PROBABILITY = 1e-18
+
 
 class Model(msgspec.Struct, frozen=True, tag_field="$", tag=True, forbid_unknown_fields=True):
-    """A distribution of latencies, in virtual seconds."""
+    """The base class of latency distributions, in virtual seconds.
+
+    Example:
+        >>> from labkit import latency
+        >>> class Ramp(latency.Model, frozen=True):
+        ...     longest: float
+        ...
+        ...     def quantile(self, u):
+        ...         return self.longest * u**0.5
+        >>> Ramp(longest=0.1).quantile(0.25)
+        0.05
+    """
 
     def quantile(self, u: float) -> float:
-        """The `u`-quantile of the latency in seconds, for 0 <= u < 1."""
+        """Return the `u`-quantile of the latency in seconds, for 0 <= u < 1."""
         raise NotImplementedError
 
     def sampler(self, draw: Callable[[], float]) -> Callable[[], float]:
         """Return a function that samples latencies.
 
-        `draw()` must return uniform random numbers in [0, 1).
+        Args:
+            draw: Returns uniform random numbers in [0, 1).
         """
         quantile = self.quantile
         return lambda: round(quantile(draw()), 9)
 
     def __repr__(self) -> str:
-        shown = ", ".join(f"{name}={getattr(self, name)!r}" for name in self.__struct_fields__)
-        return f"latency.{type(self).__name__}({shown})"
+        fields = ", ".join(f"{name}={getattr(self, name)!r}" for name in self.__struct_fields__)
+        return f"latency.{type(self).__name__}({fields})"
 
 
 class Exponential(Model, frozen=True):
-    """An exponential distribution, shifted to start at `floor` seconds, with an overall mean of
-    `mean` seconds.
+    """An exponential distribution, shifted to start at `floor`.
+
+    Attributes:
+        mean: The mean latency in seconds, including the floor.
+        floor: The shortest latency in seconds.
+
+    Example:
+        >>> from labkit import latency
+        >>> round(latency.Exponential(mean=0.02).quantile(0.99), 3)
+        0.092
     """
 
     mean: float
     floor: float = 0.0
 
     def __post_init__(self) -> None:
-        _number(self, "floor", self.floor, 0.0)
-        _number(self, "mean", self.mean, self.floor)
+        _check_parameter(self, "floor", self.floor, minimum=0.0)
+        _check_parameter(self, "mean", self.mean, minimum=self.floor)
 
     def quantile(self, u: float) -> float:
         return self.floor - (self.mean - self.floor) * math.log(1.0 - u)
@@ -60,8 +84,16 @@ class Exponential(Model, frozen=True):
 class LogNormal(Model, frozen=True):
     """A log-normal distribution, typical of wide-area networks.
 
-    `median` and `floor` are in seconds. `sigma` is the standard deviation of the logarithm (at 0.5,
-    one message in a hundred takes 3.2 times the median).
+    Attributes:
+        median: The median latency in seconds, including the floor.
+        sigma: The standard deviation of the logarithm. At 0.5, one message in a hundred takes
+            more than 3.2 times the median.
+        floor: The shortest latency in seconds.
+
+    Example:
+        >>> from labkit import latency
+        >>> round(latency.LogNormal(median=0.01, sigma=0.5).quantile(0.99), 3)
+        0.032
     """
 
     median: float
@@ -69,31 +101,38 @@ class LogNormal(Model, frozen=True):
     floor: float = 0.0
 
     def __post_init__(self) -> None:
-        _number(self, "floor", self.floor, 0.0)
-        _number(self, "sigma", self.sigma, 0.0)
-        _number(self, "median", self.median, self.floor)
+        _check_parameter(self, "floor", self.floor, minimum=0.0)
+        _check_parameter(self, "sigma", self.sigma, minimum=0.0)
+        _check_parameter(self, "median", self.median, minimum=self.floor)
 
     def quantile(self, u: float) -> float:
-        from statistics import NormalDist
+        from statistics import NormalDist  # here, so that `import labkit` stays fast
 
-        return self.floor + (self.median - self.floor) * math.exp(
-            self.sigma * NormalDist().inv_cdf(max(u, 1e-18))
-        )
+        z_score = NormalDist().inv_cdf(max(u, _SMALLEST_PROBABILITY))
+        return self.floor + (self.median - self.floor) * math.exp(self.sigma * z_score)
 
 
 class Pareto(Model, frozen=True):
     """A heavy-tailed distribution (Dean and Barroso, "The Tail at Scale", CACM 2013).
 
-    No message takes less than `shortest` seconds, and a fraction (shortest / t) ** alpha takes
-    longer than t. The variance is infinite for alpha <= 2, and the mean for alpha <= 1.
+    A fraction `(shortest / t) ** alpha` of the messages takes longer than `t`.
+
+    Attributes:
+        shortest: The shortest latency in seconds.
+        alpha: The shape. The variance is infinite for alpha <= 2, and the mean for alpha <= 1.
+
+    Example:
+        >>> from labkit import latency
+        >>> round(latency.Pareto(shortest=0.01, alpha=2).quantile(0.99), 3)
+        0.1
     """
 
     shortest: float
     alpha: float
 
     def __post_init__(self) -> None:
-        _number(self, "shortest", self.shortest, 0.0)
-        _number(self, "alpha", self.alpha, 0.0)
+        _check_parameter(self, "shortest", self.shortest, minimum=0.0)
+        _check_parameter(self, "alpha", self.alpha, minimum=0.0)
         if not self.shortest or not self.alpha:
             raise LabkitError(f"{self!r}: shortest and alpha must be positive")
 
@@ -102,9 +141,15 @@ class Pareto(Model, frozen=True):
 
 
 class Measured(Model, frozen=True):
-    """Measured latencies in seconds, replayed cyclically.
+    """Measured latencies, replayed in a cycle. Each sender starts at its own random position.
 
-    Each sender starts at its own random position.
+    Attributes:
+        samples: The latencies in seconds.
+
+    Example:
+        >>> from labkit import latency
+        >>> latency.Measured([0.03, 0.01, 0.02]).quantile(0.5)
+        0.02
     """
 
     samples: tuple[float, ...]
@@ -115,85 +160,81 @@ class Measured(Model, frozen=True):
                 "latency.Measured(samples): pass a non-empty list of durations in seconds"
             )
         for sample in self.samples:
-            _number(self, "each sample", sample, 0.0)
-        msgspec.structs.force_setattr(
-            self, "samples", tuple(float(sample) for sample in self.samples)
-        )
+            _check_parameter(self, "each sample", sample, minimum=0.0)
+        as_floats = tuple(float(sample) for sample in self.samples)
+        msgspec.structs.force_setattr(self, "samples", as_floats)
 
     def quantile(self, u: float) -> float:
         return sorted(self.samples)[int(u * len(self.samples))]
 
     def sampler(self, draw: Callable[[], float]) -> Callable[[], float]:
         samples = self.samples
-        place = int(draw() * len(samples)) - 1
+        index = int(draw() * len(samples)) - 1
 
-        def take() -> float:
-            nonlocal place
-            place = (place + 1) % len(samples)
-            return samples[place]
+        def next_sample() -> float:
+            nonlocal index
+            index = (index + 1) % len(samples)
+            return samples[index]
 
-        return take
+        return next_sample
 
 
-MODELS = {kind.__name__: kind for kind in (Exponential, LogNormal, Pareto, Measured)}
+MODELS = {model.__name__: model for model in (Exponential, LogNormal, Pareto, Measured)}
 Latency = float | tuple[float, float] | Model
 DEFAULT: Latency = (0.005, 0.025)
 
 
 def check(value: Any, name: str = "latency") -> None:
-    """Raise LabkitError if `value` is not a valid latency."""
+    """Raise LabkitError if `value` is not a valid latency. The message calls it `name`."""
     if isinstance(value, Model):
         return
-    low, high = value if isinstance(value, tuple | list) and len(value) == 2 else (value, value)
-    if not (_is_number(low) and _is_number(high) and 0 <= low <= high < math.inf):
+    is_pair = isinstance(value, tuple | list) and len(value) == 2
+    low, high = value if is_pair else (value, value)
+    if not (is_number(low) and is_number(high) and 0 <= low <= high < math.inf):
         raise LabkitError(
             f"{name}={value!r}: pass a number of seconds, a pair (shortest, longest), or a "
             "distribution such as latency.Exponential(mean=0.02)"
         )
 
 
-def parts(value: Latency, stream: random.Random) -> tuple[float, float, Callable[[], float]]:
-    """Decompose a latency into (low, span, draw), such that `low + span * draw()` is a sample."""
-    if isinstance(value, Model):
-        return 0.0, 1.0, value.sampler(stream.random)
-    low, high = value if isinstance(value, tuple | list) else (value, value)
-    return low, high - low, stream.random
+def decompose(value: Latency, rng: random.Random) -> tuple[float, float, Callable[[], float]]:
+    """Return `(low, span, draw)` such that `low + span * draw()` is a sample of the latency.
 
-
-def sampler(value: Latency, stream: random.Random) -> Callable[[], float]:
-    """Return a function that samples the latency `value`, in seconds, with random numbers from
-    `stream`.
+    `send` evaluates that expression itself, which saves a function call for every message.
     """
-    low, span, draw = parts(value, stream)
+    if isinstance(value, Model):
+        return 0.0, 1.0, value.sampler(rng.random)
+    low, high = value if isinstance(value, tuple | list) else (value, value)
+    return low, high - low, rng.random
+
+
+def sampler(value: Latency, rng: random.Random) -> Callable[[], float]:
+    """Return a function that samples the latency `value`, in seconds."""
+    low, span, draw = decompose(value, rng)
     return lambda: low + span * draw()
 
 
-def _is_number(value: Any) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool)
-
-
-def _number(model: Model, name: str, value: Any, least: float) -> None:
-    if not (_is_number(value) and least <= value < math.inf):
-        shown = f"{type(model).__name__}: {name} is {value!r}"
+def _check_parameter(model: Model, name: str, value: Any, minimum: float) -> None:
+    if not (is_number(value) and minimum <= value < math.inf):
+        unit = "" if name == "alpha" else "seconds, "
         raise LabkitError(
-            f"latency.{shown}; pass a number of {'seconds, ' if name != 'alpha' else ''}{least:g} "
-            "or more"
+            f"latency.{type(model).__name__}: {name} is {value!r}; pass a number of "
+            f"{unit}{minimum:g} or more"
         )
 
 
 def to_json(value: Any) -> Any:
-    """For `json.dumps(default=...)`: a distribution as an object with its name under "$"."""
+    """Convert a distribution to a dict with its name under "$", for `json.dumps(default=...)`."""
     if isinstance(value, Model):
         return msgspec.to_builtins(value)
     raise TypeError(f"{value!r} cannot be stored as JSON")
 
 
 def from_json(data: dict[str, Any]) -> Any:
-    """For `json.loads(object_hook=...)`: the distribution that `to_json` wrote; other objects as
-    they are.
-    """
+    """Reverse `to_json`, for `json.loads(object_hook=...)`. Other dicts are returned unchanged."""
     if "$" not in data:
         return data
     if data["$"] not in MODELS:
         raise ValueError(f"there is no distribution latency.{data['$']}")
-    return MODELS[data["$"]](**{name: value for name, value in data.items() if name != "$"})
+    parameters = {name: value for name, value in data.items() if name != "$"}
+    return MODELS[data["$"]](**parameters)

@@ -1,5 +1,7 @@
-"""Link faults: latency, loss, duplication, corruption, limited bandwidth, withholding, clogs, cuts
-and partitions.
+"""Link faults and partitions.
+
+A link can delay, lose, duplicate, reorder, corrupt or withhold messages. It can also have a limited
+bandwidth, be clogged, or be cut.
 
 Messages between nodes that no fault has touched bypass this module, unless the cluster has a
 bandwidth. Each link has its own random streams, so a fault on one link does not change what happens
@@ -10,7 +12,7 @@ from __future__ import annotations
 
 import random
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -18,336 +20,403 @@ import msgspec
 from labkit.engine import latency
 from labkit.engine.corruption import alter
 from labkit.engine.envelope import Envelope
-from labkit.engine.values import messages_in, plain
+from labkit.engine.values import is_number, messages_in, plain
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
     from labkit.engine.network import Network
 
-SETTINGS = (
-    "latency",
-    "loss",
-    "burst",
-    "duplicate",
-    "reorder",
-    "corrupt",
-    "checksum",
-    "bandwidth",
-    "queue",
-    "cut",
-    "clog",
-    "withhold",
-)
-SCOPE = ("one_way", "clients")  # options that say which links are meant
+# The settings of a link without faults. `Cluster.link` explains them.
 HEALTHY: dict[str, Any] = {
-    "latency": None, "loss": 0.0, "burst": None, "duplicate": 0.0, "reorder": 0.0, "corrupt": 0.0, "checksum": True,
-    "bandwidth": None, "queue": None, "cut": False, "clog": False, "withhold": None,
-}  # fmt: skip
-_size = msgspec.msgpack.Encoder().encode
+    "latency": None,
+    "loss": 0.0,
+    "burst": None,
+    "duplicate": 0.0,
+    "reorder": 0.0,
+    "corrupt": 0.0,
+    "checksum": True,
+    "bandwidth": None,
+    "queue": None,
+    "cut": False,
+    "clog": False,
+    "withhold": None,
+}
+SETTINGS = tuple(HEALTHY)
+SCOPE = ("one_way", "clients")  # the options of a link fault that select the links
+
+# A reordered message is delayed by between 1 and `1 + this` further latencies, so that later
+# messages can overtake it.
+_REORDER_SPREAD = 4
+# A random change may give a value that the field's declared type does not allow. After this many
+# such attempts, the message is dropped as if its checksum had failed.
+_CORRUPTION_ATTEMPTS = 8
+
+_encode = msgspec.msgpack.Encoder().encode
+
+
+def without_scope(options: dict[str, Any]) -> dict[str, Any]:
+    """Return the settings among the options of a link fault."""
+    return {name: value for name, value in options.items() if name not in SCOPE}
 
 
 def check_settings(settings: dict[str, Any]) -> None:
-    """Raises LabkitError if a link setting is unknown or out of range."""
+    """Raise LabkitError if a link setting is unknown or out of range."""
     for name, value in settings.items():
         if name not in SETTINGS:
             raise LabkitError(f"a link has no setting {name!r}; it has {', '.join(SETTINGS)}")
-        number = isinstance(value, int | float) and not isinstance(value, bool)
         if value is None and HEALTHY[name] is None:
-            continue  # like the rest again
+            continue  # None restores the default.
         if name == "latency":
             latency.check(value)
-        elif name in ("cut", "clog", "checksum"):
-            if not isinstance(value, bool):
-                raise LabkitError(f"{name}={value!r}: pass True or False")
-        elif name == "withhold":
-            if not (
-                isinstance(value, list) and all(isinstance(pattern, dict) for pattern in value)
-            ):
-                raise LabkitError(
-                    f"withhold={value!r}: pass a list of patterns, such as [{{'$': 'Vote', "
-                    "'term': 2}], or None"
-                )
-        elif name == "burst":
-            if not (number and value >= 1):
-                raise LabkitError(
-                    f"burst={value!r}: pass the mean number of consecutive losses, at least 1"
-                )
-        elif name == "bandwidth":
-            if not (number and value > 0):
-                raise LabkitError(
-                    f"bandwidth={value!r}: pass a positive number of bytes per second, or None "
-                    "for no limit"
-                )
-        elif name == "queue":
-            if not (isinstance(value, int) and number and value >= 0):
-                raise LabkitError(
-                    f"queue={value!r}: pass the maximum number of queued messages as an integer, "
-                    "or None"
-                )
-        elif not (number and 0 <= value <= 1):
-            raise LabkitError(f"{name}={value!r}: pass a probability between 0 and 1")
+            continue
+        is_valid, expected = _validate(name, value)
+        if not is_valid:
+            raise LabkitError(f"{name}={value!r}: pass {expected}")
+
+
+def _validate(name: str, value: Any) -> tuple[bool, str]:
+    """Return whether a value is valid for a setting, and a description of the valid values."""
+    if name in ("cut", "clog", "checksum"):
+        return isinstance(value, bool), "True or False"
+    if name == "withhold":
+        is_valid = isinstance(value, list) and all(isinstance(item, dict) for item in value)
+        return is_valid, "a list of patterns, such as [{'$': 'Vote', 'term': 2}], or None"
+    if name == "burst":
+        is_valid = is_number(value) and value >= 1
+        return is_valid, "the mean number of consecutive losses, at least 1"
+    if name == "bandwidth":
+        is_valid = is_number(value) and value > 0
+        return is_valid, "a positive number of bytes per second, or None for no limit"
+    if name == "queue":
+        is_valid = is_number(value) and isinstance(value, int) and value >= 0
+        return is_valid, "the maximum number of queued messages as an integer, or None"
+    return is_number(value) and 0 <= value <= 1, "a probability between 0 and 1"
 
 
 class Link:
-    """The settings and state of one direction of a link."""
+    """The settings and state of one direction of a link.
 
-    def __init__(self, stream: Callable[[str], random.Random], name: str):
-        self._stream = stream
+    Each setting of `HEALTHY` is an attribute, except that `latency` becomes `sample_latency`.
+
+    Attributes:
+        draw: Returns the link's next random number in [0, 1).
+        sample_latency: Samples the link's own latency. If None, the cluster's latency applies.
+        held: The messages that are withheld, or that wait because the link is clogged.
+    """
+
+    def __init__(self, make_stream: Callable[[str], random.Random], name: str):
+        self._make_stream = make_stream
         self._name = name
         self._streams: dict[str, random.Random] = {}
-        self.draw = stream(name).random
-        self.sample: Callable[[], float] | None = None  # its own latency, if it has one
-        self.loss = self.duplicate = self.reorder = self.corrupt = 0.0
+        self.draw = make_stream(name).random
+
+        self.sample_latency: Callable[[], float] | None = None
+        self.loss = 0.0
         self.burst: float | None = None
+        self.duplicate = 0.0
+        self.reorder = 0.0
+        self.corrupt = 0.0
         self.checksum = True
         self.bandwidth: float | None = None
         self.queue: int | None = None
-        self.cut = self.clog = False
+        self.cut = False
+        self.clog = False
         self.withhold: list[dict[str, Any]] | None = None
-        self.held: list[Envelope] = []  # what is withheld, or waits for a clogged link
-        self._failing = False  # in a burst of losses
-        self._free = 0.0  # when the last message has gone out on the wire
-        # when each message that waited for the wire began to go out
-        self._waiting: deque[float] = deque()
+
+        self.held: list[Envelope] = []
+        self._is_in_burst = False
+        self._wire_free_at = 0.0
+        self._queued_start_times: deque[float] = deque()  # when each queued message gets the wire
 
     def stream(self, fault: str) -> random.Random:
+        """Return the link's separate random stream for one kind of fault."""
         if fault not in self._streams:
-            self._streams[fault] = self._stream(f"{self._name}/{fault}")
+            self._streams[fault] = self._make_stream(f"{self._name}/{fault}")
         return self._streams[fault]
 
     def set(self, settings: dict[str, Any]) -> None:
+        """Change the given settings, and keep the others."""
         for name, value in settings.items():
             if name != "latency":
                 setattr(self, name, value)
+            elif value is None:
+                self.sample_latency = None
             else:
-                self.sample = (
-                    None if value is None else latency.sampler(value, self.stream("latency"))
-                )
+                self.sample_latency = latency.sampler(value, self.stream("latency"))
 
     def withholds(self, message: Any) -> bool:
-        """Whether the message, or one inside it, has all the field values of one of the patterns."""
-        for fields in messages_in(plain(message)):
-            for pattern in self.withhold or ():
-                if pattern.items() <= fields.items():
-                    return True
-        return False
+        """Return whether the message, or one inside it, has all the field values of a pattern."""
+        if not self.withhold:
+            return False
+        return any(
+            pattern.items() <= fields.items()
+            for fields in messages_in(plain(message))
+            for pattern in self.withhold
+        )
 
-    def loses(self, chance: float) -> bool:
-        """Whether the next message is lost.
+    def loses(self, roll: float) -> bool:
+        """Return whether the next message is lost, given a random number in [0, 1).
 
-        In bursts, the link is either good or bad and changes between the two with fixed
-        probabilities (Gilbert, "Capacity of a Burst-Noise Channel", 1960), such that `loss` are
-        lost in all, and `burst` in a row on average.
+        With `burst`, the link switches between a good state and one that loses every message
+        (Gilbert, "Capacity of a Burst-Noise Channel", 1960). The two probabilities of switching
+        are chosen so that a fraction `loss` is lost overall, `burst` in a row on average.
         """
         if self.burst is None or not 0 < self.loss < 1:
-            return chance < self.loss
-        leave = 1 / self.burst
-        enter = self.loss * leave / (1 - self.loss)
-        if enter > 1:
-            enter = 1.0
-            leave = (1 - self.loss) / self.loss
-        chance = self.stream("burst").random()
-        self._failing = chance >= leave if self._failing else chance < enter
-        return self._failing
+            return roll < self.loss
+
+        end_probability = 1 / self.burst
+        start_probability = self.loss * end_probability / (1 - self.loss)
+        if start_probability > 1:  # Such short bursts cannot lose that much, so lengthen them.
+            start_probability = 1.0
+            end_probability = (1 - self.loss) / self.loss
+
+        burst_roll = self.stream("burst").random()
+        if self._is_in_burst:
+            self._is_in_burst = burst_roll >= end_probability
+        else:
+            self._is_in_burst = burst_roll < start_probability
+        return self._is_in_burst
 
     def transmit(self, now: float, message: Any, bandwidth: float) -> float | None:
-        """Put the message on a wire that takes one after the other.
+        """Queue a message for a wire that carries one message at a time.
 
-        Returns the seconds until its last byte is out, or None if the queue is full.
+        Returns:
+            The seconds until its last byte is sent, or None if the queue is full.
         """
-        waiting = self._waiting
-        while waiting and waiting[0] <= now:
-            waiting.popleft()
-        begin = max(now, self._free)
-        if begin > now:
-            if self.queue is not None and len(waiting) >= self.queue:
+        queued = self._queued_start_times
+        while queued and queued[0] <= now:
+            queued.popleft()
+
+        start = max(now, self._wire_free_at)
+        if start > now:
+            if self.queue is not None and len(queued) >= self.queue:
                 return None
-            waiting.append(begin)
-        self._free = begin + len(_size(message)) / bandwidth
-        return self._free - now
+            queued.append(start)
+        self._wire_free_at = start + len(_encode(message)) / bandwidth
+        return self._wire_free_at - now
 
 
 class Links:
-    """The links that have their own state, and the current partition."""
+    """The links of a network, and its current partition. A `Link` is created on first use."""
 
     def __init__(self, network: Network):
         self._network = network
         self._links: dict[tuple[str, str], Link] = {}
-        self._groups: dict[str, int] = {}  # the groups that a node is in, as bits
-        self._one_way = False
-        self.everywhere: dict[str, Any] = {}  # settings that hold for every link
-        self._bandwidth: float | None = None
+        self._settings_for_all: dict[str, Any] = {}
+        self._default_bandwidth: float | None = None
+        # Maps a node to a bit mask of its groups in the partition. Empty if there is no partition.
+        self._group_masks: dict[str, int] = {}
+        self._is_one_way = False
 
-    def limit(self, bandwidth: float | None) -> None:
-        """Set the bandwidth of a healthy link, before any machine is added. This is not a fault."""
+    def set_default_bandwidth(self, bandwidth: float | None) -> None:
+        """Set the bandwidth of a healthy link. Call this before any machine is added."""
         check_settings({"bandwidth": bandwidth})
-        self._bandwidth = bandwidth
+        self._default_bandwidth = bandwidth
 
     # --- messages
 
     def send(self, envelope: Envelope, due: float) -> None:
-        """A send from or to a node that a fault touched.
+        """Record the sending of a message, apply its link's faults, and schedule its arrival.
 
-        `due` is when it would arrive if its link were like the rest.
-
-        Loss, duplication and reordering each draw once for each message, whether or not they occur.
+        `due` is when the message would arrive over a healthy link.
         """
+        # This runs for every message of a run with faults, so its common path makes few calls.
         network = self._network
         src = envelope.sender
         to = envelope.receiver
         message = envelope.message
         now = network.loop.now
         link = self._links.get((src, to)) or self.link(src, to)
-        draw = link.draw
-        late = draw()
-        lost = draw()
-        twice = draw()
-        again = draw()
-        if link.sample is not None:
-            due = now + link.sample()
-        if late < link.reorder:
-            # held back, so that later ones overtake it
-            due += (due - now) * (1 + 4 * late / link.reorder)
-        why = self.obstacle(src, to) if link.cut or self._groups else None
-        if (bandwidth := link.bandwidth or self._bandwidth) and not why:
-            wait = link.transmit(now, message, bandwidth)
-            why = "queue" if wait is None else None
-            due += wait or 0.0
-        if link.loss and link.loses(lost) and not why:
-            why = "loss"
-        network.record((now, "send", src, to, envelope.id, due, message))
-        if why:
-            network.drop(envelope, why)
-            return
-        if (own := network.another(message)) is not message:  # the receiver may change what it gets
-            envelope = envelope.carrying(own)
-        arrive: Callable[[Envelope], None] = network.arrive
-        if link.corrupt and link.stream("corrupt").random() < link.corrupt:
-            altered = None if link.checksum else _altered(message, link.stream("corrupt"))
-            if altered is None:
-                arrive = network.arrive_corrupted
-            else:
-                envelope = envelope.carrying(network.another(altered))
-                network.record((now, "corrupt", src, to, envelope.id, None, altered))
-        network.put(envelope, due, arrive)
-        if twice < link.duplicate:
-            due += (due - now) * again
-            network.put(network.copy(envelope, due), due)
 
-    def stops(self, envelope: Envelope) -> bool:
-        """Whether a message that would arrive now does not: it is dropped, or waits."""
+        # Always draw all four numbers, so that each fault is independent of the other settings.
+        draw = link.draw
+        reorder_roll = draw()
+        loss_roll = draw()
+        duplicate_roll = draw()
+        duplicate_delay = draw()
+
+        if link.sample_latency is not None:
+            due = now + link.sample_latency()
+        if reorder_roll < link.reorder:
+            due += (due - now) * (1 + _REORDER_SPREAD * reorder_roll / link.reorder)
+
+        drop_reason = self.obstacle(src, to) if link.cut or self._group_masks else None
+        bandwidth = link.bandwidth or self._default_bandwidth
+        if bandwidth and not drop_reason:
+            transmission_time = link.transmit(now, message, bandwidth)
+            if transmission_time is None:
+                drop_reason = "queue"
+            else:
+                due += transmission_time
+        if link.loss and link.loses(loss_roll) and not drop_reason:
+            drop_reason = "loss"
+
+        network.record((now, "send", src, to, envelope.id, due, message))
+        if drop_reason:
+            network.drop(envelope, drop_reason)
+            return
+
+        # The receiver may modify its message, which must not change the trace.
+        copy = network.copy_message(message)
+        if copy is not message:
+            envelope = envelope.with_message(copy)
+        if link.corrupt and link.stream("corrupt").random() < link.corrupt:
+            envelope = self._send_corrupted(link, envelope, message, due)
+        else:
+            network.schedule_arrival(envelope, due)
+
+        if duplicate_roll < link.duplicate:
+            due += (due - now) * duplicate_delay
+            network.schedule_arrival(network.duplicate(envelope, due), due)
+
+    def _send_corrupted(self, link: Link, envelope: Envelope, message: Any, due: float) -> Envelope:
+        """Schedule the arrival of a corrupted message, and return its envelope.
+
+        With a checksum it is dropped on arrival. Without one it arrives with a wrong field.
+        """
+        network = self._network
+        altered = None if link.checksum else _alter_undetectably(message, link.stream("corrupt"))
+        if altered is None:
+            network.schedule_arrival(envelope, due, network.arrive_corrupted)
+            return envelope
+
+        envelope = envelope.with_message(network.copy_message(altered))
+        network.record(
+            (network.now, "corrupt", envelope.sender, envelope.receiver, envelope.id, None, altered)
+        )
+        network.schedule_arrival(envelope, due)
+        return envelope
+
+    def intercept(self, envelope: Envelope) -> bool:
+        """Drop or hold a message that is due, if its link says so. Return whether it did."""
         src = envelope.sender
         to = envelope.receiver
-        why = self.obstacle(src, to)
-        if why:
-            self._network.drop(envelope, why)
+        obstacle = self.obstacle(src, to)
+        if obstacle:
+            self._network.drop(envelope, obstacle)
             return True
+
         link = self._links.get((src, to))
         if link is not None and (link.clog or (link.withhold and link.withholds(envelope.message))):
             link.held.append(envelope)
-            self._network.wait(envelope, "clog" if link.clog else "withhold")
+            self._network.record_wait(envelope, "clog" if link.clog else "withhold")
             return True
         return False
 
     def obstacle(self, src: str, to: str) -> str | None:
-        """What blocks a message now: "cut", "partition" or None."""
+        """Return what blocks messages from `src` to `to` now: "cut", "partition" or None."""
         link = self._links.get((src, to))
         if link is not None and link.cut:
             return "cut"
-        if not self._groups:
+        if not self._group_masks:
             return None
-        mine = self._groups.get(src)
-        theirs = self._groups.get(to)
-        if mine is None or theirs is None or mine & theirs or (self._one_way and mine > theirs):
+
+        sender_groups = self._group_masks.get(src)
+        receiver_groups = self._group_masks.get(to)
+        if sender_groups is None or receiver_groups is None:
+            return None  # A client, or a node that joined after the partition, reaches everyone.
+        if sender_groups & receiver_groups:
+            return None
+        if self._is_one_way and sender_groups > receiver_groups:  # from a later to an earlier group
             return None
         return "partition"
 
     # --- faults
 
     def __iter__(self) -> Iterator[Link]:
-        """The links that are, or were, unlike the rest."""
+        """Iterate over the links that have been created."""
         return iter(self._links.values())
 
-    def concern(self, id: str) -> bool:
-        """Whether a setting holds for messages from or to this machine."""
-        return bool(self.everywhere or self._bandwidth) or any(id in pair for pair in self._links)
+    def affect(self, id: str) -> bool:
+        """Return whether some link setting applies to the messages of this machine."""
+        if self._settings_for_all or self._default_bandwidth:
+            return True
+        return any(id in pair for pair in self._links)
 
     def link(self, src: str, to: str) -> Link:
-        found = self._links.get((src, to))
-        if found is None:
-            found = self._links[src, to] = Link(self._network.stream, f"link/{src}/{to}")
-            found.set(self.everywhere)
-        return found
+        """Return the link from `src` to `to`, creating it on first use."""
+        if (src, to) not in self._links:
+            link = Link(self._network.stream, f"link/{src}/{to}")
+            link.set(self._settings_for_all)
+            self._links[src, to] = link
+        return self._links[src, to]
 
     def set(
         self, src: str | None, to: str | None, settings: dict[str, Any], clients: bool = True
     ) -> None:
-        """Change one direction of a link.
+        """Change the settings of the links from `src` to `to`.
 
-        None for either end matches every node, and with `clients` every client.
+        None for either end matches every node, and with `clients` also every client.
         """
         check_settings(settings)
-        machines = [
-            id for id, machine in self._network.machines.items() if clients or not machine.is_client
-        ]
         if src is None and to is None and clients:
-            self.everywhere |= settings
-            pairs: Iterable[tuple[str, str]] = list(self._links)
-            self._network.disturb(machines)
+            self._settings_for_all |= settings  # for the links that are created later
+            pairs = list(self._links)
+            self._network.disturb(self._network.machines)
         else:
-            sources = [src] if src is not None else [id for id in machines if id != to]
-            pairs = [
-                (a, b) for a in sources for b in ([to] if to is not None else machines) if a != b
-            ]
+            pairs = self._matching_pairs(src, to, clients)
             self._network.disturb({id for pair in pairs for id in pair})
-        for a, b in pairs:
-            link = self.link(a, b)
+
+        for pair in pairs:
+            link = self.link(*pair)
             link.set(settings)
             if not link.clog:
                 self._release(link)
 
-    def partition(self, groups: list[list[str]], one_way: bool = False) -> None:
-        """Only nodes that share a group reach each other; clients reach everyone.
+    def _matching_pairs(
+        self, src: str | None, to: str | None, clients: bool
+    ) -> list[tuple[str, str]]:
+        everyone = [
+            id for id, machine in self._network.machines.items() if clients or not machine.is_client
+        ]
+        senders = everyone if src is None else [src]
+        receivers = everyone if to is None else [to]
+        return [
+            (sender, receiver) for sender in senders for receiver in receivers if sender != receiver
+        ]
 
-        One way: later groups also reach earlier ones.
+    def partition(self, groups: list[list[str]], one_way: bool = False) -> None:
+        """Let only nodes that share a group reach each other. Clients reach everyone.
+
+        With `one_way`, later groups also reach earlier ones.
         """
-        self._groups = {}
-        for number, group in enumerate(groups):
+        self._group_masks = {}
+        for index, group in enumerate(groups):
             for id in group:
-                self._groups[id] = self._groups.get(id, 0) | 1 << number
-        self._one_way = one_way
+                self._group_masks[id] = self._group_masks.get(id, 0) | (1 << index)
+        self._is_one_way = one_way
         self._network.disturb(self._network.machines)
 
     def heal(self) -> None:
         """End the partition, all cuts and all clogs. Other link settings stay."""
-        self._groups = {}
-        self.everywhere.pop("cut", None)
-        self.everywhere.pop("clog", None)
+        self._group_masks = {}
+        self._settings_for_all.pop("cut", None)
+        self._settings_for_all.pop("clog", None)
         for link in self._links.values():
-            link.cut = link.clog = False
+            link.cut = False
+            link.clog = False
             self._release(link)
 
     def _release(self, link: Link) -> None:
+        """Let a link's held messages arrive now, except for those that it still withholds."""
         network = self._network
         held = link.held
         link.held = []
         for envelope in held:
-            if link.withhold and link.withholds(envelope.message):
+            if link.withholds(envelope.message):
                 link.held.append(envelope)
             else:
                 network.loop.push(network.now, network.arrive, envelope)
 
 
-def _altered(message: Any, rng: random.Random) -> Any:
-    """A message like this one with one field changed, which its receiver cannot tell from a good
-    one; or None.
-    """
-    for _ in range(8):
+def _alter_undetectably(message: Any, rng: random.Random) -> Any:
+    """Return a well-typed copy of the message with one field changed, or None if that fails."""
+    for _ in range(_CORRUPTION_ATTEMPTS):
         try:
             altered = alter(message, rng)
-            msgspec.msgpack.decode(_size(altered), type=type(message))
+            msgspec.msgpack.decode(_encode(altered), type=type(message))
         except (TypeError, ValueError, msgspec.MsgspecError):
-            continue  # the new value is not one that the declared type allows
+            continue  # The declared type does not allow the new value.
         if altered != message:
             return altered
     return None

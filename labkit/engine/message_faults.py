@@ -7,9 +7,10 @@ bookkeeping in runs without these faults.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from heapq import heapify
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from labkit.engine.envelope import Envelope
 from labkit.engine.network import Network
@@ -17,19 +18,26 @@ from labkit.engine.network import Network
 if TYPE_CHECKING:
     from labkit.engine.faults import Fault
     from labkit.engine.links import Link
+    from labkit.engine.loop import Entry
 
 
 class PendingDelivery(NamedTuple):
-    """Where an envelope waits (on the heap as `entry`, or in a clogged `link`), and the name that
-    faults know it by.
+    """A message in flight. The first four fields identify it in a fault.
+
+    Attributes:
+        kind: The name of the message's class.
+        number: Its position among the messages in flight with the same sender, receiver and kind.
+            The oldest is 1.
+        entry: Its entry on the heap, or None if a link holds it.
+        link: The link that holds it, or None if it is on the heap.
     """
 
     sender: str
     receiver: str
     kind: str
-    number: int  # among those of this kind between the two: 1 is the one that was sent first
+    number: int
     envelope: Envelope
-    entry: Any
+    entry: Entry | None
     link: Link | None
 
     @property
@@ -41,75 +49,88 @@ class PendingDelivery(NamedTuple):
 
 
 def in_flight(network: Network) -> list[PendingDelivery]:
-    """The messages in flight in `network`, in sending order, except those that are queued at their
-    receiver.
-    """
-    arrivals = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
-    found: list[tuple[Envelope, Any, Link | None]] = [
-        (Envelope._make(entry[3]), entry, None)
-        for entry in network.loop.heap
-        if entry[2] in arrivals
-    ]
-    found += [(envelope, None, link) for link in network.links for envelope in link.held]
-    found.sort(key=lambda one: one[0].id)
-    count: dict[tuple[str, str, str], int] = {}
-    named = []
-    for envelope, entry, link in found:
+    """Return the messages in flight in sending order, except those queued at their receiver."""
+    arrival_callbacks = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
+    located: list[tuple[Envelope, Entry | None, Link | None]] = []
+    for heap_entry in network.loop.heap:
+        _, _, callback, argument = heap_entry
+        if callback in arrival_callbacks:
+            located.append((Envelope._make(argument), heap_entry, None))
+    located += [(envelope, None, link) for link in network.links for envelope in link.held]
+    located.sort(key=lambda location: location[0].id)
+
+    counts: Counter[tuple[str, str, str]] = Counter()
+    pending = []
+    for envelope, entry, link in located:
         channel = (envelope.sender, envelope.receiver, type(envelope.message).__name__)
-        count[channel] = number = count.get(channel, 0) + 1
-        named.append(PendingDelivery(*channel, number, envelope, entry, link))
-    return named
+        counts[channel] += 1
+        pending.append(PendingDelivery(*channel, counts[channel], envelope, entry, link))
+    return pending
 
 
 def find_pending(
     network: Network, sender: str, receiver: str, kind: str | None = None, number: int = 1
 ) -> PendingDelivery | None:
-    """The message in flight that these arguments identify, or None.
+    """Return the message in flight that these arguments identify, or None.
 
     A `kind` of None matches every class.
     """
-    which = 0
-    for one in in_flight(network):
-        if one[:2] == (sender, receiver) and kind in (None, one.kind):
-            which += 1
-            if which == number:
-                return one
-    return None
+    matches = [
+        pending
+        for pending in in_flight(network)
+        if pending.sender == sender
+        and pending.receiver == receiver
+        and kind in (None, pending.kind)
+    ]
+    return matches[number - 1] if 1 <= number <= len(matches) else None
 
 
 def interfere(network: Network, fault: Fault) -> None:
-    """Apply a message fault. Does nothing if the message is not in flight."""
-    one = find_pending(network, *fault.args)
-    if one is None:
+    """Apply a message fault. Do nothing if the message is not in flight."""
+    pending = find_pending(network, *fault.args)
+    if pending is None:
         return
-    now = network.now
-    envelope = one.envelope
-    planned = now if one.entry is None else max(one.entry[0], now)
-    arrive: Callable[[Envelope], None] = (
-        network.arrive_past_clog if one.entry is None else one.entry[2]
-    )
     if fault.action == "duplicate":
-        seconds = fault.options.get("seconds")
-        due = planned if seconds is None else now + seconds
-        copy = network.copy(envelope, due)
-        if one.link is not None and seconds is None:
-            one.link.held.append(copy)
-        else:
-            network.loop.push(due, arrive, copy)
+        _duplicate(network, pending, fault.options.get("seconds"))
         return
-    take_out(network, one)
+
+    _remove(network, pending)
     if fault.action == "drop":
-        network.drop(envelope, "fault")
+        network.drop(pending.envelope, "fault")
         return
+
+    now = network.now
+    planned, arrive = _planned_arrival(network, pending)
     due = now if fault.action == "deliver" else planned + fault.options["seconds"]
-    network.record((now, "retime", one.receiver, one.sender, one.id, due, fault.action))
-    network.loop.push(due, arrive, envelope)
+    network.record((now, "retime", pending.receiver, pending.sender, pending.id, due, fault.action))
+    network.loop.push(due, arrive, pending.envelope)
 
 
-def take_out(network: Network, one: PendingDelivery) -> None:
-    """Remove a message from the heap or from its clogged link."""
-    if one.link is not None:
-        one.link.held.remove(one.envelope)
+def _duplicate(network: Network, pending: PendingDelivery, seconds: float | None) -> None:
+    """Send a copy that arrives in `seconds`, or right after the original if that is None."""
+    planned, arrive = _planned_arrival(network, pending)
+    due = planned if seconds is None else network.now + seconds
+    copy = network.duplicate(pending.envelope, due)
+    if pending.link is not None and seconds is None:
+        pending.link.held.append(copy)
     else:
-        network.loop.heap.remove(one.entry)
+        network.loop.push(due, arrive, copy)
+
+
+def _planned_arrival(
+    network: Network, pending: PendingDelivery
+) -> tuple[float, Callable[[Envelope], None]]:
+    """Return when a message is to arrive and by which callback. A held message is due now."""
+    if pending.entry is None:
+        return network.now, network.arrive_past_clog
+    due, _, arrive, _ = pending.entry
+    return max(due, network.now), arrive
+
+
+def _remove(network: Network, pending: PendingDelivery) -> None:
+    """Remove a message from the heap, or from the link that holds it."""
+    if pending.link is not None:
+        pending.link.held.remove(pending.envelope)
+    elif pending.entry is not None:
+        network.loop.heap.remove(pending.entry)
         heapify(network.loop.heap)

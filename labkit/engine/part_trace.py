@@ -4,63 +4,96 @@ from __future__ import annotations
 
 from typing import Any
 
-from labkit.engine.parts import kind_for, original, rename
-from labkit.engine.trace import Trace
+from msgspec.structs import asdict
+
+from labkit.engine.parts import kind_for, origin
+from labkit.engine.trace import Event, Trace
 from labkit.errors import LabkitError
 
 
 def of_part(trace: Trace, part: str) -> Trace:
-    """See `Trace.part`."""
-    prefix = f"{part}."
-    found = Trace(
+    """Implement `Trace.part`."""
+    result = Trace(
         title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, edges=trace.edges
     )
-    found.now = trace.now
-    messages: set[Any] = set()
-    timers: set[Any] = set()
+    result.now = trace.now
+
+    projection = _Projection(f"{part}.")
     for event in trace:
-        kind = event.kind
-        data = event.data
-        which = (event.node, event.id)
-        if kind in ("send", "duplicate", "corrupt"):
-            data = _message(data, prefix)
-            if data is None:
-                continue
-            messages.add(event.id)
-        elif kind in ("deliver", "drop", "wait", "retime"):
-            if event.id not in messages:
-                continue
-        elif kind in ("set", "timer"):
-            if not data.startswith(prefix):
-                continue
-            timers.add(which)
-            data = data[len(prefix) :]
-        elif kind == "cancel":
-            if which not in timers:
-                continue
-        elif kind in ("state", "disk"):
-            data = {
-                name[len(prefix) :]: value
-                for name, value in data.items()
-                if name.startswith(prefix)
-            }
-            if not data:
-                continue
-        elif kind in ("invoke", "ok", "info"):  # clients talk to whole nodes
-            continue
-        found.record((event.time, kind, event.node, event.peer, event.id, event.due, data))
-    if not messages and not timers and not any(found.select("state")):
+        projected = projection.project(event)
+        if projected is not None:
+            result.record(projected[1:])  # A trace does not store `seq`.
+
+    if not (projection.message_ids or projection.timers or any(result.select("state"))):
         raise LabkitError(f"no node of this run has a part {part!r}")
-    return found
+    return result
 
 
-def _message(message: Any, prefix: str) -> Any:
-    """The message without the part's name, or None if it is not for that part."""
-    if isinstance(message, dict):  # of a trace that was read from a file
+class _Projection:
+    """Selects the events of one part from a trace, in order, and removes the part's prefix.
+
+    A delivery or a cancellation carries only an id, so this remembers which messages and timers
+    belong to the part.
+    """
+
+    def __init__(self, prefix: str):
+        self._prefix = prefix
+        self.message_ids: set[int | None] = set()
+        self.timers: set[tuple[str | None, int | None]] = set()  # (node, timer id)
+
+    def project(self, event: Event) -> Event | None:
+        """Return the event as the part sees it, or None if it does not concern the part."""
+        match event.kind:
+            case "send" | "duplicate" | "corrupt":
+                return self._project_message(event)
+            case "deliver" | "drop" | "wait" | "retime":
+                return event if event.id in self.message_ids else None
+            case "set" | "timer":
+                return self._project_timer(event)
+            case "cancel":
+                return event if (event.node, event.id) in self.timers else None
+            case "state" | "disk":
+                return self._project_changes(event)
+            case "invoke" | "ok" | "info":
+                return None  # Clients talk to whole nodes.
+            case _:
+                return event
+
+    def _project_message(self, event: Event) -> Event | None:
+        message = _strip_prefix(event.data, self._prefix)
+        if message is None:
+            return None
+        self.message_ids.add(event.id)
+        return event._replace(data=message)
+
+    def _project_timer(self, event: Event) -> Event | None:
+        name = event.data
+        if not name.startswith(self._prefix):
+            return None
+        self.timers.add((event.node, event.id))
+        return event._replace(data=name.removeprefix(self._prefix))
+
+    def _project_changes(self, event: Event) -> Event | None:
+        changes = {
+            name.removeprefix(self._prefix): value
+            for name, value in event.data.items()
+            if name.startswith(self._prefix)
+        }
+        return event._replace(data=changes) if changes else None
+
+
+def _strip_prefix(message: Any, prefix: str) -> Any:
+    """Return the message without a part's prefix, or None if it is not for that part."""
+    if isinstance(message, dict):  # The trace was read from a file.
         name = message.get("$", "")
-        return message | {"$": name[len(prefix) :]} if name.startswith(prefix) else None
-    kind, path = original(type(message)) or (type(message), "")
-    if not f"{path}.".startswith(prefix):
+        if not name.startswith(prefix):
+            return None
+        return message | {"$": name.removeprefix(prefix)}
+
+    message_origin = origin(type(message))
+    if message_origin is None or not f"{message_origin.part}.".startswith(prefix):
         return None
-    inner = path[len(prefix) :]
-    return rename(message, kind_for(kind, inner) if inner else kind)
+    kind = message_origin.kind
+    if nested_part := message_origin.part[len(prefix) :]:
+        kind = kind_for(kind, nested_part)
+    return kind(**asdict(message))

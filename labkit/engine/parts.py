@@ -10,7 +10,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable, Collection, Mapping
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 from msgspec.structs import asdict
@@ -26,95 +26,101 @@ from labkit.message import Error, Message
 if TYPE_CHECKING:
     from labkit.engine.process import Process
 
-# a class of messages, a part -> the class of the same messages for that part
-_named: dict[tuple[type, str], type] = {}
-_original: dict[type, tuple[type, str]] = {}  # the other way round
+
+class Origin(NamedTuple):
+    """What a prefixed message class stands for: `log.Vote` is `Vote` in the part "log"."""
+
+    kind: type
+    part: str
+
+
+_prefixed_kinds: dict[tuple[type, str], type] = {}
+_origins: dict[type, Origin] = {}  # the inverse of `_prefixed_kinds`
 
 
 # --- messages
 
 
 def kind_for(kind: type, part: str) -> type:
-    """The class of the same messages for a part: `log.Vote` for `Vote`."""
-    found = _named.get((kind, part))
-    if found is None:
+    """Return the subclass of a message class that travels between parts: `log.Vote` for `Vote`."""
+    prefixed = _prefixed_kinds.get((kind, part))
+    if prefixed is None:
         name = f"{part}.{kind.__name__}"
-        options: dict[str, Any] = {
-            "frozen": True,
-            "gc": False,
-            "module": kind.__module__,
-            "tag": name,
-        }
-        found = _named[kind, part] = msgspec.defstruct(name, [], bases=(kind,), **options)
-        _original[found] = kind, part
-    return found
+        prefixed = msgspec.defstruct(
+            name, [], bases=(kind,), frozen=True, gc=False, module=kind.__module__, tag=name
+        )
+        _prefixed_kinds[kind, part] = prefixed
+        _origins[prefixed] = Origin(kind, part)
+    return prefixed
 
 
-def original(kind: type) -> tuple[type, str] | None:
-    """The class of a part's messages as the programs know it, and the part; None if they are for a
-    whole node.
-    """
-    return _original.get(kind)
+def origin(kind: type) -> Origin | None:
+    """Reverse `kind_for`. Return None for a message class that is not addressed to a part."""
+    return _origins.get(kind)
 
 
 def to_part(message: Any, part: str) -> Any:
-    """The message with a part's name in front. (What is no message is refused when it is sent.)"""
+    """Return the message addressed to a part.
+
+    Anything but a message is returned unchanged, so that `send` reports the mistake.
+    """
     if not isinstance(message, Message):
         return message
-    kind = _named.get((type(message), part)) or kind_for(type(message), part)
+    kind = _prefixed_kinds.get((type(message), part)) or kind_for(type(message), part)
     return kind(**asdict(message))
 
 
-def rename(message: Any, kind: type) -> Any:
-    """The same message, of another class with the same fields."""
-    return kind(**asdict(message))
+def _without_part(message: Any) -> Any:
+    """Reverse `to_part`: return the message with the class that its sender used."""
+    message_origin = _origins.get(type(message))
+    if message_origin is None:
+        return message
+    return message_origin.kind(**asdict(message))
 
 
-def as_written(message: Any) -> Any:
-    """The message without a part's name, as the programs know it."""
-    found = _original.get(type(message))
-    return message if found is None else found[0](**asdict(message))
-
-
-# --- what a part runs on
+# --- processes
 
 
 class Parts(dict[str, "PartProcess"]):
-    """The parts of one node by name. `seed` is where their random numbers come from."""
+    """The parts of one node, by path. Their random number generators derive from `seed`."""
 
     def __init__(self, seed: str):
         super().__init__()
         self.seed = seed
-        # an attribute that holds the node or one of its parts says nothing new
-        self._nodes: set[int] = set()
+        # An attribute that refers to the node or to a part is not traced, since that object's own
+        # attributes already are.
+        self._node_object_ids: set[int] = set()
 
     def add(self, part: PartProcess) -> None:
-        """From now on, messages for this part are handed to it, and each step shows what changed of
-        it.
-        """
+        """Register a part, so that it receives its messages and its state is traced."""
         self[part.path] = part
-        self._nodes |= {id(part.main.node), id(part.node)}
+        self._node_object_ids |= {id(part.main.node), id(part.node)}
 
-    def changes(self, node: NodeProgram, shown: dict[str, Any]) -> dict[str, Any]:
-        """The public attributes that have changed, of the whole node and of each part."""
-        changed = self._changes(node, shown)
+    def changes(self, node: NodeProgram, snapshot: dict[str, Any]) -> dict[str, Any]:
+        """Return the public attributes that have changed, of the whole node and of each part."""
+        changed = self._changes_of(node, snapshot)
         for path, part in self.items():
-            for name, value in self._changes(part.node, part.shown).items():
+            for name, value in self._changes_of(part.node, part.snapshot).items():
                 changed[f"{path}.{name}"] = value
         return changed
 
-    def _changes(self, node: NodeProgram, shown: dict[str, Any]) -> dict[str, Any]:
+    def _changes_of(self, node: NodeProgram, snapshot: dict[str, Any]) -> dict[str, Any]:
         try:
-            differs = node.__dict__ != shown
-        except Exception:  # of two arrays, say, nobody can tell
-            differs = True
-        return changes(node.__dict__, shown, self._nodes) if differs else {}
+            may_have_changed = node.__dict__ != snapshot
+        except Exception:  # Comparing NumPy arrays, for example, gives no truth value.
+            may_have_changed = True
+        if not may_have_changed:
+            return {}
+        return changes(node.__dict__, snapshot, self._node_object_ids)
 
 
 class PartProcess:
-    """The process interface of a part.
+    """What a part has in place of a `Process`. It delegates to the node's process.
 
-    It delegates to the node's process, `main`, under the prefix `path`.
+    Attributes:
+        main: The process of the whole node.
+        path: The part's name, after those of the parts that contain it, as in "store.log".
+        snapshot: The part's attributes after the last step.
     """
 
     def __init__(
@@ -124,35 +130,36 @@ class PartProcess:
         program: type[NodeProgram],
         peers: Collection[str] | None,
     ):
-        self.main: Process = outer.main
-        main = self.main
+        main = outer.main
+        self.main: Process = main
         self.path: str = f"{outer.path}.{name}" if outer.path else name
         self.id = main.id
         self.identity = main.identity
-        self.peers: tuple[str, ...] = (
-            outer.peers if peers is None else tuple(peer for peer in peers if peer != self.identity)
-        )
+        self.peers: tuple[str, ...] = outer.peers
+        if peers is not None:
+            self.peers = tuple(peer for peer in peers if peer != self.identity)
         self.random = random.Random(f"{main.parts.seed}/{self.path}")
         self.disk: Disk = split_off_part(outer.disk, name)
         self.clock = main.clock
         self.sleep = main.sleep
         self.note = main.note
         self._handlers = handlers.table(program)
+
         self.node = program.__new__(program)
         self.node._process = self
         self.node.send = self.send
-        self.node.__dict__ = {}  # as for a whole node: its attributes are found faster
-        self.shown: dict[str, Any] = {}  # its attributes as they were after the last step
+        self.node.__dict__ = {}  # for faster attribute access, as in `Process`
+        self.snapshot: dict[str, Any] = {}
 
     def send(self, to: str, message: Any) -> None:
         """Send a message to the same part of another node."""
         self.main.send(to, to_part(message, self.path))
 
     async def call(self, to: str, message: Any, timeout: float | None) -> Any:
-        answer = as_written(await self.main.call(to, to_part(message, self.path), timeout))
-        if type(answer) is Error:
-            raise RemoteError(answer.code, answer.text)
-        return answer
+        reply = _without_part(await self.main.call(to, to_part(message, self.path), timeout))
+        if type(reply) is Error:
+            raise RemoteError(reply.code, reply.text)
+        return reply
 
     async def receive(self) -> Any:
         raise HandlerError(
@@ -160,27 +167,29 @@ class PartProcess:
         )
 
     def deliver(self, message: Any, sender: str) -> Any:
-        """Let the part handle a message. Returns its answer."""
-        message = as_written(message)
+        """Run the part's handler for a message, and return its result."""
+        message = _without_part(message)
         handler = self.handler(type(message))
         if handler is None:
             raise HandlerError(handlers.why_none(type(self.node), type(message)))
-        return self._answer(handler(self.node, message, sender))
+        return self._address_result(handler(self.node, message, sender))
 
     def handler(self, kind: type) -> Callable[..., Any] | None:
+        """Return the part's handler for a message class, or None."""
         return self._handlers.get(kind) or handlers.by_base(type(self.node), kind)
 
-    def _answer(self, result: Any) -> Any:
-        """What a handler returned, as the answer of this part to the same part of another node."""
+    def _address_result(self, result: Any) -> Any:
+        """Make the reply in a handler's result go to the same part on the sender."""
         if type(result) is CoroutineType:
-            return self._await(result)
+            return self._address_result_later(result)
         if type(result) is Later:
-            result.part, result.early = self.path, to_part(result.early, self.path)
+            result.part = self.path
+            result.early = to_part(result.early, self.path)
             return result
         return to_part(result, self.path)
 
-    async def _await(self, coroutine: Any) -> Any:
-        return self._answer(await coroutine)
+    async def _address_result_later(self, coroutine: Any) -> Any:
+        return self._address_result(await coroutine)
 
 
 def add_part(
@@ -188,9 +197,9 @@ def add_part(
     name: str,
     program: type[NodeProgram],
     peers: Collection[str] | None,
-    given: Mapping[str, Any],
+    attributes: Mapping[str, Any],
 ) -> Any:
-    """Make a part, give it some attributes, and start it. Returns its node."""
+    """Implement `Node.part`: create a part, set its attributes, start it, and return its node."""
     main = outer.main
     main.world.open_parts()
     if not (isinstance(name, str) and name.isidentifier()):
@@ -204,11 +213,12 @@ def add_part(
             f"{main.id} already has a part {part.path!r}: each part needs a unique name"
         )
     main.parts.add(part)
+
     node = part.node
     node.__init__()  # type: ignore[misc]
-    for attribute, value in given.items():
+    for attribute, value in attributes.items():
         setattr(node, attribute, value)
-    started = node.start()
-    if type(started) is CoroutineType:
-        main.tasks.create(started, None, None)
+    result = node.start()
+    if type(result) is CoroutineType:
+        main.tasks.create(result, name=None, context=None)
     return node

@@ -21,41 +21,39 @@ from labkit.message import Signed, by_value
 if TYPE_CHECKING:
     from labkit.engine.process import Process
 
-Kind = TypeVar("Kind", bound=Signed)
+SignedT = TypeVar("SignedT", bound=Signed)
 _encode = msgspec.json.Encoder(order="sorted").encode
 
 
 def digest(fields: Mapping[str, Any]) -> str:
-    """A hash of what a signature covers: the class name and the fields of a message, given as plain
-    data.
-    """
+    """Hash what a signature covers: the class name and fields of a message, given as plain data."""
     return hashlib.blake2s(_encode({**fields, "signature": ""}), digest_size=16).hexdigest()
 
 
 def signature(seed: int, signer: str, digest: str) -> str:
-    """The signature of `signer` on a digest, in the run with this seed."""
-    return hashlib.blake2s(
-        _encode(["signature", str(seed), signer, digest]), digest_size=8
-    ).hexdigest()
+    """Return the signature of `signer` on a digest, in the run with this seed."""
+    keyed_digest = _encode(["signature", str(seed), signer, digest])
+    return hashlib.blake2s(keyed_digest, digest_size=8).hexdigest()
 
 
-def sign(process: Process, message: Kind) -> Kind:
-    """Implements `Node.sign`."""
-    named = by_value(msgspec.structs.replace(_signable(message, "sign"), signer=process.identity))
-    made = process.world.sign(process, digest(plain(named)))
-    return msgspec.structs.replace(named, signature=made)  # type: ignore[no-any-return]
+def sign(process: Process, message: SignedT) -> SignedT:
+    """Implement `Node.sign`."""
+    _check_signable(message, "sign")
+    with_signer = by_value(msgspec.structs.replace(message, signer=process.identity))
+    new_signature = process.world.sign(process, digest(plain(with_signer)))
+    return msgspec.structs.replace(with_signer, signature=new_signature)  # type: ignore[no-any-return]
 
 
 def verify(process: Process, message: Signed) -> bool:
-    """Implements `Node.verify`."""
-    fields = plain(by_value(_signable(message, "verify")))
+    """Implement `Node.verify`."""
+    _check_signable(message, "verify")
+    fields = plain(by_value(message))
     return process.world.verify(message.signer, digest(fields), message.signature)
 
 
-def _signable(message: Kind, verb: str) -> Kind:
+def _check_signable(message: Any, verb: str) -> None:
     if not isinstance(message, Signed):
         raise MessageError(
             f"cannot {verb} a {type(message).__name__}: pass a message whose class derives from "
             "Signed, as in `class Vote(Signed): ...`"
         )
-    return message

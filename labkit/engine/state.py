@@ -1,6 +1,4 @@
-"""`Event`, one entry of a trace, and `ClusterState`, the state of the cluster after a prefix of the
-trace.
-"""
+"""`Event`, one entry of a trace, and `ClusterState`, the state after a prefix of the trace."""
 
 from __future__ import annotations
 
@@ -11,10 +9,28 @@ from labkit.display import Displayable, bundle
 
 
 class Event(NamedTuple):
-    """One event of a trace, at the position `seq`.
+    """One event of a trace.
 
-    `time` and `due` are virtual seconds. docs/trace.md lists what `node`, `peer`, `id` and `data`
-    hold for each `kind`.
+    What `node`, `peer`, `id`, `due` and `data` hold depends on the kind; docs/trace.md has the
+    table.
+
+    Attributes:
+        seq: Its position in the trace, from 0.
+        time: When it happened, in virtual seconds.
+        kind: What happened, such as "send", "deliver", "timer", "state" or "crash".
+        node: The node at which it happened.
+        peer: The other node that it concerns, such as the receiver of a send.
+        id: The number of the message, timer, boot or operation.
+        due: The virtual time at which a message is to arrive, or a timer is to fire.
+        data: The details, such as the message or the changed attributes.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> cluster = Cluster(Node, size=1)
+        >>> cluster.run(1.0)
+        >>> event = cluster.trace[0]
+        >>> event.time, event.kind, event.node
+        (0.0, 'start', 'n1')
     """
 
     seq: int
@@ -30,18 +46,24 @@ class Event(NamedTuple):
         return bundle(self)
 
 
-CHANGING = frozenset(
+# The kinds of events that change a `ClusterState`.
+STATE_CHANGING_KINDS = frozenset(
     {"state", "start", "crash", "pause", "resume", "partition", "heal", "link", "add", "remove"}
-)  # kinds of events that change a moment
+)
 
 
 @dataclass
 class ClusterState(Displayable):
-    """The state of the cluster just after `event`, reconstructed from the trace.
+    """The state of the cluster just after an event, reconstructed from the trace.
 
-    `state` maps each running node to its public attributes. `sides` maps nodes to their side of the
-    partition, if any. `links` maps pairs of nodes (None: any) to changed link settings. `paused`,
-    `added` and `removed` are sets of ids.
+    Attributes:
+        event: That event, or None for the initial state.
+        state: Maps each running node to its public attributes.
+        sides: Maps each node to the number of its group in the partition, if there is one.
+        paused: The ids of the paused nodes.
+        links: Maps (sender, receiver) to the link's changed settings. None matches any node.
+        added: The ids of the nodes that have joined during the run.
+        removed: The ids of the nodes that have been removed.
     """
 
     event: Event | None = None
@@ -54,11 +76,11 @@ class ClusterState(Displayable):
 
     def apply(self, event: Event) -> None:
         """Update the state with the next event."""
+        # Inner dicts are replaced and never modified, so that `copy` can share them.
         self.event = event
         node = event.node or ""
-        data = event.data
         if event.kind == "state":
-            self.state[node] = {**self.state.get(node, {}), **data}
+            self.state[node] = {**self.state.get(node, {}), **event.data}
         elif event.kind == "start":
             self.state[node] = {}
         elif event.kind == "crash":
@@ -72,26 +94,33 @@ class ClusterState(Displayable):
             self.added |= {node}
         elif event.kind == "remove":
             self.removed |= {node}
-        elif event.kind == "partition":
-            self.sides = {id: side for side, group in enumerate(data) for id in group}
+        elif event.kind in ("partition", "heal", "link"):
+            self._apply_network_fault(event)
+
+    def _apply_network_fault(self, event: Event) -> None:
+        if event.kind == "partition":
+            self.sides = {id: side for side, group in enumerate(event.data) for id in group}
         elif event.kind == "heal":
             self.sides = {}
             self.links = {
                 pair: {**settings, "cut": False, "clog": False}
                 for pair, settings in self.links.items()
             }
-        elif event.kind == "link":
-            pairs = (
-                [(event.node, event.peer)]
-                if event.node or event.peer
-                else [(None, None), *self.links]
-            )
+        else:
+            pairs = [(event.node, event.peer)]
+            if not event.node and not event.peer:  # It also overrides earlier, narrower settings.
+                pairs += self.links
             for pair in pairs:
-                self.links[pair] = {**self.links.get(pair, {}), **data}
+                self.links[pair] = {**self.links.get(pair, {}), **event.data}
 
     def copy(self) -> ClusterState:
         """Return a copy that can be updated independently."""
-        state = dict(self.state)
-        sides = dict(self.sides)
-        links = dict(self.links)
-        return ClusterState(self.event, state, sides, self.paused, links, self.added, self.removed)
+        return ClusterState(
+            event=self.event,
+            state=dict(self.state),
+            sides=dict(self.sides),
+            paused=self.paused,
+            links=dict(self.links),
+            added=self.added,
+            removed=self.removed,
+        )

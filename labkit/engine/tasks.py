@@ -1,6 +1,7 @@
 """The asyncio tasks of one process.
 
-They are closed when it crashes, and unretrieved exceptions are raised.
+They are closed when the process crashes. An exception that nobody retrieves from a task crashes
+the process, where asyncio would only log it.
 """
 
 from __future__ import annotations
@@ -12,87 +13,99 @@ from typing import Any
 
 from labkit.engine.loop import Task, VirtualLoop
 
+# Finished tasks are removed whenever the list has doubled and grown by this many more. The cost
+# of pruning is then constant for each task.
+_PRUNE_MARGIN = 64
+
 
 class Tasks:
     """The tasks that the node `id` has started since it booted.
 
-    Finished tasks are pruned periodically.
+    Attributes:
+        failed: The tasks that failed in this step, and whose exceptions may not be retrieved.
     """
 
     def __init__(self, id: str, loop: VirtualLoop):
         self._id = id
         self._loop = loop
         self._tasks: list[Task] = []
-        self._prune_at = 64
-        self._named = 0
-        self.failed: list[asyncio.Task[Any]] = []  # in this step, and perhaps nobody has looked
+        self._prune_at = _PRUNE_MARGIN
+        self._created = 0
+        self.failed: list[asyncio.Task[Any]] = []
 
-    def serve(self, coroutine: Coroutine[Any, Any, None]) -> None:
-        """Start a handler's coroutine, which takes care of its own errors."""
-        self._keep(Task(coroutine, loop=self._loop, name=self._id))
+    def start_handler(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """Start a handler's coroutine, which reports its own exceptions."""
+        self._add(Task(coroutine, loop=self._loop, name=self._id))
 
     def create(
-        self, coroutine: Any, name: str | None, context: Context | None, unwatched: bool = False
+        self, coroutine: Any, name: str | None, context: Context | None, internal: bool = False
     ) -> Task:
-        """asyncio.create_task, inside a node.
+        """Implement `asyncio.create_task` inside a node.
 
-        A task that fails while nobody waits for it is an error of the node, unless it is
-        `unwatched`.
+        A task that fails while nobody waits for it is an error of the node. The exception is an
+        `internal` task, which asyncio has created for itself and whose outcome it handles.
         """
-        self._named += 1
-        options: dict[str, Any] = {
-            "loop": self._loop,
-            "name": name or f"{self._id}-task-{self._named}",
-        }
-        if context is not None:
-            options["context"] = context
-        task = Task(coroutine, **options)
-        if not unwatched:
+        self._created += 1
+        name = name or f"{self._id}-task-{self._created}"
+        if context is None:
+            task = Task(coroutine, loop=self._loop, name=name)
+        else:
+            task = Task(coroutine, loop=self._loop, name=name, context=context)
+        if not internal:
             task.add_done_callback(self._note_failure)
-        self._keep(task)
+        self._add(task)
         return task
 
-    def _keep(self, task: Task) -> None:
+    def _add(self, task: Task) -> None:
         self._tasks.append(task)
         if len(self._tasks) > self._prune_at:
-            self._tasks = [task for task in self._tasks if not task.done()]
-            self._prune_at = 2 * len(self._tasks) + 64
+            self._tasks = self.waiting
+            self._prune_at = 2 * len(self._tasks) + _PRUNE_MARGIN
 
     @property
     def waiting(self) -> list[Task]:
-        """Those that are not done, in the order in which they were started."""
+        """The tasks that are not done, in the order in which they were started."""
         return [task for task in self._tasks if not task.done()]
 
     def _note_failure(self, task: asyncio.Task[Any]) -> None:
-        if task._log_traceback and not self._awaited(task):  # type: ignore[attr-defined]  # nobody has looked at it yet
+        if _has_unretrieved_exception(task) and not self._is_awaited_by_asyncio(task):
             self.failed.append(task)
 
-    def _awaited(self, task: asyncio.Task[Any]) -> bool:
-        """Whether a gather, wait or as_completed is about to be told of this task's end: it looks
-        when all are done.
-        """
-        told = (handle.callback for handle in self._loop.ready if handle.args[:1] == (task,))
-        return any(getattr(callback, "__module__", None) == "asyncio.tasks" for callback in told)
+    def _is_awaited_by_asyncio(self, task: asyncio.Task[Any]) -> bool:
+        """Return whether a `gather`, `wait` or `as_completed` is waiting for this task.
 
-    def raise_unseen(self) -> None:
-        """Raise the first of the exceptions that nobody has looked at."""
+        The exception may then be retrieved in a later step, when the other tasks are done too.
+        """
+        return any(
+            getattr(handle.callback, "__module__", None) == "asyncio.tasks"
+            for handle in self._loop.ready
+            if handle.args[:1] == (task,)
+        )
+
+    def raise_unretrieved(self) -> None:
+        """Raise the first exception of this step that nobody has retrieved, if there is one."""
         failed = self.failed
         self.failed = []
         for task in failed:
-            if task._log_traceback:  # type: ignore[attr-defined]
+            if _has_unretrieved_exception(task):
                 error = task.exception()
                 assert error is not None
                 raise error
 
     def close(self) -> None:
-        """End them all, where they stand."""
+        """Close the coroutines of all unfinished tasks."""
         for task in self._tasks:
-            if not task.done():
-                task._log_destroy_pending = False  # type: ignore[attr-defined]
-                try:
-                    task.get_coro().close()  # type: ignore[union-attr]
-                except BaseException as error:
-                    # a `finally` or `except` of the student's that goes on after the end
-                    if isinstance(error, KeyboardInterrupt):
-                        raise
+            if task.done():
+                continue
+            task._log_destroy_pending = False  # type: ignore[attr-defined]
+            try:
+                task.get_coro().close()  # type: ignore[union-attr]
+            except KeyboardInterrupt:
+                raise
+            except BaseException:
+                pass  # A `finally` or `except` block failed, but the node has crashed anyway.
         self._tasks.clear()
+
+
+def _has_unretrieved_exception(task: asyncio.Task[Any]) -> bool:
+    return task._log_traceback  # type: ignore[attr-defined,no-any-return]

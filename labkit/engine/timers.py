@@ -1,5 +1,7 @@
-"""Node timers. A reset or cancelled timer leaves a stale entry on the heap, which is ignored when
-it is due.
+"""The timers of a node.
+
+A timer that is reset or cancelled leaves a stale entry on the heap, which is ignored when it is
+due.
 """
 
 from __future__ import annotations
@@ -15,10 +17,31 @@ if TYPE_CHECKING:
 
 
 class Timer:
-    """A timer that calls `method(*args)` on its `process` after `delay` seconds of local time, and
-    then every `interval` if given.
+    """A timer that calls a method of a node after a delay, once or periodically.
 
-    Create one with `Node.after` or `Node.every`. Raises HandlerError if `method` is not callable.
+    Create one with `Node.after` or `Node.every`. A crash cancels all timers of the node.
+
+    Args:
+        process: The process of the node or part.
+        delay: Seconds until it first fires, on the node's local clock.
+        method: What to call.
+        args: The arguments of the method.
+        interval: Seconds between the calls of a periodic timer, or None.
+
+    Raises:
+        HandlerError: `method` is not callable, or `delay` is negative.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> class Alarm(Node):
+        ...     def start(self):
+        ...         self.timer = self.after(1.0, self.ring)
+        ...         self.after(0.5, self.timer.reset)
+        ...
+        ...     def ring(self):
+        ...         print("rings at", self.now)
+        >>> Cluster(Alarm, size=1).run(2.0)
+        rings at 1.5
     """
 
     __slots__ = (
@@ -47,29 +70,34 @@ class Timer:
                 f"{method!r}"
             )
         self.name = getattr(method, "__name__", type(method).__name__)
-        if process.path:  # of a part
+        if process.path:  # The timer of a part carries the part's name.
             self.name = f"{process.path}.{self.name}"
             process = process.main
         self._process: Process = process  # type: ignore[assignment]
-        self._process.timers += 1
-        self.id = self._process.timers
+        self._process.timers_created += 1
+        self.id = self._process.timers_created
         self.method = method
         self.args = args
         self.delay = delay
         self.interval = interval
-        self.due: float | None = None  # on the true clock; None when not pending
+        self.due: float | None = None  # on the global clock; None unless it is pending
         self.cancelled = False
         self._set(delay)
 
     @property
     def pending(self) -> bool:
-        """Whether it will still fire."""
+        """Whether the timer is still going to fire."""
         return self.due is not None and self._process.alive
 
     def reset(self, delay: float | None = None) -> None:
         """Restart the timer from now, even if it has fired or was cancelled.
 
-        `delay` (seconds) replaces its delay.
+        Args:
+            delay: The new delay in seconds. By default it keeps the previous one.
+
+        Raises:
+            HandlerError: The delay is negative.
+            NodeDown: The node has crashed.
         """
         self.cancelled = False
         self._set(self.delay if delay is None else delay)
@@ -77,12 +105,14 @@ class Timer:
     def cancel(self) -> None:
         """Cancel the timer. It is safe to call this twice, or after the timer has fired."""
         self.cancelled = True
-        if self.due is not None:
-            self.due = None
-            if self._process.traced and self._process.alive:
-                now = self._process.loop.now
-                id = self._process.id
-                self._process.world.record((now, "cancel", id, None, self.id, None, None))
+        if self.due is None:
+            return
+        self.due = None
+        process = self._process
+        if process.traced and process.alive:
+            process.world.record(
+                (process.loop.now, "cancel", process.id, None, self.id, None, None)
+            )
 
     def _set(self, delay: float) -> None:
         process = self._process
@@ -93,12 +123,15 @@ class Timer:
                 f"the timer {self.name} was set to {delay!r} s; a delay must be a non-negative "
                 "number of seconds"
             )
+
         self.delay = delay
         now = process.loop.now
-        self.due = due = now + delay / process.clock_.rate
+        due = now + delay / process.local_clock.rate
+        self.due = due
         if process.traced:
             process.world.record((now, "set", process.id, None, self.id, due, self.name))
         process.wake(due, process.fire, self)
 
     def __repr__(self) -> str:
-        return f"<Timer {self.name} {f'due at {self.due:g} s' if self.pending else 'not pending'}>"
+        status = f"due at {self.due:g} s" if self.pending else "not pending"
+        return f"<Timer {self.name} {status}>"

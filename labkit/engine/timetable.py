@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import random
+from collections import Counter
 from collections.abc import Iterable
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -21,10 +22,19 @@ if TYPE_CHECKING:
 
 
 class Delivery(NamedTuple):
-    """The `number`th message of class `kind` from `sender` to `receiver` arrives `seconds` after it
-    was sent, or is lost if that is None.
+    """One entry of a `Timetable`. Two entries for the same message duplicate it.
 
-    Two deliveries of one message duplicate it.
+    Attributes:
+        sender: The id of the message's sender.
+        receiver: The id of its receiver.
+        kind: The name of its class.
+        number: Its position among the messages with this sender, receiver and kind, from 1.
+        seconds: How long after its sending it arrives, in virtual seconds. None loses it.
+
+    Example:
+        >>> from labkit.explore import Delivery
+        >>> Delivery("n1", "n2", "Vote", number=1, seconds=0.5).message
+        ('n1', 'n2', 'Vote', 1)
     """
 
     sender: str
@@ -35,7 +45,7 @@ class Delivery(NamedTuple):
 
     @property
     def message(self) -> tuple[str, str, str, int]:
-        """What identifies the message: (sender, receiver, kind, number)."""
+        """The fields that identify the message: (sender, receiver, kind, number)."""
         return self[:4]
 
     def __repr__(self) -> str:
@@ -43,17 +53,36 @@ class Delivery(NamedTuple):
 
 
 class Timetable:
-    """An explicit schedule: the messages in `deliveries` arrive as listed, and all others after
-    `rest` seconds, or never if `rest` is None.
+    """An explicit schedule, which lists when messages arrive.
 
-    `print(timetable)` gives Python source and `to_json` gives JSON. Raises LabkitError for an
-    invalid entry.
+    `print(timetable)` gives Python source, and `to_json` gives JSON.
+
+    Args:
+        deliveries: `Delivery` objects, or tuples of their fields.
+        rest: The latency of all other messages in virtual seconds, or None if they never arrive.
+
+    Raises:
+        LabkitError: An entry is invalid.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node
+        >>> from labkit.explore import Timetable
+        >>> class Hello(Message):
+        ...     pass
+        >>> class Greeter(Node):
+        ...     def start(self):
+        ...         self.broadcast(Hello())
+        >>> cluster = Cluster(Greeter, size=2)
+        >>> cluster.follow(Timetable([("n1", "n2", "Hello", 1, 0.5)], rest=0.1))
+        >>> cluster.run(1.0)
+        >>> [(event.time, event.node) for event in cluster.trace.select("deliver")]
+        [(0.1, 'n1'), (0.5, 'n2')]
     """
 
     __slots__ = ("deliveries", "rest")
 
     def __init__(self, deliveries: Iterable[Any] = (), rest: float | None = 0.01):
-        self.deliveries = tuple(_delivery(entry) for entry in deliveries)
+        self.deliveries = tuple(_parse_delivery(entry) for entry in deliveries)
         if rest is not None:
             check(rest, "rest")
         self.rest = rest
@@ -64,44 +93,52 @@ class Timetable:
         return self.rest is None
 
     def __repr__(self) -> str:
+        if not self.deliveries:
+            return f"Timetable(rest={self.rest!r})"
         lines = "".join(f"    {delivery!r},\n" for delivery in self.deliveries)
-        return (
-            f"Timetable([\n{lines}], rest={self.rest!r})"
-            if lines
-            else f"Timetable(rest={self.rest!r})"
-        )
+        return f"Timetable([\n{lines}], rest={self.rest!r})"
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Timetable) and (self.deliveries, self.rest) == (
-            other.deliveries,
-            other.rest,
-        )
+        if not isinstance(other, Timetable):
+            return False
+        return self.deliveries == other.deliveries and self.rest == other.rest
 
     def __hash__(self) -> int:
         return hash((self.deliveries, self.rest))
 
     def to_json(self) -> str:
-        """The timetable as JSON text."""
+        """Return the timetable as JSON text."""
         return json.dumps({"deliveries": self.deliveries, "rest": self.rest})
-
-    def scheduler(self, network: Network) -> TimetableScheduler:
-        """Internal: the scheduler that applies this timetable to `network`."""
-        return TimetableScheduler(network, self)
 
 
 class Priorities:
-    """A schedule in which priorities decide which message arrives next (Burckhardt, Kothari,
-    Musuvathi and Nagarakatte, "A Randomized Scheduler with Probabilistic Guarantees of Finding
-    Bugs", ASPLOS 2010).
+    """A schedule in which random priorities decide which message arrives next.
 
-    Each channel (a sender and a receiver) is FIFO and has a priority drawn from `seed`. Every
-    `step` virtual seconds, the non-empty channel with the highest priority delivers a message. At
-    the deliveries whose numbers are in `changes`, that channel drops to the lowest priority. Raises
-    LabkitError for invalid `changes` or `step`.
+    Each channel (a sender and a receiver) is FIFO and has a priority. At regular intervals, the
+    non-empty channel with the highest priority delivers a message. This is the PCT algorithm
+    (Burckhardt, Kothari, Musuvathi and Nagarakatte, "A Randomized Scheduler with Probabilistic
+    Guarantees of Finding Bugs", ASPLOS 2010).
+
+    Args:
+        seed: The seed from which the priorities are drawn.
+        changes: Numbers of deliveries, from 1. At each of them, the channel that is about to
+            deliver drops to the lowest priority.
+        step: Virtual seconds between two deliveries.
+
+    Raises:
+        LabkitError: `changes` or `step` is invalid.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> from labkit.explore import Priorities
+        >>> cluster = Cluster(Node, size=3)
+        >>> cluster.follow(Priorities(seed=7, changes=[3, 10]))
+        >>> cluster.schedule
+        Priorities(seed=7, changes=(3, 10), step=0.001)
     """
 
     __slots__ = ("changes", "seed", "step")
-    withholds = True  # for as long as it likes
+    withholds = True  # A channel with a low priority may wait indefinitely.
 
     def __init__(self, seed: int, changes: Iterable[int] = (), step: float = 0.001):
         self.seed = seed
@@ -121,16 +158,12 @@ class Priorities:
         return hash(repr(self))
 
     def to_json(self) -> str:
-        """The schedule as JSON text."""
+        """Return the schedule as JSON text."""
         return json.dumps({"priorities": self.seed, "changes": self.changes, "step": self.step})
-
-    def scheduler(self, network: Network) -> PriorityScheduler:
-        """Internal: the scheduler that applies these priorities to `network`."""
-        return PriorityScheduler(network, self)
 
 
 def from_json(text: str) -> Timetable | Priorities:
-    """What `to_json` wrote. Raises LabkitError if the text is something else."""
+    """Parse a schedule that `to_json` wrote. Raise LabkitError if the text is something else."""
     try:
         data = json.loads(text)
         if "priorities" in data:
@@ -140,21 +173,36 @@ def from_json(text: str) -> Timetable | Priorities:
         raise LabkitError(f"this is not a timetable in JSON: {error!r}") from error
 
 
-def _delivery(entry: Any) -> Delivery:
+def make_scheduler(
+    schedule: Timetable | Priorities, network: Network
+) -> TimetableScheduler | PriorityScheduler:
+    """Return the scheduler that applies a schedule to a network."""
+    if isinstance(schedule, Timetable):
+        return TimetableScheduler(network, schedule)
+    return PriorityScheduler(network, schedule)
+
+
+def _parse_delivery(entry: Any) -> Delivery:
     try:
         delivery = Delivery(*entry)
-        if delivery.seconds is not None:
-            check(delivery.seconds, "seconds")
-        named = all(isinstance(name, str) for name in delivery[:3])
-        if not (named and isinstance(delivery.number, int) and delivery.number > 0):
-            raise TypeError
     except TypeError:
-        raise LabkitError(
-            f"{entry!r} is not a delivery: pass (sender, receiver, message type, number, "
-            "seconds), as in ('n1', 'n2', 'Vote', 1, 0.01); None in place of the seconds drops "
-            "the message"
-        ) from None
+        raise _not_a_delivery(entry) from None
+    if delivery.seconds is not None:
+        check(delivery.seconds, "seconds")
+
+    names = (delivery.sender, delivery.receiver, delivery.kind)
+    has_valid_names = all(isinstance(name, str) for name in names)
+    if not (has_valid_names and isinstance(delivery.number, int) and delivery.number > 0):
+        raise _not_a_delivery(entry)
     return delivery
+
+
+def _not_a_delivery(entry: Any) -> LabkitError:
+    return LabkitError(
+        f"{entry!r} is not a delivery: pass (sender, receiver, message type, number, "
+        "seconds), as in ('n1', 'n2', 'Vote', 1, 0.01); None in place of the seconds drops "
+        "the message"
+    )
 
 
 class TimetableScheduler:
@@ -165,13 +213,14 @@ class TimetableScheduler:
 
     def __init__(self, network: Network, timetable: Timetable):
         self._network = network
-        self._rest = timetable.rest
-        self._sent: dict[tuple[str, str, str], int] = {}
-        self._arrivals: dict[tuple[str, str, str, int], list[float]] = {}
+        self._default_delays = [] if timetable.rest is None else [timetable.rest]
+        self._sent: Counter[tuple[str, str, str]] = Counter()
+        # Maps each listed message to the delays of its copies. An empty list loses it.
+        self._delays: dict[tuple[str, str, str, int], list[float]] = {}
         for delivery in timetable.deliveries:
-            arrivals = self._arrivals.setdefault(delivery.message, [])
+            delays = self._delays.setdefault(delivery.message, [])
             if delivery.seconds is not None:
-                arrivals.append(delivery.seconds)
+                delays.append(delivery.seconds)
 
     def sends(self, envelope: Envelope) -> bool:
         network = self._network
@@ -179,24 +228,24 @@ class TimetableScheduler:
         to = envelope.receiver
         message = envelope.message
         now = network.now
+
         channel = (src, to, type(message).__name__)
-        self._sent[channel] = number = self._sent.get(channel, 0) + 1
-        named = self._arrivals.get((*channel, number))
-        after = ([] if self._rest is None else [self._rest]) if named is None else named
-        network.record(
-            (now, "send", src, to, envelope.id, now + after[0] if after else None, message)
-        )
-        why = network.links.obstacle(src, to) or ("loss" if named == [] else None)
-        if why:
-            network.drop(envelope, why)
-            return True
-        for place, seconds in enumerate(after):
-            one = (
-                network.copy(envelope, now + seconds)
-                if place
-                else envelope._replace(message=network.another(message))
-            )
-            network.put(one, now + seconds)
+        self._sent[channel] += 1
+        key = (*channel, self._sent[channel])
+        delays = self._delays.get(key, self._default_delays)
+        first_arrival = now + delays[0] if delays else None
+        network.record((now, "send", src, to, envelope.id, first_arrival, message))
+
+        if obstacle := network.links.obstacle(src, to):
+            network.drop(envelope, obstacle)
+        elif first_arrival is not None:
+            original = envelope.with_message(network.copy_message(message))
+            network.schedule_arrival(original, first_arrival)
+            for delay in delays[1:]:
+                network.schedule_arrival(network.duplicate(envelope, now + delay), now + delay)
+        elif key in self._delays:
+            network.drop(envelope, "loss")
+        # Otherwise the message is not listed and `rest` is None, so it stays in flight forever.
         return True
 
     def holds(self, envelope: Envelope) -> bool:
@@ -210,52 +259,56 @@ class PriorityScheduler:
         self._network = network
         self._step = priorities.step
         self._seed = priorities.seed
-        self._changes = frozenset(priorities.changes)
-        self._rank: dict[tuple[str, str], float] = {}  # the lowest comes first
-        self._waiting: list[tuple[float, int, Envelope]] = []
-        self._arrived = 0
-        self._fallen = 0
-        self._next = 0.0  # when the next message may arrive
-        self._pumping = False
-        self._leaving = 0  # the number of the message whose turn it is
+        self._change_points = frozenset(priorities.changes)
+        # The channel with the lowest rank delivers first. Initial ranks are in [0, 1), and demoted
+        # channels get the ranks 1, 2, 3, ...
+        self._ranks: dict[tuple[str, str], float] = {}
+        self._pool: list[tuple[float, int, Envelope]] = []  # a heap of (rank, message id, envelope)
+        self._deliveries = 0
+        self._demotions = 0
+        self._next_delivery_time = 0.0
+        self._is_delivery_scheduled = False
+        self._released_id: int | None = None  # the message that is being delivered
 
     def sends(self, envelope: Envelope) -> bool:
         return False
 
     def holds(self, envelope: Envelope) -> bool:
-        if envelope.id == self._leaving:
+        if envelope.id == self._released_id:
             return False
-        heappush(self._waiting, self._ranked(envelope))
-        if not self._pumping:
-            self._pumping = True
+        heappush(self._pool, self._pool_entry(envelope))
+        if not self._is_delivery_scheduled:
+            self._is_delivery_scheduled = True
             loop = self._network.loop
-            loop.push(max(loop.now, self._next), self._pump, None)
+            loop.push(max(loop.now, self._next_delivery_time), self._deliver_next, None)
         return True
 
-    def _ranked(self, envelope: Envelope) -> tuple[float, int, Envelope]:
+    def _pool_entry(self, envelope: Envelope) -> tuple[float, int, Envelope]:
         channel = (envelope.sender, envelope.receiver)
-        if channel not in self._rank:
-            self._rank[channel] = random.Random(
-                f"{self._seed}/priority/{channel[0]}/{channel[1]}"
-            ).random()
-        return self._rank[channel], envelope.id, envelope
+        if channel not in self._ranks:
+            rng = random.Random(f"{self._seed}/priority/{envelope.sender}/{envelope.receiver}")
+            self._ranks[channel] = rng.random()
+        return self._ranks[channel], envelope.id, envelope
 
-    def _pump(self, argument: None) -> None:
-        """The next message arrives."""
+    def _deliver_next(self, argument: None) -> None:
+        self._deliveries += 1
+        if self._deliveries in self._change_points:
+            self._demote_first_channel()
+        _, _, envelope = heappop(self._pool)
+
         loop = self._network.loop
-        self._arrived += 1
-        if self._arrived in self._changes:
-            _, _, envelope = self._waiting[0]
-            self._fallen += 1
-            self._rank[envelope.sender, envelope.receiver] = float(self._fallen)
-            self._waiting = [self._ranked(envelope) for _, _, envelope in self._waiting]
-            self._waiting.sort()
-        _, _, envelope = heappop(self._waiting)
-        self._next = loop.now + self._step
-        if self._waiting:
-            loop.push(self._next, self._pump, None)
+        self._next_delivery_time = loop.now + self._step
+        if self._pool:
+            loop.push(self._next_delivery_time, self._deliver_next, None)
         else:
-            self._pumping = False
-        self._leaving = envelope.id
+            self._is_delivery_scheduled = False
+
+        self._released_id = envelope.id
         self._network.arrive(envelope)
-        self._leaving = 0
+        self._released_id = None
+
+    def _demote_first_channel(self) -> None:
+        _, _, first = self._pool[0]
+        self._demotions += 1
+        self._ranks[first.sender, first.receiver] = float(self._demotions)
+        self._pool = sorted(self._pool_entry(envelope) for _, _, envelope in self._pool)

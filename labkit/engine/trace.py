@@ -1,50 +1,22 @@
 """The trace: everything that happened in a run, in order.
 
-The picture, the checkers and the grader read nothing else.
+The animation, the checkers and the grader read nothing else.
 
-An event is seven values, `(time, kind, node, peer, id, due, data)`, and its position in the trace
-is its `seq`:
+An event consists of seven values, `(time, kind, node, peer, id, due, data)`, and its position in
+the trace is its `seq`. docs/trace.md lists what they hold for each kind of event.
 
-| kind | node | peer | id | due | data |
-|---|---|---|---|---|---|
-| start | node that boots | | number of the boot, from 1 | | |
-| send | sender | receiver | message id | planned arrival | the message |
-| duplicate | sender | receiver | message id of the copy | planned arrival | the message, copied by the network |
-| corrupt | sender | receiver | message id | | the message as it arrives, altered on its way |
-| retime | receiver | sender | message id | new planned arrival | by which fault: "deliver" or "delay" |
-| wait | receiver | sender | message id | | why it waits: "pause", "slow", "disk" (the node), "clog", "withhold" |
-| deliver | receiver | sender | message id | | |
-| drop | receiver | sender | message id | | "loss", "partition", "cut", "down", "queue", "corrupt", "fault" |
-| set | node | | timer id | fires at | timer name; a set with the same id replaces it |
-| cancel | node | | timer id | | |
-| timer | node | | timer id | | timer name; it fired |
-| state | node | | | | {attribute: new value}, of the public attributes that changed (None: deleted) |
-| disk | node | | | | {key: value} made durable (None: deleted) |
-| damage | node | | | | {"how": "torn", "lost", "misdirected", "rotten" or "wiped", "disk": {key: value}} |
-| note | node | | | | text |
-| error | node | | | | {"error": ..., "where": ...}; a crash follows |
-| crash | node | | | | "fault", "error" or "removed" |
-| pause | node | | | | |
-| resume | node | | | | |
-| slow | node | | | | {"seconds": a latency for each message and timer, or None} |
-| faulty | node | | | | {setting: value} of its disk |
-| partition | | | 1 if one way: later groups reach earlier ones | | list of groups of node ids |
-| heal | | | | | |
-| link | from, or None | to, or None | | | {setting: value}; {"schedule": True} where a schedule decides |
-| clock | node | | | | {"offset": s, "rate": r}, and "jump": s if it jumped |
-| add | new node | whose program it runs | 1 if it is that node's twin | | the nodes that it knows |
-| remove | node | | | | |
-| invoke | client | node | operation number | | the request |
-| ok | client | node | operation number | | the reply |
-| info | client | node | operation number | | why the outcome is unknown |
+A trace stores the values of all its events in one flat list, because a million tuples would be slow
+to create and to collect. When this list, the *tail*, gets long, its oldest events are encoded and
+archived in *chunks* of a fixed size. Chunks are numbered from 0, and the tail has the next number.
 """
 
 from __future__ import annotations
 
 import hashlib
+import os
 import tempfile
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import compress
 from pathlib import Path
 from typing import IO, Any, cast, overload
@@ -52,48 +24,92 @@ from typing import IO, Any, cast, overload
 import msgspec
 
 from labkit.display import Displayable, renderer
-from labkit.engine.state import CHANGING, ClusterState, Event
+from labkit.engine.state import STATE_CHANGING_KINDS, ClusterState, Event
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
 
-COLUMNS = ("time", "kind", "node", "peer", "id", "due", "data")
-WIDTH = len(COLUMNS)
 FORMAT = "labkit-trace"
 VERSION = 1
-EVENTS = 10_000  # in a chunk
-# chunks of a long trace that are kept as they are, at least; once there are twice as many, half is
-# put away
-KEPT = 20
-IN_MEMORY = 64 << 20  # bytes of older ones that are kept in memory
-CHECKPOINT_INTERVAL = 2_000  # events between two moments that are kept
-# kinds of events whose data is a message
-CARRYING = frozenset({"send", "duplicate", "corrupt", "invoke", "ok"})
-_CHUNK = EVENTS * WIDTH
+
+COLUMNS = ("time", "kind", "node", "peer", "id", "due", "data")
+WIDTH = len(COLUMNS)
+# The offsets of some columns from the start of an event's values.
+_KIND = COLUMNS.index("kind")
+_NODE = COLUMNS.index("node")
+_ID = COLUMNS.index("id")
+_DATA = COLUMNS.index("data")
+
+CHUNK_EVENTS = 10_000
+_CHUNK_VALUES = CHUNK_EVENTS * WIDTH
+# When the tail holds twice this many chunks, the older half is archived.
+TAIL_CHUNKS = 20
+# The archive moves from memory to a temporary file when it exceeds this many bytes.
+ARCHIVE_MEMORY_LIMIT = 64 << 20
+# This many archived chunks stay decoded, so that reading nearby events again is fast.
+_CACHED_CHUNKS = 4
+# `after` keeps the cluster's state at every multiple of this many events, and replays from there.
+CHECKPOINT_INTERVAL = 2_000
+
+# The kinds of events that put a message on the network, and all kinds whose data is a message.
+_SENDING_KINDS = frozenset({"send", "duplicate", "corrupt"})
+_KINDS_WITH_MESSAGE = _SENDING_KINDS | {"invoke", "ok"}
+
 _encode = msgspec.msgpack.Encoder(order="sorted").encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
 
 class _Chunk:
-    """Ten thousand old events: where they lie, encoded, or their values."""
+    """`CHUNK_EVENTS` old events.
 
-    __slots__ = ("length", "offset", "time", "values")
+    Attributes:
+        start_time: The time of its first event.
+        values: The events' values, or None if they are encoded in the archive.
+        offset: The position of the encoded values in the archive, in bytes.
+        length: Their length in bytes.
+    """
+
+    __slots__ = ("length", "offset", "start_time", "values")
 
     def __init__(self, values: list[Any]):
+        self.start_time: float = values[0]
         self.values: list[Any] | None = values
-        self.time: float = values[0]  # of the first of them
-        self.offset = self.length = 0
+        self.offset = 0
+        self.length = 0
 
 
 class Trace(Displayable):
     """The events of one run.
 
-    Indexing, slicing and iteration give `Event`s; `select` filters them.
-
-    title, seed: the cluster's. nodes: the ids. edges: the links of the topology, or None if all
-    nodes are connected.
+    Indexing, slicing and iteration give `Event` objects, and `select` filters them.
 
     At least the last 200,000 events are kept as objects. Older ones are encoded, in about 40 bytes
     each, and move to a temporary file beyond 64 MB. All are read in the same way.
+
+    Attributes:
+        title: The cluster's title.
+        seed: The cluster's seed.
+        nodes: The ids of all nodes that have taken part in the run.
+        edges: The links of the topology, or None if all nodes are connected.
+        joined: The ids of the nodes that were added during the run.
+        drawn: Maps a node to its class's attribute `drawn`, which tells the views what to show.
+        now: The virtual time that the run has reached, in seconds.
+        marks: The labels that `mark` has added.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> class Counter(Node):
+        ...     def start(self):
+        ...         self.ticks = 0
+        ...         self.every(1.0, self.tick)
+        ...
+        ...     def tick(self):
+        ...         self.ticks += 1
+        >>> cluster = Cluster(Counter, size=1)
+        >>> cluster.run(3.5)
+        >>> [event.time for event in cluster.trace.select("timer")]
+        [1.0, 2.0, 3.0]
+        >>> cluster.trace.at(2.5).state
+        {'n1': {'ticks': 2}}
     """
 
     def __init__(
@@ -108,313 +124,283 @@ class Trace(Displayable):
         self.seed = seed
         self.nodes = tuple(nodes)
         self.edges = edges
-        self.joined: tuple[str, ...] = ()  # those of the nodes that were added during the run
-        # by node, what its class says of how it is drawn
+        self.joined: tuple[str, ...] = ()
         self.drawn: dict[str, dict[str, Any]] = {}
         self.now = 0.0
         self.marks: list[dict[str, Any]] = []
+
         self._tail: list[Any] = []
-        self.record = self._tail.extend  # record((time, kind, node, peer, id, due, data)): flat, because a million tuples are slow
+        # `record((time, kind, node, peer, id, due, data))` appends an event. It is the list's own
+        # method, so that recording runs no Python code.
+        self.record = self._tail.extend
+
         self._chunks: list[_Chunk] = []
-        self._hash = hashlib.sha256(_encode([FORMAT, VERSION, self.nodes]))
-        self._hashed = 0  # chunks that are in the hash
-        self._file: IO[bytes] | None = None
-        self._classes: dict[str, type] = {}  # of the messages put away, by name
-        self._recent: dict[int, list[Any]] = {}  # chunks read again
-        self._read: tuple[int, list[Any]] = (-1, [])  # the chunk decoded last
+        self._archive: IO[bytes] | None = None
+        self._message_classes: dict[str, type] = {}  # of archived messages, by tag
+        self._restored_chunks: dict[int, list[Any]] = {}  # a cache for `_values`
+        self._last_decoded: tuple[int, list[Any]] = (-1, [])  # a cache for `_raw_values`
         self._checkpoints: list[ClusterState] = []
 
-    def members(self, moment: ClusterState) -> tuple[str, ...]:
-        """The ids of the nodes that belong to the cluster in the state `moment`, such as
-        `trace.at(1.5)`.
-        """
-        absent = moment.removed | (set(self.joined) - moment.added)
-        return tuple(id for id in self.nodes if id not in absent)
+        self._hash = hashlib.sha256(_encode([FORMAT, VERSION, self.nodes]))
+        self._hashed_chunks = 0  # This may include full chunks that are still in the tail.
 
-    def part(self, name: str) -> Trace:
-        """Project the trace onto one part of the nodes (`Node.part`), without the part's name as a
-        prefix.
-
-        Checkers and views of a protocol then work on a part: `Replay(trace.part("log"))`. Raises
-        LabkitError if no node has such a part.
-        """
-        from labkit.engine.part_trace import of_part
-
-        return of_part(self, name)
-
-    def _put_away(self, values: list[Any]) -> _Chunk:
-        """The next chunk: encoded and written, unless it holds what could not be read back exactly."""
-        chunk = _Chunk(values)
-        data = _plainly(values)
-        if self._hashed == len(self._chunks):
-            self._hashed += 1
-            self._hash.update(_encoded(values) if data is None else data)
-        kinds = {
-            kind for kind in set(map(type, values[6::WIDTH])) if issubclass(kind, msgspec.Struct)
-        }
-        if data is not None and all(
-            self._classes.setdefault(_tag(kind), kind) is kind for kind in kinds
-        ):
-            if self._file is None:
-                self._file = cast(IO[bytes], tempfile.SpooledTemporaryFile(IN_MEMORY))  # noqa: SIM115
-            chunk.values = None
-            chunk.offset = self._file.seek(0, 2)
-            chunk.length = len(data)
-            self._file.write(data)
-        return chunk
-
-    def _values(self, number: int) -> list[Any]:
-        """The values of one chunk; of the tail, for the number after the last."""
-        if number == len(self._chunks):
-            return self._tail
-        values = self._chunks[number].values
-        if values is None:
-            values = self._recent.get(number)
-        if values is None:
-            values = list(self._decoded(number))
-            for place in range(6, len(values), WIDTH):
-                data = values[place]
-                if type(data) is dict and values[place - 5] in CARRYING:
-                    kind = self._classes.get(data.get("$", ""))
-                    values[place] = data if kind is None else msgspec.convert(data, kind)
-            while len(self._recent) >= 4:
-                del self._recent[next(iter(self._recent))]
-            self._recent[number] = values
-        return values
-
-    def _decoded(self, number: int) -> list[Any]:
-        """As `_values`, but messages may be as they were encoded: for those who do not look at
-        messages.
-        """
-        if number == len(self._chunks) or self._chunks[number].values is not None:
-            return self._values(number)
-        if self._read[0] != number:
-            chunk = self._chunks[number]
-            assert self._file is not None
-            self._file.seek(chunk.offset)
-            self._read = number, _decode(self._file.read(chunk.length))
-        return self._read[1]
+    # --- events
 
     def __len__(self) -> int:
-        return len(self._chunks) * EVENTS + len(self._tail) // WIDTH
+        return len(self._chunks) * CHUNK_EVENTS + len(self._tail) // WIDTH
 
     @overload
     def __getitem__(self, index: int) -> Event: ...
     @overload
     def __getitem__(self, index: slice) -> list[Event]: ...
     def __getitem__(self, index: int | slice) -> Event | list[Event]:
-        if isinstance(index, slice):
-            start, stop, step = index.indices(len(self))
-            return (
-                list(self._between(start, stop))
-                if step == 1
-                else [self[i] for i in range(start, stop, step)]
-            )
         size = len(self)
+        if isinstance(index, slice):
+            start, stop, step = index.indices(size)
+            if step == 1:
+                return list(_events(start, self._values_between(start, stop)))
+            return [self[seq] for seq in range(start, stop, step)]
+
         if not -size <= index < size:
             raise IndexError(f"event {index} of a trace of {size} events")
-        index %= size
-        number, place = divmod(index, EVENTS)
-        number = min(number, len(self._chunks))
-        place = index - number * EVENTS
-        return Event(index, *self._values(number)[place * WIDTH : (place + 1) * WIDTH])
+        seq = index % size
+        chunk = self._chunk_of(seq)
+        offset = (seq - chunk * CHUNK_EVENTS) * WIDTH
+        return Event(seq, *self._values(chunk)[offset : offset + WIDTH])
 
     def __iter__(self) -> Iterator[Event]:
-        for first, values in self._parts():
-            for seq, start in enumerate(range(0, len(values), WIDTH), first):
-                yield Event(seq, *values[start : start + WIDTH])
-
-    def _between(self, start: int, stop: int) -> Iterator[Event]:
-        """The events start to stop."""
-        for first, values in self._parts(start):
-            if first >= stop:
-                return
-            for seq in range(max(start, first), min(stop, first + len(values) // WIDTH)):
-                place = (seq - first) * WIDTH
-                yield Event(seq, *values[place : place + WIDTH])
-
-    def _parts(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
-        """The values in order, part by part, each with the seq of its first event; from the part
-        that holds `start`.
-        """
-        number = min(start // EVENTS, len(self._chunks))
-        while number <= len(self._chunks):
-            yield number * EVENTS, self._values(number)
-            number += 1
-
-    def _values_between(self, start: int, stop: int) -> list[Any]:
-        """Return the flat values of the events from `start` up to `stop`."""
-        selected: list[Any] = []
-        for first_seq, values in self._parts(start):
-            if first_seq >= stop:
-                break
-            selected += values[max(0, start - first_seq) * WIDTH : (stop - first_seq) * WIDTH]
-        return selected
-
-    def raw(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
-        """Yield (first seq, flat list of seven values per event) for each chunk, from the one that
-        holds the event `start`.
-
-        Messages may be dicts. This is the fastest way to scan a long trace.
-        """
-        for number in range(min(start // EVENTS, len(self._chunks)), len(self._chunks) + 1):
-            yield number * EVENTS, self._decoded(number)
+        for first_seq, values in self._values_by_chunk():
+            yield from _events(first_seq, values)
 
     def select(self, *kinds: str, node: str | None = None) -> Iterator[Event]:
-        """The events of these kinds (all kinds if none is named), at this node if one is given."""
-        for first, values in self._parts():
-            starts = range(0, len(values), WIDTH)
-            for start in (
-                compress(starts, map(frozenset(kinds).__contains__, values[1::WIDTH]))
-                if kinds
-                else starts
-            ):
-                if node is None or values[start + 2] == node:
-                    yield Event(first + start // WIDTH, *values[start : start + WIDTH])
+        """Yield the matching events in order.
+
+        Args:
+            *kinds: The kinds of events, such as "send". By default all kinds match.
+            node: The node at which they happened. By default all nodes match.
+        """
+        is_wanted = frozenset(kinds).__contains__
+        for first_seq, values in self._values_by_chunk():
+            offsets: Iterable[int] = range(0, len(values), WIDTH)
+            if kinds:  # `compress` and `map` skip the other events without running Python code.
+                offsets = compress(offsets, map(is_wanted, values[_KIND::WIDTH]))
+            for offset in offsets:
+                if node is None or values[offset + _NODE] == node:
+                    yield Event(first_seq + offset // WIDTH, *values[offset : offset + WIDTH])
+
+    def raw(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
+        """Yield the events in chunks of flat values. This is the fastest way to scan a long trace.
+
+        Args:
+            start: The number of an event. The first chunk is the one that contains it.
+
+        Yields:
+            The number of a chunk's first event, and a list with the seven values (time, kind, node,
+            peer, id, due, data) of each of its events. Old messages may be dicts.
+        """
+        for chunk in range(self._chunk_of(start), len(self._chunks) + 1):
+            yield chunk * CHUNK_EVENTS, self._raw_values(chunk)
 
     def message(self, event: Event) -> Any:
-        """The message of a send, duplicate, corrupt, wait, deliver or drop `event`.
+        """Return the message that an event is about.
 
-        Raises LabkitError if none.
+        Args:
+            event: A send, duplicate, corrupt, retime, wait, deliver or drop event.
+
+        Raises:
+            LabkitError: The event is not about a message of this trace.
         """
-        if event.kind in ("send", "duplicate", "corrupt"):
+        if event.kind in _SENDING_KINDS:
             return event.data
-        for number in range(min(event.seq // EVENTS, len(self._chunks)), -1, -1):
-            values = self._values(number)
-            end = min(len(values), (event.seq - number * EVENTS) * WIDTH)
-            for start in range(end - WIDTH, -1, -WIDTH):
-                if values[start + 4] == event.id and values[start + 1] in (
-                    "send",
-                    "duplicate",
-                    "corrupt",
-                ):
-                    return values[start + 6]
+
+        # Search backwards for the event that sent it.
+        for chunk in range(self._chunk_of(event.seq), -1, -1):
+            values = self._values(chunk)
+            end = min(len(values), (event.seq - chunk * CHUNK_EVENTS) * WIDTH)
+            for offset in range(end - WIDTH, -1, -WIDTH):
+                if values[offset + _ID] == event.id and values[offset + _KIND] in _SENDING_KINDS:
+                    return values[offset + _DATA]
         raise LabkitError(f"event {event.seq} ({event.kind}) is not about a message")
 
     def count(self, time: float) -> int:
-        """The number of events up to `time`, in virtual seconds."""
-        starts = [chunk.time for chunk in self._chunks] + self._tail[:1]
-        number = max(0, bisect_right(starts, time) - 1)
-        values = self._decoded(number)
-        events = range(len(values) // WIDTH)
-        return number * EVENTS + bisect_right(events, time, key=lambda event: values[event * WIDTH])
+        """Return the number of events up to and including `time`, in virtual seconds."""
+        start_times = [chunk.start_time for chunk in self._chunks] + self._tail[:1]
+        chunk = max(0, bisect_right(start_times, time) - 1)
+        values = self._raw_values(chunk)
+        offsets = range(0, len(values), WIDTH)
+        return chunk * CHUNK_EVENTS + bisect_right(offsets, time, key=lambda offset: values[offset])
 
-    def at(self, time: float) -> ClusterState:
-        """The state of the cluster after all events up to `time`, in virtual seconds."""
-        return self.after(self.count(time) - 1)
+    def part(self, name: str) -> Trace:
+        """Return the trace of one part of the nodes (`Node.part`), without the part's prefix.
 
-    def after(self, seq: int) -> ClusterState:
-        """The state of the cluster just after the event `seq`, or the initial state for -1.
+        The checkers and views of a protocol then work on a part: `Replay(trace.part("log"))`.
 
-        It is replayed from the nearest checkpoint; there is one every 2,000 events. Raises
-        IndexError if out of range.
+        Args:
+            name: The part's name.
+
+        Raises:
+            LabkitError: No node has such a part.
         """
-        if not -1 <= seq < len(self):
-            raise IndexError(f"event {seq} of a trace of {len(self)} events")
-        while len(self._checkpoints) * CHECKPOINT_INTERVAL <= seq + 1:
-            place = len(self._checkpoints) * CHECKPOINT_INTERVAL
-            self._checkpoints.append(
-                self._follow(self._checkpoints[-1], place - CHECKPOINT_INTERVAL, place)
-                if place
-                else ClusterState()
-            )
-        kept = (seq + 1) // CHECKPOINT_INTERVAL
-        moment = self._follow(self._checkpoints[kept], kept * CHECKPOINT_INTERVAL, seq + 1)
-        moment.event = self[seq] if seq >= 0 else None
-        return moment
+        from labkit.engine.part_trace import of_part
 
-    def _follow(self, moment: ClusterState, start: int, stop: int) -> ClusterState:
-        """The moment after the events start to stop."""
-        moment = moment.copy()
-        while start < stop:
-            number = min(start // EVENTS, len(self._chunks))
-            values = self._decoded(number)
-            first = number * EVENTS
-            end = min(stop, first + len(values) // WIDTH)
-            for seq, place in enumerate(
-                range((start - first) * WIDTH, (end - first) * WIDTH, WIDTH), start
-            ):
-                if values[place + 1] in CHANGING:
-                    moment.apply(Event(seq, *values[place : place + WIDTH]))
-            start = end
-        return moment
+        return of_part(self, name)
 
     def mark(self, seq: int, label: str, kind: str = "violation") -> None:
-        """Put a `label` of this `kind` on the event `seq`, for the animation's timeline.
+        """Label an event on the animation's timeline.
 
-        Raises IndexError.
+        Args:
+            seq: The event's number.
+            label: The text to show.
+            kind: The kind of mark, which decides how it is drawn.
+
+        Raises:
+            IndexError: There is no such event.
         """
         self.marks.append({"seq": seq, "time": self[seq].time, "label": label, "kind": kind})
 
+    # --- states
+
+    def at(self, time: float) -> ClusterState:
+        """Return the state of the cluster after all events up to `time`, in virtual seconds."""
+        return self.after(self.count(time) - 1)
+
+    def after(self, seq: int) -> ClusterState:
+        """Return the state of the cluster just after an event.
+
+        It is replayed from the nearest checkpoint; there is one every 2,000 events.
+
+        Args:
+            seq: The event's number, or -1 for the initial state.
+
+        Raises:
+            IndexError: There is no such event.
+        """
+        if not -1 <= seq < len(self):
+            raise IndexError(f"event {seq} of a trace of {len(self)} events")
+        index = (seq + 1) // CHECKPOINT_INTERVAL
+        state = self._replay(self._checkpoint(index), index * CHECKPOINT_INTERVAL, seq + 1)
+        state.event = self[seq] if seq >= 0 else None
+        return state
+
+    def members(self, moment: ClusterState) -> tuple[str, ...]:
+        """Return the ids of the nodes that belong to the cluster at some point of the run.
+
+        Args:
+            moment: The state at that point, such as `trace.at(1.5)`.
+        """
+        not_yet_joined = set(self.joined) - moment.added
+        absent = moment.removed | not_yet_joined
+        return tuple(id for id in self.nodes if id not in absent)
+
+    def _checkpoint(self, index: int) -> ClusterState:
+        """Return the state after `index * CHECKPOINT_INTERVAL` events."""
+        if not self._checkpoints:
+            self._checkpoints.append(ClusterState())
+        while len(self._checkpoints) <= index:
+            stop = len(self._checkpoints) * CHECKPOINT_INTERVAL
+            state = self._replay(self._checkpoints[-1], stop - CHECKPOINT_INTERVAL, stop)
+            self._checkpoints.append(state)
+        return self._checkpoints[index]
+
+    def _replay(self, state: ClusterState, start: int, stop: int) -> ClusterState:
+        """Return a copy of `state` to which the events from `start` up to `stop` are applied."""
+        state = state.copy()
+        while start < stop:
+            chunk = self._chunk_of(start)
+            values = self._raw_values(chunk)
+            first_seq = chunk * CHUNK_EVENTS
+            end = min(stop, first_seq + len(values) // WIDTH)
+            for offset in range((start - first_seq) * WIDTH, (end - first_seq) * WIDTH, WIDTH):
+                if values[offset + _KIND] in STATE_CHANGING_KINDS:
+                    seq = first_seq + offset // WIDTH
+                    state.apply(Event(seq, *values[offset : offset + WIDTH]))
+            start = end
+        return state
+
+    # --- digests, JSON and files
+
     def digest(self) -> str:
-        """SHA-256 (hex) of the whole trace.
+        """Return the SHA-256 of the whole trace, in hexadecimal.
 
         The same code, seed and faults give the same digest in every process.
         """
-        put_away = len(self._chunks)
-        while (self._hashed - put_away + 1) * _CHUNK <= len(self._tail):
-            start = (self._hashed - put_away) * _CHUNK
-            self._hash.update(_encoded(self._tail[start : start + _CHUNK]))
-            self._hashed += 1
+        # The running hash covers whole chunks only, whether they are archived or not. So the digest
+        # does not depend on when this method or `compact` was called before.
+        start = (self._hashed_chunks - len(self._chunks)) * _CHUNK_VALUES
+        while start + _CHUNK_VALUES <= len(self._tail):
+            self._hash.update(_encode_for_hash(self._tail[start : start + _CHUNK_VALUES]))
+            self._hashed_chunks += 1
+            start += _CHUNK_VALUES
+
         digest = self._hash.copy()
-        rest = self._tail[(self._hashed - put_away) * _CHUNK :]
-        if rest:
-            digest.update(_encoded(rest))
+        if rest := self._tail[start:]:
+            digest.update(_encode_for_hash(rest))
         return digest.hexdigest()
 
     def header(self) -> dict[str, Any]:
-        """The JSON form without its events."""
-        head: dict[str, Any] = {
+        """Return everything but the events as JSON data."""
+        header: dict[str, Any] = {
             "format": FORMAT,
             "version": VERSION,
             "title": self.title,
             "seed": self.seed,
+            "nodes": list(self.nodes),
+            "edges": self.edges,
+            "now": self.now,
         }
-        head |= {"nodes": list(self.nodes), "edges": self.edges, "now": self.now}
         if self.joined:
-            head["joined"] = self.joined
+            header["joined"] = self.joined
         if self.drawn:
-            head["drawn"] = self.drawn
+            header["drawn"] = self.drawn
         if self.marks:
-            head["marks"] = self.marks
-        return head
+            header["marks"] = self.marks
+        return header
 
     def columns(self, start: int = 0, stop: int | None = None) -> dict[str, list[Any]]:
-        """The events from `start` up to `stop` as JSON data, with one list for each of the seven
-        values.
+        """Return a range of events as JSON data.
+
+        Args:
+            start: The number of the first event.
+            stop: The number after that of the last event. By default the range goes to the end.
+
+        Returns:
+            One list for each of "time", "kind", "node", "peer", "id", "due" and "data".
         """
-        stop = len(self) if stop is None else min(stop, len(self))
-        part = self._values_between(start, stop)
-        columns = {name: part[index::WIDTH] for index, name in enumerate(COLUMNS)}
+        values = self._values_between(start, len(self) if stop is None else stop)
+        columns = {name: values[offset::WIDTH] for offset, name in enumerate(COLUMNS)}
         columns["data"] = [plain(data) for data in columns["data"]]
         return columns
 
     def document(self) -> dict[str, Any]:
-        """The whole trace as JSON data."""
+        """Return the whole trace as JSON data: the `header`, with the `columns` under "events"."""
         return self.header() | {"events": self.columns()}
 
     @classmethod
     def from_document(cls, document: dict[str, Any]) -> Trace:
-        """The trace that `document()` described.
+        """Rebuild a trace from its `document`.
 
-        Messages are dicts with their class name under "$".
+        Its messages are dicts with their class name under "$".
 
-        Raises LabkitError if it is not a labkit trace.
+        Raises:
+            LabkitError: The document is not a labkit trace.
         """
         trace = empty_trace(document)
-        columns = document["events"]
-        for values in zip(*(columns[name] for name in COLUMNS), strict=True):
+        columns = [document["events"][name] for name in COLUMNS]
+        for values in zip(*columns, strict=True):
             trace.record(values)
         compact(trace)
         return trace
 
     def save(self, path: str | Path, **page: Any) -> None:
-        """Write the trace to `path` as JSON lines: the header, then one array for each event
-        (docs/trace.md).
+        """Write the trace to a file, as JSON lines or as a web page.
 
-        If the name ends in .html, write a standalone page that plays the run. page: options of
-        `labkit.view.Replay`, as in `trace.save("run.html", views=["logs"])`. Raises LabkitError if
-        they are given for another kind of file.
+        Args:
+            path: If it ends in .html, the file is a standalone page that plays the run. Otherwise
+                it holds the header and then one JSON array for each event (docs/trace.md).
+            **page: Options of `labkit.view.Replay`, as in `trace.save("run.html", views=["logs"])`.
+
+        Raises:
+            LabkitError: There are options, but the file is not a page.
         """
         if Path(path).suffix == ".html":
             renderer("replay").Replay(self, **page).save(path)
@@ -432,8 +418,9 @@ class Trace(Displayable):
     def open(cls, path: str | Path) -> Trace:
         """Read the JSON lines that `save` wrote to `path`.
 
-        Raises LabkitError if the file is missing, was written by a newer labkit, or has an invalid
-        line, which the error names.
+        Raises:
+            LabkitError: The file is missing, was written by a newer labkit, or has an invalid line,
+                which the error names.
         """
         from labkit.engine import trace_file
 
@@ -444,6 +431,94 @@ class Trace(Displayable):
             f"<Trace of {len(self)} events, {self.now:g} s, {len(self.nodes)} nodes, seed "
             f"{self.seed}>"
         )
+
+    # --- storage
+
+    def _chunk_of(self, seq: int) -> int:
+        """Return the number of the chunk, or of the tail, that holds an event."""
+        return min(seq // CHUNK_EVENTS, len(self._chunks))
+
+    def _values_by_chunk(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
+        """Like `raw`, but with messages as objects."""
+        chunk = self._chunk_of(start)
+        while chunk <= len(self._chunks):  # The trace may grow between two iterations.
+            yield chunk * CHUNK_EVENTS, self._values(chunk)
+            chunk += 1
+
+    def _values_between(self, start: int, stop: int) -> list[Any]:
+        """Return the flat values of the events from `start` up to `stop`."""
+        selected: list[Any] = []
+        for first_seq, values in self._values_by_chunk(start):
+            if first_seq >= stop:
+                break
+            selected += values[max(0, start - first_seq) * WIDTH : (stop - first_seq) * WIDTH]
+        return selected
+
+    def _values(self, chunk: int) -> list[Any]:
+        """Return the values of a chunk or of the tail, with messages as objects."""
+        if chunk == len(self._chunks):
+            return self._tail
+        values = self._chunks[chunk].values
+        if values is not None:
+            return values
+
+        if chunk not in self._restored_chunks:
+            if len(self._restored_chunks) >= _CACHED_CHUNKS:
+                oldest = next(iter(self._restored_chunks))
+                del self._restored_chunks[oldest]
+            self._restored_chunks[chunk] = self._with_message_objects(self._raw_values(chunk))
+        return self._restored_chunks[chunk]
+
+    def _raw_values(self, chunk: int) -> list[Any]:
+        """Like `_values`, but faster, because archived messages are left as dicts."""
+        if chunk == len(self._chunks) or self._chunks[chunk].values is not None:
+            return self._values(chunk)
+
+        cached_chunk, values = self._last_decoded
+        if cached_chunk != chunk:
+            assert self._archive is not None
+            self._archive.seek(self._chunks[chunk].offset)
+            values = _decode(self._archive.read(self._chunks[chunk].length))
+            self._last_decoded = (chunk, values)
+        return values
+
+    def _with_message_objects(self, raw_values: list[Any]) -> list[Any]:
+        """Return a copy of decoded values in which messages have their classes again."""
+        values = list(raw_values)
+        for offset in range(0, len(values), WIDTH):
+            data = values[offset + _DATA]
+            if type(data) is dict and values[offset + _KIND] in _KINDS_WITH_MESSAGE:
+                message_class = self._message_classes.get(data.get("$", ""))
+                if message_class is not None:
+                    values[offset + _DATA] = msgspec.convert(data, message_class)
+        return values
+
+    def _add_chunk(self, values: list[Any]) -> None:
+        """Append a chunk, and archive it unless it could not be read back exactly."""
+        encoded = _try_encode(values)
+        if self._hashed_chunks == len(self._chunks):
+            self._hash.update(_encode_for_hash(values) if encoded is None else encoded)
+            self._hashed_chunks += 1
+
+        chunk = _Chunk(values)
+        if encoded is not None and self._register_message_classes(values):
+            if self._archive is None:
+                archive = tempfile.SpooledTemporaryFile(ARCHIVE_MEMORY_LIMIT)  # noqa: SIM115
+                self._archive = cast(IO[bytes], archive)
+            chunk.values = None
+            chunk.offset = self._archive.seek(0, os.SEEK_END)
+            chunk.length = len(encoded)
+            self._archive.write(encoded)
+        self._chunks.append(chunk)
+
+    def _register_message_classes(self, values: list[Any]) -> bool:
+        """Remember the classes of a chunk's messages. Return False if two have the same tag."""
+        for data_class in set(map(type, values[_DATA::WIDTH])):
+            if issubclass(data_class, msgspec.Struct):
+                tag = str(data_class.__struct_config__.tag)
+                if self._message_classes.setdefault(tag, data_class) is not data_class:
+                    return False
+        return True
 
 
 def empty_trace(header: Any) -> Trace:
@@ -489,31 +564,40 @@ def compact(trace: Trace) -> None:
 
     The event loop calls this periodically. Readers of the trace see no difference.
     """
-    if len(trace._tail) < 2 * KEPT * _CHUNK:
+    if len(trace._tail) < 2 * TAIL_CHUNKS * _CHUNK_VALUES:
         return
-    for number in range(KEPT):
-        values = trace._tail[number * _CHUNK : (number + 1) * _CHUNK]
-        trace._chunks.append(trace._put_away(values))
-    del trace._tail[: KEPT * _CHUNK]
+    archived_values = TAIL_CHUNKS * _CHUNK_VALUES
+    for start in range(0, archived_values, _CHUNK_VALUES):
+        trace._add_chunk(trace._tail[start : start + _CHUNK_VALUES])
+    del trace._tail[:archived_values]
 
 
 def have_same_prefix(first: Trace, second: Trace, count: int) -> bool:
     """Return whether the first `count` events of two traces are equal."""
     if min(len(first), len(second)) < count:
         return False
-    for start in range(0, count, EVENTS):
-        stop = min(start + EVENTS, count)
+    for start in range(0, count, CHUNK_EVENTS):
+        stop = min(start + CHUNK_EVENTS, count)
         first_values = first._values_between(start, stop)
         second_values = second._values_between(start, stop)
+        if first_values == second_values:
+            continue
         # Messages are unequal if their class was redefined, but their encodings are still equal.
-        if first_values != second_values and _encoded(first_values) != _encoded(second_values):
+        if _encode_for_hash(first_values) != _encode_for_hash(second_values):
             return False
     return True
 
 
-def _plainly(values: list[Any]) -> bytes | None:
-    """The values encoded, or None if they cannot be read back from that: a dict whose keys are no
-    strings has no order of its own.
+def _events(first_seq: int, values: list[Any]) -> Iterator[Event]:
+    """Yield the events in a flat list of values."""
+    for seq, offset in enumerate(range(0, len(values), WIDTH), first_seq):
+        yield Event(seq, *values[offset : offset + WIDTH])
+
+
+def _try_encode(values: list[Any]) -> bytes | None:
+    """Encode values losslessly, or return None.
+
+    That fails for huge integers, and for dicts whose keys are not strings, which cannot be sorted.
     """
     try:
         return _encode(values)
@@ -521,11 +605,9 @@ def _plainly(values: list[Any]) -> bytes | None:
         return None
 
 
-def _encoded(values: list[Any]) -> bytes:
-    data = _plainly(values)
-    return _encode([plain(value) for value in values]) if data is None else data
-
-
-def _tag(kind: type) -> str:
-    """By what name an encoded message says of which class it is."""
-    return str(kind.__struct_config__.tag)  # type: ignore[attr-defined]
+def _encode_for_hash(values: list[Any]) -> bytes:
+    """Encode any values deterministically, even if they cannot be decoded again."""
+    encoded = _try_encode(values)
+    if encoded is None:
+        return _encode([plain(value) for value in values])
+    return encoded

@@ -1,5 +1,7 @@
-"""Traces in files: JSON lines, the header first, then an array of seven values for each event
-(docs/trace.md).
+"""Traces in files, as JSON lines.
+
+The first line is the header. Each further line is an array of the seven values of one event. See
+docs/trace.md.
 """
 
 from __future__ import annotations
@@ -12,53 +14,58 @@ from typing import Any
 import msgspec
 
 from labkit.engine.faults import KINDS
-from labkit.engine.trace import COLUMNS, EVENTS, WIDTH, Trace, compact, empty_trace
+from labkit.engine.trace import CHUNK_EVENTS, COLUMNS, WIDTH, Trace, compact, empty_trace
 from labkit.engine.values import plain
+from labkit.engine.world import Event
 from labkit.errors import LabkitError
 
-_ROW = tuple[float, str, str | None, str | None, int | None, float | None, Any]
-_read_row = msgspec.json.Decoder(_ROW).decode
-# a fault may wait for a write, but a trace tells what became durable: "disk"
-_KNOWN = frozenset(KINDS) - {"write"}
+_decode_event = msgspec.json.Decoder(Event).decode
+# A write can trigger a fault, but is not traced. The trace has a "disk" event once it is durable.
+_TRACED_KINDS = frozenset(KINDS) - {"write"}
 
 
 def write(trace: Trace, path: Path) -> None:
     """Write a trace as JSON lines."""
     with open(path, "w", encoding="utf-8") as file:
         file.write(json.dumps(trace.header()) + "\n")
-        for event in trace:
-            file.write(json.dumps([*event[1:-1], plain(event.data)]) + "\n")
+        for _, *values, data in trace:
+            file.write(json.dumps([*values, plain(data)]) + "\n")
 
 
 def read(path: str | Path) -> Trace:
-    """Read JSON lines. Raises LabkitError that names the line which is not part of a trace."""
-    number = 1
-    before = 0.0
+    """Read a trace from JSON lines.
+
+    Raises:
+        LabkitError: The file cannot be read, or has an invalid line, which the error names.
+    """
+    line_number = 1
+    last_time = 0.0
     try:
         with open(path, "rb") as file:
-            trace = empty_trace(_object(file.readline()))
-            for number, line in enumerate(file, 2):
-                values = _row(line)
-                if values[0] < before:
+            trace = empty_trace(_parse_header(file.readline()))
+            for line_number, line in enumerate(file, start=2):
+                values = _parse_event(line)
+                time = values[0]
+                if time < last_time:
                     raise ValueError(
-                        f"its time, {values[0]:g} s, is earlier than that of the previous line, "
-                        f"{before:g} s"
+                        f"its time, {time:g} s, is earlier than that of the previous line, "
+                        f"{last_time:g} s"
                     )
-                before = values[0]
+                last_time = time
                 trace.record(values)
-                if number % EVENTS == 0:
+                if line_number % CHUNK_EVENTS == 0:
                     compact(trace)
     except OSError as error:
         raise LabkitError(f"{path} cannot be read as a trace: {error.strerror}") from None
     except (ValueError, LabkitError) as error:
-        raise LabkitError(f"{path}, line {number}: {error}") from None
-    # a trace that was written as it happened has no end in its header
-    trace.now = max(trace.now, before)
+        raise LabkitError(f"{path}, line {line_number}: {error}") from None
+
+    # If the file was written during the run, its header does not have the final time.
+    trace.now = max(trace.now, last_time)
     return trace
 
 
-def _object(line: bytes) -> Any:
-    """The header. Raises LabkitError if the line is no JSON."""
+def _parse_header(line: bytes) -> Any:
     if not line.strip():
         raise LabkitError("this is not a labkit trace: it begins with an empty line, or is empty")
     try:
@@ -67,25 +74,31 @@ def _object(line: bytes) -> Any:
         raise LabkitError("this is not a labkit trace: its first line is not JSON") from None
 
 
-def _row(line: bytes) -> Sequence[Any]:
-    """The seven values of an event. Raises ValueError, saying which of them is wrong."""
+def _parse_event(line: bytes) -> Sequence[Any]:
+    """Return the seven values of an event. Raise ValueError, saying which of them is wrong."""
     try:
-        row: Sequence[Any] = _read_row(line)
+        values: Sequence[Any] = _decode_event(line)
     except msgspec.ValidationError as error:
-        text = str(error)
-        found = json.loads(line)
-        if not isinstance(found, list) or len(found) != WIDTH:
-            raise ValueError(
-                f"an event must be an array of {WIDTH} values: {', '.join(COLUMNS)}"
-            ) from None
-        for place, name in enumerate(COLUMNS):
-            text = text.replace(f" - at `$[{place}]`", f" as its {name}")
-        raise ValueError(text[0].lower() + text[1:]) from None
+        raise ValueError(_explain(line, error)) from None
     except msgspec.DecodeError as error:
+        # Unlike msgspec, the standard library's parser accepts NaN and Infinity.
         try:
-            row = msgspec.convert(json.loads(line), _ROW)  # json reads NaN and Infinity too
+            values = msgspec.convert(json.loads(line), Event)
         except (ValueError, RecursionError):
             raise ValueError(f"invalid JSON ({error})") from None
-    if row[1] not in _KNOWN:
-        raise ValueError(f"unknown event kind {row[1]!r}")
-    return row
+
+    kind = values[1]
+    if kind not in _TRACED_KINDS:
+        raise ValueError(f"unknown event kind {kind!r}")
+    return values
+
+
+def _explain(line: bytes, error: msgspec.ValidationError) -> str:
+    """Reword a validation error, with the name of a column in place of its index."""
+    values = json.loads(line)
+    if not isinstance(values, list) or len(values) != WIDTH:
+        return f"an event must be an array of {WIDTH} values: {', '.join(COLUMNS)}"
+    text = str(error)
+    for index, name in enumerate(COLUMNS):
+        text = text.replace(f" - at `$[{index}]`", f" as its {name}")
+    return text[0].lower() + text[1:]

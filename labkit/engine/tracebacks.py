@@ -8,44 +8,46 @@ from types import TracebackType
 
 from labkit.errors import LabkitError
 
+_LABKIT_FOLDER = __file__.rsplit("/engine/", 1)[0] + "/"
+_PROTOCOLS_FOLDER = _LABKIT_FOLDER + "protocols/"
+_ASYNCIO_FOLDER = asyncio.__file__.rsplit("/", 1)[0] + "/"
+
 
 def student_frames(error: BaseException) -> list[traceback.FrameSummary]:
-    """The traceback's frames that are not labkit's or asyncio's."""
+    """Return the frames of an exception's traceback that are not labkit's or asyncio's.
+
+    If there are none and the exception is not a LabkitError, return all frames.
+    """
     frames = traceback.extract_tb(error.__traceback__)
-    inside = (str(_PACKAGE), str(_ASYNCIO))
-    own = [
-        frame
-        for frame in frames
-        if not frame.filename.startswith(inside) or frame.filename.startswith(_PROTOCOLS)
-    ]
-    return own if own or isinstance(error, LabkitError) else list(frames)
+    visible = [frame for frame in frames if not _is_hidden(frame.filename)]
+    if visible or isinstance(error, LabkitError):
+        return visible
+    return list(frames)
+
+
+def _is_hidden(filename: str) -> bool:
+    if filename.startswith(_PROTOCOLS_FOLDER):
+        return False  # The reference protocols are node programs, just like a learner's.
+    return filename.startswith((_LABKIT_FOLDER, _ASYNCIO_FOLDER))
 
 
 def student_traceback(error: BaseException) -> str:
-    """The traceback as Python prints it, with the student's frames only; of a group, those of its
-    members too.
-    """
+    """Format a traceback as Python does, but with only the `student_frames`."""
     lines = ["Traceback (most recent call last):\n", *traceback.format_list(student_frames(error))]
-    lines += [f"{type(error).__name__}: {error}".removesuffix(": ") + "\n"]
+    lines.append(f"{type(error).__name__}: {error}".removesuffix(": ") + "\n")
     if isinstance(error, BaseExceptionGroup):
-        lines += [
-            f"  | {line}\n"
-            for member in error.exceptions
-            for line in student_traceback(member).splitlines()
-        ]
+        for member in error.exceptions:
+            lines += [f"  | {line}\n" for line in student_traceback(member).splitlines()]
     return "".join(lines)
 
 
-def drop_frames_without_a_line(trace: TracebackType | None) -> None:
-    """Take the frames out whose line Python does not know, since IPython cannot print them: an
-    interrupt may occur at an instruction that belongs to no line.
+def drop_frames_without_a_line(entry: TracebackType | None) -> None:
+    """Remove the frames that have no line number from a traceback.
+
+    An interrupt can occur at an instruction that belongs to no line. IPython cannot print the
+    traceback then.
     """
-    while trace is not None:
-        while trace.tb_next is not None and trace.tb_next.tb_lineno is None:  # typeshed: int
-            trace.tb_next = trace.tb_next.tb_next
-        trace = trace.tb_next
-
-
-_PACKAGE = __file__.rsplit("/engine/", 1)[0] + "/"
-_PROTOCOLS = _PACKAGE + "protocols/"  # written as a student writes nodes
-_ASYNCIO = asyncio.__file__.rsplit("/", 1)[0] + "/"
+    while entry is not None:
+        while entry.tb_next is not None and entry.tb_next.tb_lineno is None:
+            entry.tb_next = entry.tb_next.tb_next
+        entry = entry.tb_next

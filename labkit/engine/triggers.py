@@ -1,5 +1,4 @@
-"""Faults that are triggered by an event, such as the third delivery, a disk write, or event number
-120.
+"""Faults that wait for an event, such as the third delivery, a disk write, or event number 120.
 
 There is no overhead until the first such fault is armed.
 """
@@ -19,73 +18,74 @@ from labkit.errors import LabkitError
 if TYPE_CHECKING:
     from labkit.engine.network import Network
 
+# Triggered faults get negative entry numbers, so they come before all other steps at their time.
+_ENTRY_NUMBERS_START = -1 << 60
+
 
 class FaultTriggers:
-    """Matches the events of a run against the armed faults, and calls `inject(fault)` when one is
-    triggered.
+    """Matches the events of a run against the armed faults, and injects those that are triggered.
+
+    Attributes:
+        armed: The waiting faults, each with the number of matching events that it still needs.
     """
 
     def __init__(self, network: Network, trace: Trace, inject: Callable[[Fault], None]):
         self._network = network
         self._trace = trace
         self._inject = inject
-        self.armed: list[tuple[Fault, int]] = []  # fault, how many more of its events
-        self._first = -1 << 60  # before everything else on the heap at that time
-        self._acting: str | None = None  # the node that sends, writes or syncs just now
-        self._doomed: Fault | None = None  # its crash, once that is done
+        self.armed: list[tuple[Fault, int]] = []
+        self._last_entry_number = _ENTRY_NUMBERS_START
+        self._node_at_crash_point: str | None = None
+        self._pending_crash: Fault | None = None  # injected when that node leaves the crash point
 
     def arm(self, fault: Fault) -> None:
-        """From now on, wait for what the fault waits for."""
+        """Start waiting for the fault's trigger."""
         if not self._network.traced:
             raise LabkitError(
                 f"{fault!r} waits for an event, but this cluster records no events: remove "
                 "trace=False"
             )
-        if self._network.watch is None:
-            self._network.watch_with(self)
+        if self._network.triggers is None:
+            self._network.attach_triggers(self)
         self.armed.append((fault, fault.count))
 
-    def happened(self, kind: str, node: str | None) -> None:
-        """Something happened; the trace ends with it, unless it was a write, which the trace does
-        not tell.
-        """
+    def notify(self, kind: str, node: str | None) -> None:
+        """Count the newest event of the trace, or a disk write, towards the armed faults."""
         seq = len(self._trace) - 1
-        still: list[tuple[Fault, int]] = []
-        for fault, left in self.armed:
-            if (
-                "within" in fault.options
-                and self._network.now > fault.time + fault.options["within"]
-            ):
+        still_armed: list[tuple[Fault, int]] = []
+        for fault, remaining in self.armed:
+            lifetime = fault.options.get("within")
+            if lifetime is not None and self._network.now > fault.time + lifetime:
                 continue
-            left -= fault.waits_for(seq, kind, node)
-            if left > 0:
-                still.append((fault, left))
-            elif (
-                fault.action == "crash"
-                and fault.args[0] == node == self._acting
-                and self._doomed is None
-            ):
-                self._doomed = fault
+            if fault.waits_for(seq, kind, node):
+                remaining -= 1
+            if remaining > 0:
+                still_armed.append((fault, remaining))
             else:
-                self._first += 1
-                heappush(
-                    self._network.loop.heap, (self._network.now, self._first, self._inject, fault)
-                )
-        self.armed = still
+                self._trigger(fault, node)
+        self.armed = still_armed
+
+    def _trigger(self, fault: Fault, node: str | None) -> None:
+        """Inject a fault right after the current step, or within it if it is a mid-step crash."""
+        is_mid_step = fault.action == "crash" and fault.args[0] == node == self._node_at_crash_point
+        if is_mid_step and self._pending_crash is None:
+            self._pending_crash = fault
+            return
+        self._last_entry_number += 1
+        entry = (self._network.now, self._last_entry_number, self._inject, fault)
+        heappush(self._network.loop.heap, entry)
 
     @contextmanager
-    def acting(self, id: str) -> Iterator[None]:
-        """Context of a node's send, write or sync.
-
-        A crash that this triggers interrupts the step.
-        """
-        self._acting = id
+    def crash_point(self, id: str) -> Iterator[None]:
+        """Wrap a node's send, write or sync. If that triggers the node's crash, end its step."""
+        self._node_at_crash_point = id
         try:
             yield
         finally:
-            self._acting = None
-        if self._doomed is not None:
-            fault = self._doomed
-            self._doomed = None
+            self._node_at_crash_point = None
+
+        if self._pending_crash is not None:
+            fault = self._pending_crash
+            self._pending_crash = None
             self._inject(fault)
             raise MidStepCrash(f"{id} crashed here")

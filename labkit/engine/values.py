@@ -1,15 +1,20 @@
-"""Plain data: copying values for the disk, and recording changes to a node's public state."""
+"""Plain data: converting values to JSON data, copying them for the disk, and detecting changes.
+
+This code runs after almost every step, often on a long log of which only the last entry is new. So
+it tests exact types first, handles scalars inline instead of with a recursive call, and caches the
+work that it has done for each message.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import copy as copying
 import dataclasses
 import enum
 import re
 import sys
 from collections.abc import Container, Iterator
 from contextlib import suppress
-from copy import copy as shallow
 from math import isfinite
 from typing import Any
 
@@ -17,276 +22,28 @@ import msgspec
 from msgspec.structs import asdict, astuple
 
 from labkit.errors import LabkitError
-from labkit.message import Message
+from labkit.message import MAX_INT, MIN_INT, Message
 
 SCALARS = frozenset({int, float, str, bool, bytes, type(None)})
-_AS_IS = frozenset({str, bool, type(None)})
 _CONTAINERS = frozenset({list, dict, set, tuple, frozenset})
-_ABSENT = object()
 _BUILT_IN = SCALARS | _CONTAINERS
-# whole numbers that fit into every encoding
-_LEAST = -(2**63)
-_MOST = 2**64 - 1
-_SHORT = 5  # items of a list that are quicker to look at one by one
-_REMEMBERED = 10_000
-_fixed: dict[int, tuple[Message, dict[str, Any]]] = {}  # see `_plain_struct`
-_items: dict[int, tuple[Message, Message, dict[str, Any]]] = {}  # see `_item`
+_ALWAYS_JSON = frozenset({str, bool, type(None)})  # Integers can be too large, floats infinite.
+_ABSENT = object()
+
+# Up to this length, copying a list item by item is faster than first examining its items' types.
+_SHORT_LIST = 5
+
+# Two caches of messages by `id`. Each entry holds its message, so that the id cannot be reused. A
+# cache is emptied when it is full, which bounds its memory.
+_CACHE_SIZE = 10_000
+# Messages that are immutable at every depth: (message, plain form). They never need a copy.
+_immutable_messages: dict[int, tuple[Message, dict[str, Any]]] = {}
+# Other messages that occur in lists: (message, deep copy, plain form). The copy and the plain form
+# are valid as long as the message still equals the copy.
+_mutable_messages: dict[int, tuple[Message, Message, dict[str, Any]]] = {}
 
 
-def copy(value: Any, where: str = "the value") -> Any:
-    """A deep copy of plain data: scalars, enums, messages, and lists, tuples, dicts and sets of
-    them.
-
-    Raises LabkitError, saying where, for anything else.
-    """
-    try:
-        return _copy(value)
-    except _NotData:
-        place, found = next(_non_data(value, where))
-    raise LabkitError(
-        f"{place} is a {type(found).__name__}; only data can be stored: numbers, strings, lists, "
-        "dicts, sets, messages"
-    )
-
-
-class _NotData(Exception):
-    """A value holds something that cannot be kept."""
-
-
-def _copy(value: Any) -> Any:
-    kind = type(value)
-    if kind in SCALARS:
-        return value
-    if kind is list:
-        return [
-            item if type(item) in SCALARS or id(item) in _fixed else _copy(item) for item in value
-        ]
-    if isinstance(value, dict):
-        return {
-            key if type(key) in SCALARS else _copy(key): item
-            if type(item) in SCALARS
-            else _copy(item)
-            for key, item in value.items()
-        }
-    if kind in _CONTAINERS:
-        return kind([item if type(item) in SCALARS else _copy(item) for item in value])
-    known = _items.get(id(value))
-    if known is not None and known[1] is not value and known[1] == value:
-        return known[1]
-    if isinstance(value, Message):
-        if id(value) not in _fixed and _CONTAINERS.isdisjoint(map(type, astuple(value))):
-            plain(value)  # finds out whether it is immutable
-        return value if id(value) in _fixed else _copied(value)
-    if isinstance(value, enum.Enum):
-        return value
-    raise _NotData
-
-
-def _copied(message: Message) -> Message:
-    return type(message)(**_copy(asdict(message)))
-
-
-def _non_data(value: Any, where: str) -> Iterator[tuple[str, Any]]:
-    """Whatever in a value is not plain data, each with its place."""
-    kind = type(value)
-    if kind is list or kind is tuple:
-        for index, item in enumerate(value):
-            yield from _non_data(item, f"{where}[{index}]")
-    elif isinstance(value, dict):
-        for key, item in value.items():
-            yield from _non_data(key, f"a key of {where}")
-            yield from _non_data(item, f"{where}[{key!r}]")
-    elif kind is set or kind is frozenset:
-        for item in value:
-            yield from _non_data(item, f"an item of {where}")
-    elif isinstance(value, Message):
-        for name, item in asdict(value).items():
-            yield from _non_data(item, f"{where}.{name}")
-    elif kind not in SCALARS and not isinstance(value, enum.Enum):
-        yield where, value
-
-
-def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
-    """A message that is immutable all the way down is kept with its plain form, so that a list of
-    many (a log, say) is shown and stored without going through all of them anew each time that one
-    is added.
-    """
-    if known := _fixed.get(id(value)):
-        return dict(known[1])
-    form: dict[str, Any] = {"$": type(value).__name__}
-    fixed = True
-    for name, item in asdict(value).items():
-        kind = type(item)
-        if kind in _AS_IS or (kind is int and _LEAST <= item <= _MOST):
-            form[name] = item
-        else:
-            form[name] = plain(item)
-            fixed = fixed and kind not in _CONTAINERS and _is_fixed(item)
-    if fixed and isinstance(value, Message) and value.__struct_config__.frozen:
-        if len(_fixed) >= _REMEMBERED:
-            _fixed.clear()
-        _fixed[id(value)] = value, dict(form)
-    return form
-
-
-def _item(value: Any) -> Any:
-    """The plain form of an item of a list.
-
-    A message that holds a list or a dict is kept with a copy, which tells whether it is still the
-    same.
-    """
-    known = _items.get(id(value))
-    if known is not None and known[1] == value:
-        return known[2]
-    form = plain(value)
-    if id(value) not in _fixed and isinstance(value, Message):
-        if len(_items) >= _REMEMBERED:
-            _items.clear()
-        with suppress(_NotData):
-            copied = _copied(value)
-            _items[id(value)] = (value, copied, form)
-            _items[id(copied)] = (copied, copied, form)
-    return form
-
-
-def _is_fixed(value: Any) -> bool:
-    return type(value) in SCALARS or id(value) in _fixed or isinstance(value, enum.Enum)
-
-
-class ObjectState(dict[str, Any]):
-    """The public attributes of an object that a node keeps, such as its store."""
-
-
-def object_state(value: Any) -> Any:
-    """Return the public attributes of an instance of a user-defined class, and any other value
-    unchanged.
-    """
-    kind = type(value)
-    if kind in _BUILT_IN or kind.__module__.partition(".")[0] in sys.stdlib_module_names:
-        return value
-    attributes = getattr(value, "__dict__", None)
-    if (
-        not attributes
-        or isinstance(value, type | enum.Enum)
-        or _is_sized(value)
-        or not is_shown("", value)
-    ):
-        return value
-    return (
-        ObjectState({name: item for name, item in attributes.items() if is_shown(name, item)})
-        or value
-    )
-
-
-def changes(
-    attributes: dict[str, Any], shown: dict[str, Any], hidden: Container[int] = ()
-) -> dict[str, Any]:
-    """The public attributes that differ from what was shown last, as plain data.
-
-    Brings `shown` up to date.
-
-    hidden: the ids of objects that are not shown, whatever they are called.
-    """
-    changed: dict[str, Any] = {}
-    for name in attributes:
-        value = attributes[name]
-        try:
-            old = shown[name]
-        except KeyError:
-            old = _ABSENT
-        if old is value:
-            continue
-        kind = type(value)
-        if kind is type(old) and (kind is int or kind is str or kind is bool):
-            if old != value:
-                shown[name] = value
-                if name[0] != "_":
-                    changed[name] = value
-        elif name[0] == "_" or id(value) in hidden:
-            # the thing itself, so that to compare it costs nothing
-            shown[name] = value
-        elif kind in _BUILT_IN:
-            if not same(old, value):
-                shown[name] = snapshot(value)
-                changed[name] = plain(value)
-        elif old is _ABSENT or not same(old, value := object_state(value)):
-            shown[name] = snapshot(value := object_state(value))
-            if is_shown(name, value):
-                changed |= _change(name, old, value)
-    if len(shown) != len(attributes):
-        changed |= _deleted(shown, attributes)
-    return changed
-
-
-def _deleted(shown: dict[str, Any], attributes: dict[str, Any]) -> dict[str, None]:
-    """Forget the attributes that are no more. Returns the public ones, each with None."""
-    gone = {name: shown.pop(name) for name in [*shown] if name not in attributes}
-    return {name: None for name, value in gone.items() if is_shown(name, value)}
-
-
-def _change(name: str, old: Any, value: Any) -> dict[str, Any]:
-    """What to show of an attribute that has changed.
-
-    Those of an object have its name in front: "store.data".
-    """
-    if type(value) is not ObjectState:
-        return {name: plain(value)}
-    before = old if type(old) is ObjectState else {}
-    found = {f"{name}.{inner}": None for inner in before if inner not in value}
-    for inner, item in value.items():
-        if inner not in before or not same(before[inner], item):
-            found[f"{name}.{inner}"] = plain(item)
-    return found
-
-
-def snapshot(value: Any) -> Any:
-    """What to compare a public attribute with later: a copy of a container, else the object itself."""
-    kind = type(value)
-    if kind in SCALARS:
-        return value
-    if kind is list:
-        if len(value) > _SHORT and all(
-            one in SCALARS or issubclass(one, Message) for one in set(map(type, value))
-        ):
-            return value.copy()
-        return [item if type(item) in SCALARS else snapshot(item) for item in value]
-    if kind is tuple:
-        return tuple([item if type(item) in SCALARS else snapshot(item) for item in value])
-    if isinstance(value, dict):
-        copied = {
-            key: item if type(item) in SCALARS else snapshot(item) for key, item in value.items()
-        }
-        return ObjectState(copied) if kind is ObjectState else copied
-    if kind in (set, frozenset):
-        return kind(value)
-    if isinstance(value, Message):
-        return value
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return (
-            dataclasses.replace(value) if all(f.init for f in dataclasses.fields(value)) else value
-        )
-    if _is_sized(value):
-        try:
-            return shallow(value)  # a deque, an array
-        except Exception:
-            return value
-    return value
-
-
-def same(one: Any, other: Any) -> bool:
-    """Whether two values are equal; of arrays, whose `==` is no truth value, whether all their
-    items are.
-    """
-    if one is other:
-        return True
-    try:
-        return bool(one == other)
-    except Exception:
-        return bool(plain(one) == plain(other))
-
-
-def _is_sized(value: Any) -> bool:
-    return hasattr(value, "__iter__") and hasattr(value, "__len__") and not isinstance(value, type)
+# --- JSON data
 
 
 def plain(value: Any) -> Any:
@@ -296,11 +53,11 @@ def plain(value: Any) -> Any:
     bytes their `repr`, and anything that is not data its class name. The result may share parts
     with `value`: do not modify it.
     """
-    kind = type(value)
-    if kind in _AS_IS:  # most values are; the order of the questions is for speed
+    kind = type(value)  # The tests are ordered by frequency.
+    if kind in _ALWAYS_JSON:
         return value
     if kind is int:
-        return value if _LEAST <= value <= _MOST else repr(value)
+        return value if MIN_INT <= value <= MAX_INT else repr(value)
     if kind is float:
         return value if isfinite(value) else repr(value)
     if kind is dict:
@@ -310,58 +67,128 @@ def plain(value: Any) -> Any:
     if isinstance(value, msgspec.Struct):
         return _plain_struct(value)
     if kind is set or kind is frozenset:
-        return in_order([item if type(item) in _AS_IS else plain(item) for item in value])
-    if kind is bytes:
+        return in_order([item if type(item) in _ALWAYS_JSON else plain(item) for item in value])
+    return _plain_object(value)
+
+
+def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
+    result = {}
+    for key, item in value.items():
+        name = key if isinstance(key, str) else str(plain(key))
+        kind = type(item)
+        if kind in _ALWAYS_JSON or (kind is int and MIN_INT <= item <= MAX_INT):
+            result[name] = item
+        else:
+            result[name] = plain(item)
+    return result
+
+
+def _plain_list(items: Any) -> list[Any]:
+    result = []
+    for item in items:
+        kind = type(item)
+        if kind not in _BUILT_IN:
+            cached = _immutable_messages.get(id(item))
+            result.append(cached[1] if cached else _plain_list_item(item))
+        elif kind in _ALWAYS_JSON or (kind is int and MIN_INT <= item <= MAX_INT):
+            result.append(item)
+        else:
+            result.append(plain(item))
+    return result
+
+
+def _plain_list_item(value: Any) -> Any:
+    """Convert an object in a list, and cache the result if the object is a mutable message."""
+    cached = _mutable_messages.get(id(value))
+    if cached is not None:
+        _, cached_copy, cached_form = cached
+        if cached_copy == value:
+            return cached_form
+
+    form = plain(value)
+    if id(value) not in _immutable_messages and isinstance(value, Message):
+        if len(_mutable_messages) >= _CACHE_SIZE:
+            _mutable_messages.clear()
+        with suppress(_NotData):
+            deep_copy = _copy_message(value)
+            _mutable_messages[id(value)] = (value, deep_copy, form)
+            # The copy goes to the disk, and is converted again when the write is traced.
+            _mutable_messages[id(deep_copy)] = (deep_copy, deep_copy, form)
+    return form
+
+
+def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
+    """Convert a struct, and cache the result if it is a deeply immutable message."""
+    if cached := _immutable_messages.get(id(value)):
+        return dict(cached[1])
+
+    form: dict[str, Any] = {"$": type(value).__name__}
+    has_immutable_fields = True
+    for name, item in asdict(value).items():
+        kind = type(item)
+        if kind in _ALWAYS_JSON or (kind is int and MIN_INT <= item <= MAX_INT):
+            form[name] = item
+        else:
+            form[name] = plain(item)
+            if has_immutable_fields and (kind in _CONTAINERS or not _is_immutable(item)):
+                has_immutable_fields = False
+
+    if has_immutable_fields and isinstance(value, Message) and value.__struct_config__.frozen:
+        if len(_immutable_messages) >= _CACHE_SIZE:
+            _immutable_messages.clear()
+        _immutable_messages[id(value)] = (value, dict(form))
+    return form
+
+
+def _plain_object(value: Any) -> Any:
+    """Convert a value of one of the rarer types."""
+    if type(value) is bytes:
         return repr(value)
     if isinstance(value, enum.Enum):
         return value.name
     if isinstance(value, dict):
         return _plain_dict(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        shown = [f.name for f in dataclasses.fields(value) if f.repr]
-        return {"$": kind.__name__} | {name: plain(getattr(value, name)) for name in shown}
-    if hasattr(value, "tolist") and not isinstance(value, type):
-        return plain(value.tolist())  # numpy's
-    if _is_sized(value):
-        return [plain(item) for item in value]  # a deque, a range, an array
-    return f"<{kind.__name__}>"
+        names = [field.name for field in dataclasses.fields(value) if field.repr]
+        return {"$": type(value).__name__} | {name: plain(getattr(value, name)) for name in names}
+    if hasattr(value, "tolist") and not isinstance(value, type):  # a NumPy array or scalar
+        return plain(value.tolist())
+    if _is_collection(value):
+        return [plain(item) for item in value]
+    return f"<{type(value).__name__}>"
 
 
-def _plain_list(items: Any) -> list[Any]:
-    form = []
-    for item in items:
-        kind = type(item)
-        if kind not in _BUILT_IN:
-            form.append(known[1] if (known := _fixed.get(id(item))) else _item(item))
-        elif kind in _AS_IS or (kind is int and _LEAST <= item <= _MOST):
-            form.append(item)
-        else:
-            form.append(plain(item))
-    return form
+def _is_immutable(value: Any) -> bool:
+    """Return whether a value is known to be immutable. A message is, once `plain` has cached it."""
+    return (
+        type(value) in SCALARS or id(value) in _immutable_messages or isinstance(value, enum.Enum)
+    )
 
 
-def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
-    return {
-        key if isinstance(key, str) else str(plain(key)): item
-        if type(item) in _AS_IS or (type(item) is int and _LEAST <= item <= _MOST)
-        else plain(item)
-        for key, item in value.items()
-    }
+def _is_collection(value: Any) -> bool:
+    """Return whether a value has a length and items, like a deque, a range or an array."""
+    return hasattr(value, "__iter__") and hasattr(value, "__len__") and not isinstance(value, type)
 
 
 def messages_in(data: Any) -> list[dict[str, Any]]:
-    """The messages in plain data, at any depth, outer ones first."""
-    if type(data) not in (dict, list):
+    """Return the messages in the result of `plain`, at any depth, outer ones first."""
+    if type(data) is dict:
+        messages = [data] if "$" in data else []
+        items = data.values()
+    elif type(data) is list:
+        messages = []
+        items = data  # type: ignore[assignment]
+    else:
         return []
-    found = [data] if type(data) is dict and "$" in data else []
-    for item in data.values() if type(data) is dict else data:
+
+    for item in items:
         if type(item) not in SCALARS:
-            found += messages_in(item)
-    return found
+            messages += messages_in(item)
+    return messages
 
 
 def in_order(items: Any) -> list[Any]:
-    """Items of a set in an order that does not depend on hashes."""
+    """Return the items of a set in an order that does not depend on their hashes."""
     items = list(items)
     try:
         return sorted(items)
@@ -369,17 +196,259 @@ def in_order(items: Any) -> list[Any]:
         return sorted(items, key=lambda item: (type(item).__name__, repr(item)))
 
 
-def is_shown(name: str, value: Any) -> bool:
-    """Whether an attribute of a node is part of its public state: not private, and data rather than
-    machinery.
+def without_addresses(text: str) -> str:
+    """Remove the addresses of objects from a text, because they differ from run to run."""
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", text)
+
+
+def is_number(value: Any) -> bool:
+    """Return whether a value is an int or a float, but not a bool."""
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+# --- copies for the disk
+
+
+class _NotData(Exception):
+    """A value contains something other than plain data."""
+
+
+def copy(value: Any, where: str = "the value") -> Any:
+    """Return a deep copy of plain data.
+
+    Args:
+        value: A scalar, an enum, a message, or a list, tuple, dict or set of such values.
+        where: What an error message calls the value.
+
+    Raises:
+        LabkitError: The value contains anything else. The message says where.
     """
-    if name[:1] == "_":
-        return False
-    return type(value) in _BUILT_IN or not (
-        isinstance(value, asyncio.Future) or callable(value) or hasattr(value, "cancel")
+    try:
+        return _copy(value)
+    except _NotData:
+        path, culprit = next(_find_non_data(value, where))
+    raise LabkitError(
+        f"{path} is a {type(culprit).__name__}; only data can be stored: numbers, strings, lists, "
+        "dicts, sets, messages"
     )
 
 
-def without_addresses(text: str) -> str:
-    """Text in which no object's address appears: an address differs from run to run."""
-    return re.sub(r" at 0x[0-9a-fA-F]+", "", text)
+def _copy(value: Any) -> Any:
+    kind = type(value)
+    if kind in SCALARS:
+        return value
+    if kind is list:
+        return [
+            item if type(item) in SCALARS or id(item) in _immutable_messages else _copy(item)
+            for item in value
+        ]
+    if isinstance(value, dict):
+        return _copy_dict(value)
+    if kind in _CONTAINERS:
+        return kind([item if type(item) in SCALARS else _copy(item) for item in value])
+
+    if cached := _mutable_messages.get(id(value)):
+        _, cached_copy, _ = cached
+        if cached_copy is not value and cached_copy == value:
+            return cached_copy
+    if isinstance(value, Message):
+        if id(value) not in _immutable_messages and _CONTAINERS.isdisjoint(
+            map(type, astuple(value))
+        ):
+            plain(value)  # This caches the message if it is immutable.
+        return value if id(value) in _immutable_messages else _copy_message(value)
+    if isinstance(value, enum.Enum):
+        return value
+    raise _NotData
+
+
+def _copy_dict(value: dict[Any, Any]) -> dict[Any, Any]:
+    result = {}
+    for key, item in value.items():
+        key_copy = key if type(key) in SCALARS else _copy(key)
+        result[key_copy] = item if type(item) in SCALARS else _copy(item)
+    return result
+
+
+def _copy_message(message: Message) -> Message:
+    return type(message)(**_copy_dict(asdict(message)))
+
+
+def _find_non_data(value: Any, path: str) -> Iterator[tuple[str, Any]]:
+    """Yield the path and the value of everything inside `value` that is not plain data."""
+    kind = type(value)
+    if kind is list or kind is tuple:
+        for index, item in enumerate(value):
+            yield from _find_non_data(item, f"{path}[{index}]")
+    elif isinstance(value, dict):
+        for key, item in value.items():
+            yield from _find_non_data(key, f"a key of {path}")
+            yield from _find_non_data(item, f"{path}[{key!r}]")
+    elif kind is set or kind is frozenset:
+        for item in value:
+            yield from _find_non_data(item, f"an item of {path}")
+    elif isinstance(value, Message):
+        for name, item in asdict(value).items():
+            yield from _find_non_data(item, f"{path}.{name}")
+    elif kind not in SCALARS and not isinstance(value, enum.Enum):
+        yield path, value
+
+
+# --- changes to a node's public state
+
+
+class ObjectState(dict[str, Any]):
+    """The public attributes of an object that a node keeps, such as its store."""
+
+
+def is_shown(name: str, value: Any) -> bool:
+    """Return whether an attribute is part of a node's public state.
+
+    Private attributes are not, and neither are futures, timers and functions.
+    """
+    if name[:1] == "_":
+        return False
+    if type(value) in _BUILT_IN:
+        return True
+    return not (isinstance(value, asyncio.Future) or callable(value) or hasattr(value, "cancel"))
+
+
+def object_state(value: Any) -> Any:
+    """Return the public attributes of an instance of a user-defined class, as an `ObjectState`.
+
+    Any other value, and an object without public attributes, is returned unchanged.
+    """
+    kind = type(value)
+    if kind in _BUILT_IN:
+        return value
+    package, _, _ = kind.__module__.partition(".")
+    attributes = getattr(value, "__dict__", None)
+    if package in sys.stdlib_module_names or not attributes:
+        return value
+    if isinstance(value, type | enum.Enum) or _is_collection(value) or not is_shown("", value):
+        return value
+
+    public = {name: item for name, item in attributes.items() if is_shown(name, item)}
+    return ObjectState(public) if public else value
+
+
+def changes(  # noqa: C901
+    attributes: dict[str, Any], snapshots: dict[str, Any], hidden: Container[int] = ()
+) -> dict[str, Any]:
+    """Find the public attributes that have changed since the last call.
+
+    Args:
+        attributes: The `__dict__` of a node.
+        snapshots: The attributes as they were at the last call. This call updates them.
+        hidden: The ids of objects that are never shown, whichever attribute refers to them.
+
+    Returns:
+        The new value of each changed attribute as JSON data, or None if it was deleted.
+    """
+    # This loop runs for every attribute after most steps, so the common cases make no calls.
+    changed: dict[str, Any] = {}
+    for name in attributes:
+        value = attributes[name]
+        try:
+            old = snapshots[name]
+        except KeyError:
+            old = _ABSENT
+        if old is value:
+            continue
+
+        kind = type(value)
+        if kind is type(old) and (kind is int or kind is str or kind is bool):
+            if old != value:
+                snapshots[name] = value
+                if name[0] != "_":
+                    changed[name] = value
+        elif name[0] == "_" or id(value) in hidden:
+            snapshots[name] = value  # Not a copy, so the next comparison is by identity.
+        elif kind in _BUILT_IN:
+            if not _equal(old, value):
+                snapshots[name] = _snapshot(value)
+                changed[name] = plain(value)
+        else:
+            state = object_state(value)
+            if old is _ABSENT or not _equal(old, state):
+                snapshots[name] = _snapshot(state)
+                changed |= _object_changes(name, old, state)
+
+    if len(snapshots) != len(attributes):
+        changed |= _forget_deleted(snapshots, attributes)
+    return changed
+
+
+def _object_changes(name: str, old: Any, new: Any) -> dict[str, Any]:
+    """Return what to record for a changed attribute that is not of a built-in type.
+
+    The attributes of an `ObjectState` are recorded separately, with names such as "store.data".
+    """
+    if not is_shown(name, new):
+        return {}
+    if type(new) is not ObjectState:
+        return {name: plain(new)}
+
+    old_fields = old if type(old) is ObjectState else {}
+    changed = {f"{name}.{field}": None for field in old_fields if field not in new}
+    for field, value in new.items():
+        if field not in old_fields or not _equal(old_fields[field], value):
+            changed[f"{name}.{field}"] = plain(value)
+    return changed
+
+
+def _forget_deleted(snapshots: dict[str, Any], attributes: dict[str, Any]) -> dict[str, None]:
+    """Remove the snapshots of deleted attributes. Return the public ones, each mapped to None."""
+    deleted: dict[str, None] = {}
+    for name in list(snapshots):
+        if name not in attributes and is_shown(name, snapshots.pop(name)):
+            deleted[name] = None
+    return deleted
+
+
+def _snapshot(value: Any) -> Any:
+    """Return what to compare an attribute with later: a copy of a container, or else the object."""
+    kind = type(value)
+    if kind in SCALARS:
+        return value
+    if kind is list:
+        if len(value) > _SHORT_LIST and _has_only_scalars_and_messages(value):
+            return value.copy()
+        return [item if type(item) in SCALARS else _snapshot(item) for item in value]
+    if kind is tuple:
+        return tuple([item if type(item) in SCALARS else _snapshot(item) for item in value])
+    if isinstance(value, dict):
+        items = {
+            key: item if type(item) in SCALARS else _snapshot(item) for key, item in value.items()
+        }
+        return ObjectState(items) if kind is ObjectState else items
+    if kind in (set, frozenset):
+        return kind(value)
+    if isinstance(value, Message):
+        return value
+    return _snapshot_object(value)
+
+
+def _has_only_scalars_and_messages(items: list[Any]) -> bool:
+    return all(kind in SCALARS or issubclass(kind, Message) for kind in set(map(type, items)))
+
+
+def _snapshot_object(value: Any) -> Any:
+    """Return a shallow copy of a dataclass or a collection if possible, or else the object."""
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        can_be_rebuilt = all(field.init for field in dataclasses.fields(value))
+        return dataclasses.replace(value) if can_be_rebuilt else value
+    if _is_collection(value):
+        with suppress(Exception):
+            return copying.copy(value)
+    return value
+
+
+def _equal(first: Any, second: Any) -> bool:
+    """Compare two values, even if their `==` gives no truth value, as with NumPy arrays."""
+    if first is second:
+        return True
+    try:
+        return bool(first == second)
+    except Exception:
+        return bool(plain(first) == plain(second))

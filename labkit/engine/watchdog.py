@@ -1,10 +1,10 @@
-"""The watchdog: stops a handler that never returns, so that the kernel stays usable.
+"""The watchdog, which interrupts a handler that never returns, so that the kernel stays usable.
 
-Virtual time cannot pass inside a plain `while True:`, so no step budget of the loop's own would
-ever see it. One idle daemon thread looks, while a cluster runs, whether time still stands where it
-stood; after `SECONDS` of processor time, or a million messages, it raises `EndlessLoop` in the
-running thread (as Ctrl-C would). Without threads (JupyterLite) a signal handler calls `poll`
-instead.
+A plain `while True:` never gives control back to the event loop, so the loop's own budgets cannot
+stop it. While a cluster runs, a daemon thread checks periodically whether virtual time has moved.
+If it has stood still for too much CPU time, or the heap is flooded, the watchdog raises
+`EndlessLoop` in the running thread, much as Ctrl-C would. Where there are no threads (JupyterLite),
+a signal handler calls `poll` instead.
 """
 
 from __future__ import annotations
@@ -18,15 +18,21 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from labkit.engine.loop import VirtualLoop
 
-SECONDS = 3.0  # of the run's processor time, in one step
-PENDING_LIMIT = 1_000_000  # entries that may wait on the heap
-_LOOK_EVERY = 0.2
+# Seconds that one step may take. This is CPU time, so a busy computer causes no false alarms.
+STEP_CPU_LIMIT = 3.0
+# More entries than this on the heap count as a flood of messages or timers.
+PENDING_LIMIT = 1_000_000
+
+_CHECK_INTERVAL = 0.2  # real seconds
+# See `_wait_until_not_warning`. Together they limit the wait to about half a second.
+_WARNING_POLLS = 1000
+_WARNING_POLL_INTERVAL = 0.0005
 
 
 class EndlessLoop(BaseException):
     """Raised in a node's code by the watchdog.
 
-    Not an Exception, so that `except Exception` in a loop does not catch it.
+    It is not an Exception, so that `except Exception` inside the endless loop does not catch it.
     """
 
     def __str__(self) -> str:
@@ -37,6 +43,8 @@ class EndlessLoop(BaseException):
 
 
 class Flood(EndlessLoop):
+    """Raised in an endless loop that keeps sending messages or setting timers."""
+
     def __str__(self) -> str:
         return (
             f"over {PENDING_LIMIT:,} messages and timers are pending, and a single step keeps "
@@ -45,104 +53,115 @@ class Flood(EndlessLoop):
 
 
 class Watchdog:
-    """Watches the runs of this process, one at a time, from a thread that sleeps when there is
-    none.
-    """
+    """Watches one running loop at a time, from a thread that sleeps while there is none."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._wanted = threading.Event()
-        self._loop: VirtualLoop | None = None
-        self._ident = 0
+        self._has_work = threading.Event()
         self._thread: threading.Thread | None = None
-        self._stuck: tuple[VirtualLoop, float] | None = None  # the step at the last look
-        self._since = 0.0  # the processor time at the first look at that step
+        self._loop: VirtualLoop | None = None
+        self._loop_thread_id = 0
+        # The loop and its virtual time at the last check, and the CPU time when they were first
+        # seen.
+        self._last_position: tuple[VirtualLoop, float] | None = None
+        self._cpu_time_at_position = 0.0
 
     def watch(self, loop: VirtualLoop | None) -> VirtualLoop | None:
-        """Watch this loop, run by the calling thread, or none. Returns the one watched before."""
+        """Watch a loop that the calling thread runs, or none. Return the one watched before."""
         with self._lock:
-            before = self._loop
+            previous = self._loop
             self._loop = loop
-            self._ident = threading.get_ident()
-        if loop is not None and not self._wanted.is_set():
-            if self._thread is None:
-                self._thread = threading.Thread(
-                    target=self._run, name="labkit-watchdog", daemon=True
-                )
-                try:
-                    self._thread.start()
-                except RuntimeError:  # no threads here
-                    return before
-            self._wanted.set()
-        return before
+            self._loop_thread_id = threading.get_ident()
+        if loop is None or self._has_work.is_set():
+            return previous
+
+        if self._thread is None:
+            self._thread = threading.Thread(target=self._run, name="labkit-watchdog", daemon=True)
+            try:
+                self._thread.start()
+            except RuntimeError:  # This platform has no threads.
+                return previous
+        self._has_work.set()
+        return previous
 
     def poll(self) -> None:
         """Raise `EndlessLoop` if the current step is endless.
 
-        Without threads, a signal handler calls this often.
+        Where there are no threads, a signal handler calls this often.
         """
         loop = self._loop
-        if (
-            (error := self._look(loop, self._ident))
-            and loop is not None
-            and loop.current is not None
-        ):
+        error = self._check(loop, self._loop_thread_id)
+        if error and loop is not None and loop.current is not None:
             raise error
 
-    def _look(self, loop: VirtualLoop | None, ident: int) -> type[EndlessLoop] | None:
-        """The error to raise, if the loop's time has stood still for too long since an earlier
-        look.
-        """
-        step = None if loop is None else (loop, loop.now)
-        if loop is None or step != self._stuck:
-            self._stuck = step
-            self._since = 0.0 if loop is None else _cpu(ident)
+    def _check(self, loop: VirtualLoop | None, thread_id: int) -> type[EndlessLoop] | None:
+        """Return the error to raise if the loop is stuck, or else None."""
+        if loop is None:
+            self._last_position = None
             return None
-        flood = len(loop.heap) > PENDING_LIMIT
-        if not flood and _cpu(ident) - self._since < loop.patience:
+
+        position = (loop, loop.now)
+        if position != self._last_position:
+            self._last_position = position
+            self._cpu_time_at_position = _cpu_time(thread_id)
             return None
-        self._stuck = None
-        return Flood if flood else EndlessLoop
+
+        if len(loop.heap) > PENDING_LIMIT:
+            self._last_position = None
+            return Flood
+        if _cpu_time(thread_id) - self._cpu_time_at_position >= loop.step_cpu_limit:
+            self._last_position = None
+            return EndlessLoop
+        return None
 
     def _run(self) -> None:
         while True:
             with self._lock:
                 loop = self._loop
-                ident = self._ident
-            now = loop and loop.now
-            error = self._look(loop, ident)
+                thread_id = self._loop_thread_id
             if loop is None:
-                self._wanted.clear()
-                if self._loop is None:
-                    self._wanted.wait()
+                self._sleep_until_needed()
                 continue
-            if error:
-                for _ in range(1000):  # Python would swallow the error there
-                    if not _warns(ident):
-                        break
-                    time.sleep(0.0005)
+
+            checked_at = loop.now
+            if error := self._check(loop, thread_id):
+                _wait_until_not_warning(thread_id)
                 with self._lock:
-                    if self._loop is loop and loop.now == now and loop.current is not None:
-                        ctypes.pythonapi.PyThreadState_SetAsyncExc(
-                            ctypes.c_ulong(ident), ctypes.py_object(error)
-                        )
-            time.sleep(_LOOK_EVERY)
+                    # The step may have ended by itself since the check.
+                    if self._loop is loop and loop.now == checked_at and loop.current is not None:
+                        _raise_in_thread(thread_id, error)
+            time.sleep(_CHECK_INTERVAL)
+
+    def _sleep_until_needed(self) -> None:
+        self._last_position = None
+        self._has_work.clear()
+        if self._loop is None:  # `watch` may have been called just before the event was cleared.
+            self._has_work.wait()
 
 
-def _warns(ident: int) -> bool:
-    """Whether a thread is telling of a coroutine that nobody awaited, which happens as that is
-    deleted.
+def _raise_in_thread(thread_id: int, error: type[BaseException]) -> None:
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread_id), ctypes.py_object(error))
+
+
+def _wait_until_not_warning(thread_id: int) -> None:
+    """Wait briefly until a thread is outside the `warnings` module.
+
+    The warning about a coroutine that was never awaited is issued by the coroutine's finalizer,
+    and Python ignores an exception that is raised inside a finalizer.
     """
-    frame = sys._current_frames().get(ident)
-    while frame is not None and frame.f_globals.get("__name__") != "warnings":
-        frame = frame.f_back
-    return frame is not None
+    for _ in range(_WARNING_POLLS):
+        frame = sys._current_frames().get(thread_id)
+        while frame is not None and frame.f_globals.get("__name__") != "warnings":
+            frame = frame.f_back
+        if frame is None:
+            return
+        time.sleep(_WARNING_POLL_INTERVAL)
 
 
-def _cpu(ident: int) -> float:
-    """Seconds of processor time that a thread has used; of real time where that cannot be told."""
+def _cpu_time(thread_id: int) -> float:
+    """Return a thread's CPU time in seconds, or the real time if the platform cannot tell."""
     try:
-        return time.clock_gettime(time.pthread_getcpuclockid(ident))
+        return time.clock_gettime(time.pthread_getcpuclockid(thread_id))
     except (AttributeError, OSError):
         return time.monotonic()
 

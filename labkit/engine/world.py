@@ -14,15 +14,13 @@ if TYPE_CHECKING:
     from labkit.engine.gate import Gate
     from labkit.engine.process import Process
 
+# (time, kind, node, peer, id, due, data); see `labkit.engine.trace`
 Event = tuple[float, str, str | None, str | None, int | None, float | None, Any]
 Send = Callable[..., None]  # send(to, message, call=None, reply=None)
 
 
 class NodeProgram(Protocol):
-    """What the engine needs of a node object.
-
-    `labkit.Node` implements it; its process sets the two attributes.
-    """
+    """The part of `labkit.Node` that the engine uses. The process sets both attributes."""
 
     _process: Any
     send: Callable[[str, Any], None]
@@ -31,12 +29,14 @@ class NodeProgram(Protocol):
 
 
 class ProcessHandle(Protocol):
-    """A running process as the network and the cluster see it, wherever its code runs."""
+    """A running process as the network and the cluster see it, wherever its code runs.
+
+    `Process` documents the attributes and methods.
+    """
 
     id: str
     alive: bool
-    traceback: str  # of the error that ended it, in the student's own lines
-    # asked about each call that is due, if the node is or was paused, slow or on a slow disk
+    traceback: str
     gate: Gate | None
 
     def boot(self) -> None: ...
@@ -44,11 +44,8 @@ class ProcessHandle(Protocol):
         self, message: Any, sender: str, call: int | None = None, reply: int | None = None
     ) -> None: ...
     def stop(self) -> None: ...
-    def awaits(self, callback: Callable[[Any], Any], argument: Any, due: float) -> bool | None:
-        """Whether the timer that asked for this call at `due` is still set; None if no timer did."""
-
-    def late(self, callback: Callable[[Any], Any], argument: Any, due: float) -> None:
-        """Make a call that was due before now."""
+    def awaits(self, callback: Callable[[Any], Any], argument: Any, due: float) -> bool | None: ...
+    def late(self, callback: Callable[[Any], Any], argument: Any, due: float) -> None: ...
 
 
 class World(Protocol):
@@ -61,34 +58,32 @@ class World(Protocol):
     def now(self) -> float: ...
 
     def sender(self, process: Process) -> Send:
-        """The process's own `send(to, message, call=None, reply=None)`.
+        """Return the process's function `send(to, message, call=None, reply=None)`.
 
-        `call` is the sender's number for a call that awaits an answer; `reply` is the number of the
-        call that this answers.
+        `call` is the sender's number for a call that awaits a reply. `reply` is the number of the
+        call that the message answers.
         """
 
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
-        """Make the call `callback(argument)` at time `due`, as a step of its own."""
+        """Call `callback(argument)` at the time `due`, as a separate step."""
 
     def record(self, event: Event) -> None:
-        """Add an event to the trace (the kinds a process records itself: state, set, cancel, timer,
-        note, error).
-        """
+        """Add a state, set, cancel, timer, note or error event to the trace."""
 
     def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:
-        """A write to the process's disk, not yet durable."""
+        """Write to the process's disk. The write is not durable until `sync`."""
 
     def sync(self, process: ProcessHandle) -> None:
-        """Make the writes so far durable."""
+        """Make the process's writes durable."""
 
     def sign(self, process: Process, digest: str) -> str:
-        """The signature of the process's node on a digest (`labkit.engine.signatures`)."""
+        """Return the node's signature on a digest (see `labkit.engine.signatures`)."""
 
     def verify(self, signer: str, digest: str, signature: str) -> bool:
-        """Whether this is the signature of `signer` on the digest."""
+        """Return whether this is the signature of `signer` on the digest."""
 
     def open_parts(self) -> None:
-        """Raises LabkitError where nodes cannot have parts."""
+        """Raise LabkitError if nodes cannot have parts in this world."""
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
-        """The program raised an error: the process is over. (It has recorded the error already.)"""
+        """Handle the end of a process whose code raised `error`, which it has already recorded."""

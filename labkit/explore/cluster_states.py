@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from labkit.engine.envelope import Envelope
-from labkit.engine.process import CALLS
+from labkit.engine.process import CALLS_PER_BOOT
 from labkit.engine.state import ClusterState
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
@@ -221,12 +221,12 @@ class StateSpace:
         done = held // 2
         if held % 2:
             for envelope in waiting:
-                if self.nodes.envelopes[envelope].reply == CALLS + done + 1:
+                if self.nodes.envelopes[envelope].reply == CALLS_PER_BOOT + done + 1:
                     told = Effect(NodeEvent("deliver", envelope), held + 1, ())
                     yield self._step(place, "deliver", told, _without(waiting, envelope))
         elif done < len(self.asked[id]):
             to, message = self.asked[id][done]
-            envelope = self.nodes.intern(Envelope(0, id, to, message, CALLS + done + 1))
+            envelope = self.nodes.intern(Envelope(0, id, to, message, CALLS_PER_BOOT + done + 1))
             yield self._step(
                 place, "invoke", Effect(NodeEvent("invoke", done), held + 1, (envelope,)), waiting
             )

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, NoReturn
 from labkit.engine import signatures
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.process import CALLS, Clock, MidStepCrash, Process
+from labkit.engine.process import CALLS_PER_BOOT, Clock, MidStepCrash, Process
 from labkit.engine.timers import Timer
 from labkit.engine.values import plain
 from labkit.errors import HandlerError, LabkitError, UnknownNode
@@ -181,7 +181,7 @@ class Harness:
             return argument.due is None
         if isinstance(argument, int):
             return argument in self._answered
-        return bool(argument.over if hasattr(argument, "over") else argument.cancelled())
+        return bool(argument.finished if hasattr(argument, "finished") else argument.cancelled())
 
     def _down(self, why: str) -> None:
         self.process = None
@@ -225,7 +225,7 @@ class Harness:
             ):
                 raise UnknownNode(f"{id} cannot send to {to!r}: its peers are {', '.join(peers)}")
             if call is not None:
-                if not (type(call) is int and call > CALLS):
+                if not (type(call) is int and call > CALLS_PER_BOOT):
                     raise HandlerError(
                         f"send takes a receiver and a message, but got the extra argument {call!r}"
                     )

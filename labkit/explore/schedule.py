@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.process import CALLS
+from labkit.engine.process import CALLS_PER_BOOT
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
@@ -210,7 +210,7 @@ class _Run:
             raise _Impossible("this is not the client's next request")
         self.invoked[choice.node] = number + 1
         self.trace.record((self.trace.now, "invoke", choice.node, to, number + 1, None, message))
-        self.send(Envelope(0, choice.node, to, message, CALLS + number + 1))
+        self.send(Envelope(0, choice.node, to, message, CALLS_PER_BOOT + number + 1))
 
     def arrive(self, choice: Choice, harness: Harness | None) -> None:
         """Let a message arrive, once or twice, or never."""
@@ -233,7 +233,7 @@ class _Run:
         self.trace.record((now, "deliver", to, one.sender, id, None, None))
         if harness is None:
             assert reply is not None
-            self.trace.record((now, "ok", to, one.sender, reply - CALLS, None, message))
+            self.trace.record((now, "ok", to, one.sender, reply - CALLS_PER_BOOT, None, message))
         elif harness.process is None:
             raise _Impossible("the node is down")
         else:

@@ -50,10 +50,10 @@ def short(monkeypatch):
     """Chunks of 100 events, of which one or two are kept as they are, and the rest in a file at
     once.
     """
-    monkeypatch.setattr(module, "EVENTS", 100)
-    monkeypatch.setattr(module, "_CHUNK", 100 * module.WIDTH)
-    monkeypatch.setattr(module, "KEPT", 1)
-    monkeypatch.setattr(module, "IN_MEMORY", 1)
+    monkeypatch.setattr(module, "CHUNK_EVENTS", 100)
+    monkeypatch.setattr(module, "_CHUNK_VALUES", 100 * module.WIDTH)
+    monkeypatch.setattr(module, "TAIL_CHUNKS", 1)
+    monkeypatch.setattr(module, "ARCHIVE_MEMORY_LIMIT", 1)
     monkeypatch.setattr(module, "CHECKPOINT_INTERVAL", 70)
 
 
@@ -62,7 +62,7 @@ def test_old_events_are_read_as_they_were_written(short, monkeypatch):
     compact(trace)
     old = [chunk for chunk in trace._chunks if chunk.values is None]
     assert len(old) >= 3
-    monkeypatch.setattr(module, "KEPT", 1000)
+    monkeypatch.setattr(module, "TAIL_CHUNKS", 1000)
     plain = run()
     compact(plain)
     assert not plain._chunks

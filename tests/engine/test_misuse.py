@@ -268,7 +268,7 @@ def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
 @pytest.mark.slow
 def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
 
-    monkeypatch.setattr(watchdog, "SECONDS", 0.3)
+    monkeypatch.setattr(watchdog, "STEP_CPU_LIMIT", 0.3)
 
     class Stuck(Node):
         def start(self):

@@ -27,8 +27,8 @@ class Entry(Message):
 
 @pytest.fixture(autouse=True)
 def nothing_remembered(monkeypatch):
-    monkeypatch.setattr(values, "_fixed", {})
-    monkeypatch.setattr(values, "_items", {})
+    monkeypatch.setattr(values, "_immutable_messages", {})
+    monkeypatch.setattr(values, "_mutable_messages", {})
 
 
 def test_a_stored_message_that_cannot_change_is_the_same_object():
@@ -71,10 +71,10 @@ def test_the_plain_form_of_a_message_may_be_changed_by_who_asked_for_it():
 
 
 def test_only_so_many_messages_are_remembered(monkeypatch):
-    monkeypatch.setattr(values, "_REMEMBERED", 3)
+    monkeypatch.setattr(values, "_CACHE_SIZE", 3)
     lines = [Line(number=number, word=Word(text="a")) for number in range(10)]
     assert [form["number"] for form in values.plain(lines)] == list(range(10))
-    assert len(values._fixed) <= 3
+    assert len(values._immutable_messages) <= 3
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ import pytest
 
 from labkit import Cluster, LabkitError, Node
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.restrictions import LOOP
+from labkit.engine.restrictions import UNSUPPORTED_LOOP_METHODS
 from tests.engine.asyncio_side_by_side.loops import in_a_node, on_asyncio, on_wall_clock
 from tests.engine.asyncio_side_by_side.programs import PROGRAMS
 
@@ -49,7 +49,7 @@ def test_every_method_of_a_loop_is_there_or_refused_by_name():
         if name.startswith("_"):
             continue
         assert getattr(VirtualLoop, name) is not getattr(asyncio.AbstractEventLoop, name), name
-        if name in LOOP:
+        if name in UNSUPPORTED_LOOP_METHODS:
             with pytest.raises(LabkitError, match=f"{name} is not possible in a simulated node: "):
                 getattr(loop, name)()
 
