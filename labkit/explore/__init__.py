@@ -1,6 +1,4 @@
-"""Search for a run that violates a property::
-
-    from labkit.explore import explore
+"""Search for a run that violates a property.
 
 A search executes many runs with different delays and faults, checks each one, and shrinks the first
 that violates a property to a minimal counterexample.
@@ -9,8 +7,9 @@ that violates a property to a minimal counterexample.
 from __future__ import annotations
 
 import functools
+import itertools
+import math
 from collections.abc import Iterable
-from itertools import count
 from typing import Any
 
 from labkit.check.invariants import no_errors
@@ -18,16 +17,17 @@ from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED
 from labkit.cluster import Cluster
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Delivery, Priorities, Timetable
+from labkit.engine.values import is_number
 from labkit.errors import LabkitError
 from labkit.explore.exhaustive import OPTIONS, exhaustive
 from labkit.explore.experiment import Experiment, Make, Plan, Property, Run, Scenario, name_of
-from labkit.explore.job import Job
+from labkit.explore.job import Chunk, Job
 from labkit.explore.progress import Progress
 from labkit.explore.report import Finding, Report, examine
 from labkit.explore.schedule import Choice, Schedule
 from labkit.explore.script import Script
 from labkit.explore.search import Search
-from labkit.explore.strategies import FirstRun, choose
+from labkit.explore.strategies import FirstRun, Strategy, choose
 from labkit.explore.workers import cores
 from labkit.node import Node
 
@@ -44,9 +44,9 @@ __all__ = [
     "rerun",
 ]
 
-SECONDS = 20.0  # of search, if neither runs nor seconds are given
-DEPTH = 3  # of the bugs that priorities look for
-LENGTH = 5.0  # virtual seconds of a run without a scenario
+DEFAULT_SEARCH_SECONDS = 20.0  # real time, if neither `runs` nor `seconds` is given
+DEFAULT_RUN_SECONDS = 5.0  # virtual time, if there is no scenario
+DEFAULT_BUG_DEPTH = 3  # "pct" looks for bugs that need this many messages in a particular order
 
 
 def explore(
@@ -69,101 +69,80 @@ def explore(
 ) -> Report:
     """Search for a run in which a property does not hold.
 
-    make: a node class, with `size` or other arguments of `Cluster`; or a function `make(seed=..., faults=...)` that
-    returns a cluster.
-    scenario: a function that drives a cluster, or a `Script` of client requests. By default the cluster runs for 5
-    virtual seconds. A client's TimeoutError or RemoteError ends the run early; an AssertionError is a violation.
-    properties: functions `property(trace)` or `property(history)` that return a Violation or None. An exception in a
-    node is always a violation.
-    strategy: "random" (random walks, each with a random subset of the faults), "pct" (message priorities, with `depth`
-    - 1 changes), "exhaustive" (every order, up to `depth` steps; see `labkit.explore.exhaustive` for its options), or
-    "auto", which chooses from a fault-free run.
-    faults: True for every kind that a correct protocol survives, False for none, a list of kinds (as for
-    `labkit.nemesis`), or a function from a seed to `Faults`.
-    runs, seconds: the budget; 20 s of real time if neither is given. seed: of the first run; later runs count up.
-    workers: the number of processes; by default one per CPU. scheduler: the address of a Dask scheduler to use instead.
-    shrink_seconds: the real time to spend on shrinking a counterexample. progress: whether to show a progress line.
-
     The same arguments find the same run first, whatever the number of workers, unless time runs
-    out. An interrupted search returns its report so far. Raises LabkitError for invalid arguments,
-    or if the scenario or a property raises.
+    out. An interrupted search returns its report so far.
+
+    Args:
+        make: A node class, or a function `make(seed=..., faults=...)` that returns a cluster.
+        scenario: A function that drives a cluster, or a `Script` of client requests. By default the
+            cluster runs for 5 virtual seconds. A client's TimeoutError or RemoteError ends the run
+            early, and an AssertionError is a violation.
+        properties: Functions `property(trace)` or `property(history)` that return a Violation or
+            None. An exception in a node is always a violation.
+        size: The number of nodes, if `make` is a class.
+        strategy: "random" makes random walks, each with a random subset of the faults. "pct" gives
+            messages priorities. "exhaustive" tries every order. "auto" chooses from a fault-free
+            run.
+        faults: True for every kind that a correct protocol survives, False for none, a list of
+            kinds as for `labkit.nemesis`, or a function from a seed to `Faults`.
+        runs: The maximum number of runs, or of states in an exhaustive search.
+        seconds: The maximum real time. It is 20 s if neither `runs` nor `seconds` is given.
+        depth: For "pct", one more than the number of priority changes. For "exhaustive", the
+            maximum number of steps.
+        seed: The seed of the first run. Later runs count up from it.
+        workers: The number of processes. By default there is one for each CPU.
+        scheduler: The address of a Dask scheduler to use in place of local processes.
+        shrink_seconds: The real time to spend on shrinking a counterexample.
+        progress: Whether to show a progress line.
+        **options: Further arguments of `Cluster` or of `make`, and the options of
+            `labkit.explore.exhaustive`.
+
+    Returns:
+        The verdict, with the shrunk counterexample if there is one.
+
+    Raises:
+        LabkitError: An argument is invalid, or the scenario or a property raised an exception.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import explore
+        >>> class Fragile(Node):
+        ...     def start(self):
+        ...         assert self.random.random() < 0.9
+        >>> report = explore(Fragile, size=1, faults=False, runs=100, workers=1, progress=False)
+        >>> report.outcome
+        'violated'
     """
     if strategy == "exhaustive":
-        own = {name: options.pop(name) for name in OPTIONS if name in options}
+        search_options = {name: options.pop(name) for name in OPTIONS if name in options}
         return exhaustive(
-            _maker(make, size, options),
+            _cluster_factory(make, size, options),
             scenario or Script(),
-            _listed(properties),
+            _as_list(properties),
             depth=depth,
             states=runs,
-            seconds=seconds or SECONDS,
+            seconds=seconds or DEFAULT_SEARCH_SECONDS,
             progress=progress,
-            **own,
+            **search_options,
         )
+
     experiment = Experiment(
-        _maker(make, size, options), scenario or _run_for_a_while, _listed(properties)
+        _cluster_factory(make, size, options), scenario or _run_for_a_while, _as_list(properties)
     )
     if runs is None and seconds is None:
-        seconds = SECONDS
-    for name, number in (("runs", runs), ("seconds", seconds), ("workers", workers)):
-        _check_number(name, number)
-    with Progress(progress) as shown:
-        first = _first_run(experiment, seed, shown)
-        chosen = choose(
-            strategy, FirstRun.of(first), seed, faults, DEPTH if depth is None else depth
-        )
-        job = Job(experiment, chosen, classes_of(experiment))
-        many = cores() if workers is None else int(workers)
-        search = Search(job, runs or float("inf"), seconds or float("inf"), shown)
-        stop = search.go(many, scheduler)
-        finding = None
-        if stop is not None and stop.violation is not None:
-            number = stop.stop - 1
-            name = stop.violation.property
-            shown.say(lambda: f"{name} is violated in run {number:,}. Shrinking it.", now=True)
-            others = map(chosen.plan, count(number + 1))
-            finding = examine(
-                experiment,
-                number,
-                chosen.plan(number),
-                stop.digest,
-                seconds=shrink_seconds,
-                others=others,
-            )
-    undecided = (
-        f"{search.total.undecided:,} of them could not be decided" if search.total.undecided else ""
-    )
-    outcome = (
-        VIOLATED if finding is not None else HOLDS if search.made and not undecided else UNKNOWN
-    )
-    names = tuple(name_of(check) for check in experiment.properties) or (name_of(no_errors),)
-    return Report(
-        outcome,
-        names,
-        chosen.name,
-        chosen.why,
-        search.made,
-        search.seconds,
-        search.total.events,
-        search.total.coverage,
-        search.total.ended,
-        search.interrupted,
-        finding,
-        stopped=undecided,
-    )
+        seconds = DEFAULT_SEARCH_SECONDS
+    _check_positive(runs=runs, seconds=seconds, workers=workers)
+    worker_count = cores() if workers is None else int(workers)
+    bug_depth = DEFAULT_BUG_DEPTH if depth is None else depth
 
-
-def _first_run(experiment: Experiment, seed: int, shown: Progress) -> Run:
-    """The undisturbed run.
-
-    Raises LabkitError if it is interrupted, because it does not seem to end.
-    """
-    shown.say(lambda: "The first run, without faults …", now=True)
-    try:
-        return experiment.run(Plan(seed, Faults()))
-    except KeyboardInterrupt as interrupt:
-        told = " ".join(getattr(interrupt, "__notes__", ["It was interrupted."]))
-        raise LabkitError(f"the first run, without any fault, had not finished. {told}") from None
+    with Progress(progress) as progress_line:
+        first_run = _fault_free_run(experiment, seed, progress_line)
+        chosen_strategy = choose(strategy, FirstRun.of(first_run), seed, faults, bug_depth)
+        job = Job(experiment, chosen_strategy, _class_names(experiment))
+        search = Search(job, runs or math.inf, seconds or math.inf, progress_line)
+        last_chunk = search.go(worker_count, scheduler)
+        finding = _shrink_violation(job, last_chunk, shrink_seconds, progress_line)
+    return _report(experiment, chosen_strategy, search, finding)
 
 
 def rerun(
@@ -180,20 +159,87 @@ def rerun(
 ) -> Run:
     """Reproduce and check the run of a finding.
 
-    The result has a `trace`, and a `violation` or None.
+    Args:
+        make: As for `explore`.
+        scenario: As for `explore`.
+        properties: As for `explore`.
+        seed: The finding's seed.
+        faults: The finding's faults.
+        schedule: The finding's schedule.
+        scripted: Whether to ignore the faults that the scenario injects.
+        size: As for `explore`.
+        **options: As for `explore`.
 
-    make, scenario, properties, size, options: as for `explore`. seed, faults, schedule: those of
-    the finding. scripted: True ignores the faults that the scenario injects. Raises LabkitError as
-    `explore` does.
+    Returns:
+        The run. It has a `trace`, and a `violation` or None.
+
+    Raises:
+        LabkitError: An argument is invalid, or the scenario or a property raised an exception.
     """
     experiment = Experiment(
-        _maker(make, size, options), scenario or _run_for_a_while, _listed(properties)
+        _cluster_factory(make, size, options), scenario or _run_for_a_while, _as_list(properties)
     )
     return experiment.run(Plan(seed, Faults(faults), schedule, scripted))
 
 
-def _maker(make: Any, size: int | None, options: dict[str, Any]) -> Make:
-    """The function that makes clusters."""
+def _fault_free_run(experiment: Experiment, seed: int, progress: Progress) -> Run:
+    """Make the run from which a strategy is chosen. Raise LabkitError if it is interrupted."""
+    progress.update(lambda: "The first run, without faults …", force=True)
+    try:
+        return experiment.run(Plan(seed, Faults()))
+    except KeyboardInterrupt as interrupt:
+        notes = " ".join(getattr(interrupt, "__notes__", ["It was interrupted."]))
+        raise LabkitError(f"the first run, without any fault, had not finished. {notes}") from None
+
+
+def _shrink_violation(
+    job: Job, chunk: Chunk | None, seconds: float, progress: Progress
+) -> Finding | None:
+    """Shrink the last run of a chunk, if it violates a property."""
+    if chunk is None or chunk.violation is None:
+        return None
+    run_number = chunk.stop - 1
+    violated = chunk.violation.property
+    progress.update(
+        lambda: f"{violated} is violated in run {run_number:,}. Shrinking it.", force=True
+    )
+
+    plan = job.strategy.plan(run_number)
+    later_plans = map(job.strategy.plan, itertools.count(run_number + 1))
+    return examine(
+        job.experiment, run_number, plan, chunk.digest, seconds=seconds, others=later_plans
+    )
+
+
+def _report(
+    experiment: Experiment, strategy: Strategy, search: Search, finding: Finding | None
+) -> Report:
+    total = search.total
+    if finding is not None:
+        outcome = VIOLATED
+    elif search.made and not total.undecided:
+        outcome = HOLDS
+    else:
+        outcome = UNKNOWN
+
+    return Report(
+        outcome=outcome,
+        properties=tuple(name_of(check) for check in experiment.properties or [no_errors]),
+        strategy=strategy.name,
+        why=strategy.why,
+        runs=search.made,
+        seconds=search.seconds,
+        events=total.events,
+        coverage=total.coverage,
+        ended=total.ended,
+        interrupted=search.interrupted,
+        finding=finding,
+        stopped=f"{total.undecided:,} of them could not be decided" if total.undecided else "",
+    )
+
+
+def _cluster_factory(make: Any, size: int | None, options: dict[str, Any]) -> Make:
+    """Turn the argument `make` into a function that creates a cluster from a seed and faults."""
     if isinstance(make, type) and issubclass(make, Node):
         return functools.partial(Cluster, make, size, **options)
     if make is None and "nodes" in options:
@@ -211,7 +257,7 @@ def _maker(make: Any, size: int | None, options: dict[str, Any]) -> Make:
     return functools.partial(make, **options) if options else make  # type: ignore[no-any-return]
 
 
-def _listed(properties: Any) -> list[Property]:
+def _as_list(properties: Any) -> list[Property]:
     if callable(properties):
         return [properties]
     if not isinstance(properties, Iterable):
@@ -220,17 +266,16 @@ def _listed(properties: Any) -> list[Property]:
 
 
 def _run_for_a_while(cluster: Cluster) -> None:
-    cluster.run(LENGTH)
+    cluster.run(DEFAULT_RUN_SECONDS)
 
 
-def _check_number(name: str, value: Any) -> None:
-    if value is not None and not (
-        isinstance(value, int | float) and not isinstance(value, bool) and value > 0
-    ):
-        raise LabkitError(f"{name}={value!r}: pass a positive number")
+def _check_positive(**arguments: Any) -> None:
+    for name, value in arguments.items():
+        if value is not None and not (is_number(value) and value > 0):
+            raise LabkitError(f"{name}={value!r}: pass a positive number")
 
 
-def classes_of(experiment: Experiment) -> dict[str, str]:
-    """The name of each node's class."""
+def _class_names(experiment: Experiment) -> dict[str, str]:
+    """Return the name of each node's class, by id."""
     cluster = experiment.make(seed=0, faults=Faults())
     return {id: program.__name__ for id, program in cluster.programs.items()}

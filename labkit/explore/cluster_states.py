@@ -1,37 +1,43 @@
 """The state space of a cluster, for the exhaustive search.
 
-A state is a tuple of small ids: one per node and client, for its local state and the messages in
-flight to it; one for the observer's state; and one for the remaining fault budget. The effect of a
-step on each component is memoized.
+A state is a tuple of small integers, each the id of the value of one *component*:
+
+- Each node and client has a component `(local state, inbox)`. The inbox is the sorted tuple of the
+  ids of the envelopes that are in flight to it. A node's local state is an id of `NodeStates`, and
+  a client's is the number of requests and replies that it has sent and received.
+- The next component is the observer's value.
+- The last is the remaining budget of timers and faults, a `Limits`.
+
+The effect of a step on each component is memoized, so computing a successor takes only a few dict
+lookups.
 """
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from labkit.engine.envelope import Envelope
-from labkit.engine.process import CALLS_PER_BOOT
 from labkit.engine.state import ClusterState
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
 from labkit.explore.harness import NodeSpec
 from labkit.explore.node_states import Effect, InternTable, NodeEvent, NodeStates
 from labkit.explore.observer import Observer
-from labkit.explore.schedule import Choice
+from labkit.explore.schedule import MESSAGE_ACTIONS, Choice, call_numbers, client_call_number
 from labkit.explore.script import Clients
 
 State = tuple[int, ...]
+Inbox = tuple[int, ...]
+
+_IMPOSSIBLE = -1  # in a `TransitionTable`, in place of an id
 
 
 @dataclass(frozen=True)
 class Limits:
-    """How many timers may fire and how many faults may happen on the way to any state.
-
-    None: any number.
-    """
+    """How many timers may fire and how many faults may happen on a path. None means any number."""
 
     timers: int | None = None
     losses: int | None = 0
@@ -45,7 +51,8 @@ class Limits:
                 raise LabkitError(f"{name}={value!r}: pass an integer, or None for no limit")
 
 
-SPENDS = {
+# The field of `Limits` that each action counts against.
+_LIMIT_OF_ACTION = {
     "timer": "timers",
     "lose": "losses",
     "duplicate": "duplicates",
@@ -55,284 +62,346 @@ SPENDS = {
 
 
 class TransitionTable(dict[int, int]):
-    """Maps the id of one state component to its id after a given change, or to -1 if the change is
-    impossible.
+    """Maps the id of a component's value to its id after one particular change, on demand.
+
+    `change` returns the new value, or None if the change is impossible.
     """
 
-    def __init__(self, part: InternTable[Any], change: Any):
+    def __init__(self, component: InternTable[Any], change: Callable[[Any], Any]):
         super().__init__()
-        self._part = part
+        self._component = component
         self._change = change
 
-    def __missing__(self, number: int) -> int:
-        value = self._change(self._part[number])
-        found = self[number] = -1 if value is None else self._part.number(value, value)
-        return found
+    def __missing__(self, old_id: int) -> int:
+        new_value = self._change(self._component[old_id])
+        new_id = _IMPOSSIBLE if new_value is None else self._component.intern(new_value)
+        self[old_id] = new_id
+        return new_id
 
 
 class Transition(NamedTuple):
-    """A step of one node or client: its next local state, its effect on other components, and the
-    budget it uses.
+    """A step of one node or client.
+
+    Attributes:
+        component: The index of its component in a state.
+        event: What happens to it.
+        new_value: The id of its component's value afterwards.
+        side_effects: The changes to other components, each with the component's index.
+        cost: The change to the budget, or None if the step is free.
+        error: The error that the node raises in this step, if any.
     """
 
-    place: int
+    component: int
     event: NodeEvent
-    after: int
-    others: tuple[tuple[int, TransitionTable], ...]
-    spends: TransitionTable | None
+    new_value: int
+    side_effects: tuple[tuple[int, TransitionTable], ...]
+    cost: TransitionTable | None
     error: str | None
 
 
 class StateSpace:
-    """The states and transitions of a cluster, computed on demand."""
+    """The states and transitions of a cluster, computed on demand.
+
+    Args:
+        specs: The nodes.
+        requests: The requests of each client.
+        observer: An observer whose value is part of the state, or None.
+        may_crash: Whether to include crashes in the middle of a step.
+        exact: Whether nodes have clocks and the random numbers of one seed.
+
+    Attributes:
+        width: The number of components of a state.
+        observer_index: The index of the observer's component.
+        observer_values: The observer's values, by id.
+    """
 
     def __init__(
         self,
-        members: Sequence[NodeSpec],
-        asked: Clients,
+        specs: Sequence[NodeSpec],
+        requests: Clients,
         observer: Observer | None,
-        crashes: bool,
+        may_crash: bool,
         exact: bool,
     ):
-        self.asked = asked
-        self.observer = observer
-        self.nodes = NodeStates(members, list(asked), crashes, exact)
-        self.places = [*self.nodes.members, *asked]
-        self.index = {id: place for place, id in enumerate(self.places)}
-        # the places, the observer, the limits
-        self.parts = [InternTable[Any]() for _ in range(len(self.places) + 2)]
-        self.limits = Limits()
-        self.observed, self._limits = self.parts[-2], self.parts[-1]
-        self._steps: list[dict[int, list[Transition]]] = []
-        self._tables: dict[Any, TransitionTable] = {}
+        self._requests = requests
+        self._observer = observer
+        self._nodes = NodeStates(specs, list(requests), may_crash, exact)
+        self._limits = Limits()
+
+        self._ids = [*self._nodes.specs, *requests]  # the nodes, then the clients
+        self._index_of = {id: index for index, id in enumerate(self._ids)}
+        self.observer_index = len(self._ids)
+        self._budget_index = self.observer_index + 1
+        self.width = self._budget_index + 1
+        self._components: list[InternTable[Any]] = [InternTable() for _ in range(self.width)]
+        self.observer_values = self._components[self.observer_index]
+
+        # For each node and client, the transitions from each value of its component.
+        self._transitions: list[dict[int, list[Transition]]] = []
+        self._tables: dict[tuple[int, Any], TransitionTable] = {}
 
     # --- states
 
-    def limit(self, limits: Limits) -> None:
-        """From now on, let so much happen."""
-        self.limits = limits
-        self._steps = [{} for _ in self.places]
+    def set_limits(self, limits: Limits) -> None:
+        """Use new limits. The memoized transitions depend on them, and are discarded."""
+        self._limits = limits
+        self._transitions = [{} for _ in self._ids]
 
-    def with_limits(self, state: State) -> State:
-        """The state with all that the limits allow still to come."""
-        return (*state[: len(self.parts) - 1], self._limits.number(self.limits, self.limits))
+    def with_full_budget(self, state: State) -> State:
+        """Return the state with the whole budget of the current limits."""
+        budget = self._components[self._budget_index].intern(self._limits)
+        return (*state[: self._budget_index], budget)
 
-    def starts(self) -> dict[State, list[Choice]]:
-        """The states in which all nodes have just booted, with what they drew there."""
-        booted = [
-            [effect for effect in self.nodes.start(id) if not effect.event.until]
-            for id in self.nodes.members
+    def initial_states(self) -> dict[State, list[Choice]]:
+        """Return the states in which all nodes have just booted, each with its random draws.
+
+        Their budget is not set yet: pass them to `with_full_budget`.
+        """
+        boots_of_each_node = [
+            [effect for effect in self._nodes.first_boots(id) if not effect.event.until]
+            for id in self._nodes.specs
         ]
         states: dict[State, list[Choice]] = {}
-        for effects in itertools.product(*booted):
-            drawn = zip(self.nodes.members, (effect.event.draws for effect in effects), strict=True)
-            inner = [effect.after for effect in effects] + [0] * len(self.asked)
-            state = [
-                part.number((held, ()), (held, ()))
-                for part, held in zip(self.parts, inner, strict=False)
+        for boots in itertools.product(*boots_of_each_node):
+            choices = [
+                Choice("start", id, draws=boot.event.draws)
+                for id, boot in zip(self._nodes.specs, boots, strict=True)
+                if boot.event.draws
             ]
-            seen = self.observer.start if self.observer is not None else None
-            state += [self.observed.number(seen, seen), 0]
-            for effect in effects:
-                for place, table in self._changes(None, effect.sent):
-                    state[place] = table[state[place]]
-            states.setdefault(
-                tuple(state), [Choice("start", id, draws=draws) for id, draws in drawn if draws]
-            )
+            states.setdefault(self._state_after_boots(boots), choices)
         return states
 
-    def after(self, state: State) -> Iterator[tuple[Transition, State]]:
-        """What may happen in a state, and where that leads."""
-        limits = len(self.places) + 1
-        for place, transitions in enumerate(self._steps):
-            found = transitions.get(state[place])
-            if found is None:
-                found = transitions[state[place]] = list(self._find(place, state[place]))
-            for transition in found:
-                there = list(state)
-                if transition.spends is not None:
-                    there[limits] = transition.spends[state[limits]]
-                    if there[limits] < 0:
+    def _state_after_boots(self, boots: Sequence[Effect]) -> State:
+        local_states = [boot.new_state for boot in boots] + [0] * len(self._requests)
+        state = [
+            self._components[index].intern((local_state, ()))
+            for index, local_state in enumerate(local_states)
+        ]
+        observer_value = None if self._observer is None else self._observer.start
+        state.append(self.observer_values.intern(observer_value))
+
+        for boot in boots:
+            for index, table in self._side_effects(delivered=None, sent=boot.sent):
+                state[index] = table[state[index]]
+        return tuple(state)
+
+    def successors(self, state: State) -> Iterator[tuple[Transition, State]]:
+        """Yield each transition that is possible in a state, with the state that it leads to."""
+        # This is the inner loop of the search.
+        budget_index = self._budget_index
+        for index, memo in enumerate(self._transitions):
+            transitions = memo.get(state[index])
+            if transitions is None:
+                transitions = list(self._find_transitions(index, state[index]))
+                memo[state[index]] = transitions
+
+            for transition in transitions:
+                successor = list(state)
+                if transition.cost is not None:
+                    successor[budget_index] = transition.cost[state[budget_index]]
+                    if successor[budget_index] == _IMPOSSIBLE:
                         continue
-                there[place] = transition.after
-                for other, table in transition.others:
-                    there[other] = table[there[other]]
-                yield transition, tuple(there)
+                successor[index] = transition.new_value
+                for other_index, table in transition.side_effects:
+                    successor[other_index] = table[successor[other_index]]
+                yield transition, tuple(successor)
 
-    def nodes_of(self, state: State) -> tuple[int, ...]:
-        """The states of the nodes alone, without the messages on their way."""
-        return tuple(
-            [self.parts[place][state[place]][0] for place in range(len(self.nodes.members))]
-        )
+    def local_states(self, state: State) -> tuple[int, ...]:
+        """Return the local states of the nodes, without their inboxes."""
+        node_indices = range(len(self._nodes.specs))
+        return tuple([self._components[index][state[index]][0] for index in node_indices])
 
-    def error(self, state: State) -> str | None:
-        """The error that ended a node, if one did."""
-        return next(
-            (error for node in self.nodes_of(state) if (error := self.nodes.states[node].error)),
-            None,
-        )
+    def has_error(self, state: State) -> bool:
+        """Return whether an exception has ended a node."""
+        return any(self._nodes.states[local].error for local in self.local_states(state))
 
-    def moment(self, nodes: tuple[int, ...]) -> ClusterState:
-        """What nodes in these states show."""
-        held = zip(self.nodes.members, map(self.nodes.states.__getitem__, nodes), strict=True)
-        return ClusterState(state={id: state.shown for id, state in held if state.events})
+    def cluster_state(self, local_states: tuple[int, ...]) -> ClusterState:
+        """Return the public attributes of the running nodes, for invariants and goals."""
+        attributes = {}
+        for id, local in zip(self._nodes.specs, local_states, strict=True):
+            node_state = self._nodes.states[local]
+            if node_state.is_up:
+                attributes[id] = node_state.attributes
+        return ClusterState(state=attributes)
 
-    # --- steps
+    # --- transitions
 
-    def _find(self, place: int, number: int) -> Iterator[Transition]:
-        """The steps of a node or client that change something."""
-        id = self.places[place]
-        held, waiting = self.parts[place][number]
-        if id in self.asked:
-            yield from self._find_of_client(place, held, waiting)
+    def _find_transitions(self, index: int, value_id: int) -> Iterator[Transition]:
+        """Yield the transitions of one node or client."""
+        id = self._ids[index]
+        local, inbox = self._components[index][value_id]
+        if id in self._requests:
+            yield from self._client_transitions(index, local, inbox)
+        elif self._nodes.states[local].is_up:
+            yield from self._message_transitions(index, local, inbox)
+            yield from self._timer_transitions(index, local, inbox)
+            yield from self._crash_transitions(index, local, inbox)
+        elif self._limits.restarts != 0:
+            for effect in self._nodes.effects(id, local, "restart"):
+                yield self._transition(index, "restart", effect, inbox)
+
+    def _message_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+        for envelope in dict.fromkeys(inbox):  # Equal envelopes have the same effects.
+            rest = _without(inbox, envelope)
+            for effect in self._nodes.effects(self._ids[index], local, "deliver", envelope):
+                if effect.new_state == local and not effect.sent:
+                    continue  # A message that would be ignored may as well stay in flight.
+                yield self._transition(index, "deliver", effect, rest)
+                if self._limits.duplicates != 0 and effect.event.until is None:
+                    yield self._transition(index, "duplicate", effect, inbox)
+            if self._limits.losses != 0:
+                loss = Effect(NodeEvent("lose", envelope), new_state=local, sent=())
+                yield self._transition(index, "lose", loss, rest)
+
+    def _timer_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+        if self._limits.timers == 0:
             return
-        nodes = self.nodes
-        limits = self.limits
-        state = nodes.states[held]
-        if not state.events:
-            for effect in nodes.after(id, held, "restart") if limits.restarts != 0 else ():
-                yield self._step(place, "restart", effect, waiting)
+        for timer in self._nodes.states[local].enabled_timers():
+            for effect in self._nodes.effects(self._ids[index], local, "timer", timer):
+                if effect.new_state != local or effect.sent:
+                    yield self._transition(index, "timer", effect, inbox)
+
+    def _crash_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+        if self._limits.crashes == 0:
             return
-        for envelope in dict.fromkeys(waiting):
-            rest = _without(waiting, envelope)
-            for effect in nodes.after(id, held, "deliver", envelope):
-                if effect.after != held or effect.sent:
-                    yield self._step(place, "deliver", effect, rest)
-                    if limits.duplicates != 0 and effect.event.until is None:
-                        yield self._step(place, "duplicate", effect, waiting)
-            if limits.losses != 0:
-                yield self._step(place, "lose", Effect(NodeEvent("lose", envelope), held, ()), rest)
-        for which in state.ready() if limits.timers != 0 else ():
-            for effect in nodes.after(id, held, "timer", which):
-                if effect.after != held or effect.sent:
-                    yield self._step(place, "timer", effect, waiting)
-        for kept in range(state.unsynced + 1) if limits.crashes != 0 else ():
-            for effect in nodes.after(id, held, "crash", kept):
-                yield self._step(place, "crash", effect, waiting)
+        for surviving_writes in range(self._nodes.states[local].unsynced_writes + 1):
+            for effect in self._nodes.effects(self._ids[index], local, "crash", surviving_writes):
+                yield self._transition(index, "crash", effect, inbox)
 
-    def _find_of_client(
-        self, place: int, held: int, waiting: tuple[int, ...]
-    ) -> Iterator[Transition]:
-        """A client sends its next request, or gets the answer that it waits for.
+    def _client_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+        """Let a client receive the reply that it waits for, or else send its next request."""
+        id = self._ids[index]
+        completed, is_waiting = divmod(local, 2)
+        call = client_call_number(completed + 1)
+        if is_waiting:
+            for envelope in inbox:
+                if self._nodes.envelopes[envelope].reply == call:
+                    effect = Effect(NodeEvent("deliver", envelope), new_state=local + 1, sent=())
+                    yield self._transition(index, "deliver", effect, _without(inbox, envelope))
+        elif completed < len(self._requests[id]):
+            to, message = self._requests[id][completed]
+            envelope = self._nodes.intern(Envelope(0, id, to, message, call))
+            effect = Effect(NodeEvent("invoke", completed), new_state=local + 1, sent=(envelope,))
+            yield self._transition(index, "invoke", effect, inbox)
 
-        `held` counts both.
-        """
-        id = self.places[place]
-        done = held // 2
-        if held % 2:
-            for envelope in waiting:
-                if self.nodes.envelopes[envelope].reply == CALLS_PER_BOOT + done + 1:
-                    told = Effect(NodeEvent("deliver", envelope), held + 1, ())
-                    yield self._step(place, "deliver", told, _without(waiting, envelope))
-        elif done < len(self.asked[id]):
-            to, message = self.asked[id][done]
-            envelope = self.nodes.intern(Envelope(0, id, to, message, CALLS_PER_BOOT + done + 1))
-            yield self._step(
-                place, "invoke", Effect(NodeEvent("invoke", done), held + 1, (envelope,)), waiting
-            )
-
-    def _step(self, place: int, do: str, effect: Effect, waiting: tuple[int, ...]) -> Transition:
-        event = effect.event._replace(do=do)
-        spent = [name for name in (SPENDS.get(do), "crashes" if event.until else None) if name]
-        spent = [name for name in spent if getattr(self.limits, name) is not None]
-        after = (effect.after, waiting)
-        id = self.places[place]
-        delivered = event.which if do in ("deliver", "duplicate") else None
-        error = None if id in self.asked else self.nodes.states[effect.after].error
+    def _transition(self, index: int, action: str, effect: Effect, inbox: Inbox) -> Transition:
+        """Build the transition for an effect, which leaves the node with this `inbox`."""
+        event = effect.event._replace(action=action)
+        delivered = event.target if action in ("deliver", "duplicate") else None
+        is_client = self._ids[index] in self._requests
         return Transition(
-            place,
-            event,
-            self.parts[place].number(after, after),
-            tuple(self._changes(delivered, effect.sent)),
-            self._change(len(self.parts) - 1, _spend, tuple(spent)) if spent else None,
-            error,
+            component=index,
+            event=event,
+            new_value=self._components[index].intern((effect.new_state, inbox)),
+            side_effects=tuple(self._side_effects(delivered, effect.sent)),
+            cost=self._cost(event),
+            error=None if is_client else self._nodes.states[effect.new_state].error,
         )
 
-    def _changes(
+    def _cost(self, event: NodeEvent) -> TransitionTable | None:
+        """Return the change that an event makes to the budget, or None if there is none."""
+        counted = []
+        if event.action in _LIMIT_OF_ACTION:
+            counted.append(_LIMIT_OF_ACTION[event.action])
+        if event.until:
+            counted.append("crashes")
+        limited = tuple(name for name in counted if getattr(self._limits, name) is not None)
+        return self._table(self._budget_index, _spend, limited) if limited else None
+
+    def _side_effects(
         self, delivered: int | None, sent: Sequence[int]
     ) -> Iterator[tuple[int, TransitionTable]]:
-        """What a message that was delivered and those that were sent change: at their receivers,
-        and for the observer.
-        """
-        boxes: dict[int, list[int]] = {}
+        """Yield the changes that a step makes to the receivers' inboxes and to the observer."""
+        envelopes = self._nodes.envelopes
+        by_receiver: dict[str, list[int]] = {}
         for envelope in sent:
-            boxes.setdefault(self.index[self.nodes.envelopes[envelope].receiver], []).append(
-                envelope
-            )
-        for place, envelopes in boxes.items():
-            yield place, self._change(place, _receive, tuple(sorted(envelopes)))
-        if self.observer is not None:
-            seen = [("sent", envelope) for envelope in sent]
-            if delivered is not None:
-                seen.insert(0, ("delivered", delivered))
-            seen = [
-                (what, envelope)
-                for what, envelope in seen
-                if self.observer.sees(what, self.nodes.envelopes[envelope])
-            ]
-            if seen:
-                yield len(self.places), self._change(len(self.places), self._observe, tuple(seen))
+            by_receiver.setdefault(envelopes[envelope].receiver, []).append(envelope)
+        for receiver, new_envelopes in by_receiver.items():
+            index = self._index_of[receiver]
+            yield index, self._table(index, _add_to_inbox, tuple(sorted(new_envelopes)))
 
-    def _change(self, place: int, change: Any, what: Any) -> TransitionTable:
-        key = (place, what)
+        if self._observer is None:
+            return
+        happenings = [] if delivered is None else [("delivered", delivered)]
+        happenings += [("sent", envelope) for envelope in sent]
+        observed = tuple(
+            (verb, envelope)
+            for verb, envelope in happenings
+            if self._observer.sees(verb, envelopes[envelope])
+        )
+        if observed:
+            yield self.observer_index, self._table(self.observer_index, self._observe, observed)
+
+    def _table(
+        self, index: int, change: Callable[[Any, Any], Any], argument: Any
+    ) -> TransitionTable:
+        """Return the shared table that applies `change(value, argument)` to a component.
+
+        Each component has only one such function, so it is not part of the key.
+        """
+        key = (index, argument)
         if key not in self._tables:
-            self._tables[key] = TransitionTable(
-                self.parts[place], lambda value: change(value, what)
-            )
+            component = self._components[index]
+            self._tables[key] = TransitionTable(component, lambda value: change(value, argument))
         return self._tables[key]
 
-    def _observe(self, value: Any, seen: Sequence[tuple[str, int]]) -> Any:
-        assert self.observer is not None
-        for what, envelope in seen:
-            value = getattr(self.observer, what)(value, self.nodes.envelopes[envelope])
+    def _observe(self, value: Any, observed: Sequence[tuple[str, int]]) -> Any:
+        assert self._observer is not None
+        for verb, envelope in observed:
+            update = self._observer.sent if verb == "sent" else self._observer.delivered
+            value = update(value, self._nodes.envelopes[envelope])
         return value
 
-    # --- steps as data
+    # --- transitions as choices of a schedule
 
     def choice(self, state: State, transition: Transition) -> Choice:
-        """A step from a state, as it stands in a schedule."""
-        id = self.places[transition.place]
+        """Describe a transition from a state without ids, so that a replay can repeat it."""
+        id = self._ids[transition.component]
         event = transition.event
-        held, waiting = self.parts[transition.place][state[transition.place]]
-        if event.do == "invoke":
-            to, message = self.asked[id][event.which]
-            return Choice("invoke", id, to, plain(message))
-        if event.do in ("deliver", "duplicate", "lose"):
-            envelopes = self.nodes.envelopes
-            sent = envelopes[event.which]
-            like = [
-                envelopes[other] for other in set(waiting) if envelopes[other].sender == sent.sender
-            ]
-            calls = sorted(
-                (one.call or 0, one.reply or 0)
-                for one in like
-                if plain(one.message) == plain(sent.message)
-            )
-            which = calls.index((sent.call or 0, sent.reply or 0))
-            return Choice(
-                event.do, id, sent.sender, plain(sent.message), which, event.draws, event.until
-            )
-        if event.do == "timer":
-            names = [name for name, _ in self.nodes.states[held].timers]
-            which = names[: event.which].count(names[event.which])
-            return Choice("timer", id, None, names[event.which], which, event.draws, event.until)
-        return Choice(event.do, id, None, None, event.which, event.draws, event.until)
+        local, inbox = self._components[transition.component][state[transition.component]]
+        if event.action == "invoke":
+            to, message = self._requests[id][event.target]
+            return Choice("invoke", id, peer=to, what=plain(message))
+
+        choice = Choice(event.action, id, which=event.target, draws=event.draws, until=event.until)
+        if event.action in MESSAGE_ACTIONS:
+            envelope = self._nodes.envelopes[event.target]
+            rank = self._rank_among_equal_messages(envelope, inbox)
+            return replace(choice, peer=envelope.sender, what=plain(envelope.message), which=rank)
+        if event.action == "timer":
+            names = [name for name, _ in self._nodes.states[local].timers]
+            name = names[event.target]
+            return replace(choice, what=name, which=names[: event.target].count(name))
+        return choice
+
+    def _rank_among_equal_messages(self, envelope: Envelope, inbox: Inbox) -> int:
+        """Return an envelope's position among those that differ only in their call numbers."""
+        message = plain(envelope.message)
+        in_flight = [self._nodes.envelopes[envelope_id] for envelope_id in set(inbox)]
+        candidates = sorted(
+            call_numbers(other)
+            for other in in_flight
+            if other.sender == envelope.sender and plain(other.message) == message
+        )
+        return candidates.index(call_numbers(envelope))
 
 
-def _without(envelopes: tuple[int, ...], envelope: int) -> tuple[int, ...]:
-    place = envelopes.index(envelope)
-    return envelopes[:place] + envelopes[place + 1 :]
+def _without(inbox: Inbox, envelope: int) -> Inbox:
+    """Return an inbox with one copy of an envelope removed."""
+    position = inbox.index(envelope)
+    return inbox[:position] + inbox[position + 1 :]
 
 
-def _receive(
-    part: tuple[int, tuple[int, ...]], envelopes: tuple[int, ...]
-) -> tuple[int, tuple[int, ...]]:
-    held, waiting = part
-    return held, tuple(sorted(waiting + envelopes))
+def _add_to_inbox(value: tuple[int, Inbox], envelopes: Inbox) -> tuple[int, Inbox]:
+    local, inbox = value
+    return local, tuple(sorted(inbox + envelopes))
 
 
-def _spend(limits: Limits, spent: Sequence[str]) -> Limits | None:
-    left: Mapping[str, Any] = vars(limits) | {
-        name: getattr(limits, name) - spent.count(name) for name in spent
-    }
-    return Limits(**left) if all(left[name] >= 0 for name in spent) else None
+def _spend(budget: Limits, names: Sequence[str]) -> Limits | None:
+    """Subtract 1 from each of the named limits. Return None if one of them is used up."""
+    remaining = dict(vars(budget))
+    for name in names:
+        if remaining[name] == 0:
+            return None
+        remaining[name] -= 1
+    return Limits(**remaining)

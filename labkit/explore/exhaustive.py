@@ -1,5 +1,4 @@
-"""Exhaustive search: every order of messages and timers, with a bounded number of losses,
-duplicates and crashes.
+"""Exhaustive search: every order of messages and timers, with a bounded number of faults.
 
 The model is asynchronous. Any message in flight may be delivered next, so indefinite delay is
 always covered, and `losses=` matters only where the absence of a message does. A timer may fire at
@@ -31,8 +30,8 @@ from labkit.engine.faults import Faults
 from labkit.engine.state import ClusterState
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError, Undecided
-from labkit.explore.causes import steps
-from labkit.explore.cluster_states import Limits, State, StateSpace
+from labkit.explore import causes
+from labkit.explore.cluster_states import Limits, State, StateSpace, Transition
 from labkit.explore.coverage import Coverage
 from labkit.explore.experiment import (
     Experiment,
@@ -48,20 +47,23 @@ from labkit.explore.observer import CheckedHistory, Observer
 from labkit.explore.progress import Progress
 from labkit.explore.random_choices import Unsearchable
 from labkit.explore.report import Finding, Report
-from labkit.explore.schedule import Choice, Schedule, members
+from labkit.explore.schedule import Choice, Schedule, node_specs
 from labkit.explore.script import Script
 from labkit.explore.shrinking import ShrinkResult
 
-# None or True: it holds; False or what is wrong: it does not
+# Returns None or True if it holds, and otherwise False or an explanation.
 Invariant = Callable[[ClusterState], Any]
 Predicate = Callable[[ClusterState], bool]
 Goal = Predicate | tuple[Predicate, dict[str, int | None]]
 
-LOOK_EVERY = 1_000  # states between two looks at the clock
-MOST = 2_000_000  # states, if no other bound is given
-INTERRUPTED = "it was interrupted"
+DEFAULT_MAX_STATES = 2_000_000
+# The bounds on time and states are checked after this many states. With properties of whole traces
+# each state costs a replay, so they are checked more often.
+BOUNDS_CHECK_INTERVAL = 1_000
+BOUNDS_CHECK_INTERVAL_WITH_REPLAYS = 10
+
 NO_FAULTS = Limits()
-# what an exhaustive search takes besides the others
+# The keyword arguments that `explore` passes on to `exhaustive`.
 OPTIONS = ("invariants", "goals", "within", *vars(NO_FAULTS))
 
 
@@ -81,90 +83,117 @@ def exhaustive(
 ) -> Report:
     """Search all reachable states of a cluster whose clients send the scenario's requests.
 
-    invariants: functions of a `ClusterState` that return None or True if they hold, else False or
-    an explanation. goals: predicates to reach one after the other; the full search starts from the
-    state that reaches the last one. `(predicate, {"crashes": 1})` gives one stage its own limits.
-    within: expand only the states that satisfy this predicate. depth, states, seconds: the bounds
-    of the search. timers, losses, duplicates, crashes, restarts: the maximum number of each on any
-    path, or None for no limit.
+    Args:
+        make: Creates the cluster.
+        scenario: A `Script`, or a function whose client requests are extracted from one run.
+        properties: Functions of a trace or of a history, as for `explore`.
+        invariants: Functions of a `ClusterState` that return None or True if they hold, and
+            otherwise False or an explanation.
+        goals: Predicates to reach one after the other. The full search starts from the state that
+            reaches the last one. `(predicate, {"crashes": 1})` gives one stage its own limits.
+        within: Only the states that satisfy this predicate are expanded.
+        depth: The maximum number of steps on a path.
+        states: The maximum number of states.
+        seconds: The maximum real time.
+        progress: Whether to show a progress line.
+        **limits: The maximum number of `timers`, `losses`, `duplicates`, `crashes` and `restarts`
+            on a path, each None for no limit.
 
-    Raises LabkitError if the arguments are invalid or the nodes are not deterministic.
+    Raises:
+        LabkitError: An argument is invalid, or the nodes are not deterministic.
     """
     invariants = [invariants] if callable(invariants) else list(invariants)
-    properties = [
-        check for check in properties if not (isinstance(check, Rule) and check.kind == "liveness")
-    ]
+    properties = [check for check in properties if not _is_liveness_rule(check)]
     script = Experiment(make, scenario, properties).script
     script.check(make(seed=0).ids)
     experiment = Experiment(make, script, properties)
-    whole = Experiment(
-        make, script, [*properties, *(partial(holds_always, invariant) for invariant in invariants)]
-    )
-    exact = ""
+    # A counterexample is confirmed by a replay, in which invariants are properties of the trace.
+    trace_invariants = [partial(holds_always, invariant) for invariant in invariants]
+    confirmation = Experiment(make, script, [*properties, *trace_invariants])
+
+    # The first attempt abstracts from clocks and continuous random numbers. If a node turns out to
+    # depend on them, the search starts again with exact ones.
+    reason_for_exact = ""
     finding = None
-    with Progress(progress) as shown:
+    with Progress(progress) as progress_line:
         while True:
             search = StateSearch(
                 experiment,
-                bool(exact),
-                Limits(**limits),
-                invariants,
-                within,
-                math.inf if depth is None else depth,
-                states or MOST,
-                seconds,
-                tell=lambda text: shown.say(lambda: text),
+                exact=bool(reason_for_exact),
+                limits=Limits(**limits),
+                invariants=invariants,
+                within=within,
+                max_depth=math.inf if depth is None else depth,
+                max_states=states or DEFAULT_MAX_STATES,
+                max_seconds=seconds,
+                progress=progress_line,
             )
             try:
                 schedule = search.run(goals)
-                finding = None if schedule is None else _finding(whole, schedule, bool(exact))
+                if schedule is not None:
+                    finding = _confirm(confirmation, schedule, search.exact)
                 break
-            except Unsearchable as why:
-                exact = str(why)
-            except Undecided as why:
-                search.stopped = f"one could not be decided ({why})"
+            except Unsearchable as reason:
+                reason_for_exact = str(reason)
+            except Undecided as reason:
+                search.stopped = f"one could not be decided ({reason})"
                 break
-    done = not search.stopped or search.stopped == f"it stopped at depth {depth}"
+
+    names = tuple(name_of(check) for check in (*properties, *invariants))
     return Report(
-        VIOLATED if finding is not None else HOLDS if done else UNKNOWN,
-        tuple(name_of(check) for check in (*properties, *invariants)) or ("no errors",),
-        "exhaustive",
-        _words(script, exact),
-        search.states,
-        time.monotonic() - search.begun,
-        search.steps,
-        Coverage(),
-        {},
-        search.stopped == INTERRUPTED,
-        finding,
-        unit="orders" if search.of_traces else "states",
+        outcome=_outcome(search, finding),
+        properties=names or ("no errors",),
+        strategy="exhaustive",
+        why=_describe_search(script, reason_for_exact),
+        runs=search.states,
+        seconds=time.monotonic() - search.start_time,
+        events=search.steps,
+        coverage=Coverage(),
+        ended={},
+        interrupted=search.interrupted,
+        finding=finding,
+        unit="orders" if search.trace_properties else "states",
         stopped=search.stopped,
         reached=tuple(search.reached),
     )
 
 
-def _words(script: Script, exact: str) -> str:
-    """What is searched."""
-    clients = "; ".join(
-        f"{id} asks {', then '.join(f'{message!r} of {to}' for to, message in requests)}"
-        for id, requests in script.clients.items()
-    )
-    clocks = (
-        f". Each node has its own clock and the random numbers of a single seed, because {exact}"
-        if exact
-        else ""
-    )
-    asked = (
-        f"Client requests, at every possible time: {clients}"
-        if clients
-        else "There are no client requests"
-    )
-    return f"every order of deliveries and timers{clocks}. {asked}"
+def _is_liveness_rule(check: Property) -> bool:
+    return isinstance(check, Rule) and check.kind == "liveness"
 
 
-def _finding(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding:
-    """Run the schedule that was found, and see what its trace violates."""
-    plan = Plan(0, Faults(), schedule)
+def _outcome(search: StateSearch, finding: Finding | None) -> str:
+    if finding is not None:
+        return VIOLATED
+    # A depth bound is part of the question, so a search that reaches it is complete.
+    if not search.stopped or search.reached_max_depth:
+        return HOLDS
+    return UNKNOWN
+
+
+def _describe_search(script: Script, reason_for_exact: str) -> str:
+    """Return the report's description of what was searched."""
+    sentences = ["every order of deliveries and timers"]
+    if reason_for_exact:
+        sentences.append(
+            "Each node has its own clock and the random numbers of a single seed, because "
+            f"{reason_for_exact}"
+        )
+
+    clients = []
+    for client, requests in script.clients.items():
+        sequence = ", then ".join(f"{message!r} of {to}" for to, message in requests)
+        clients.append(f"{client} asks {sequence}")
+    if clients:
+        sentences.append(f"Client requests, at every possible time: {'; '.join(clients)}")
+    else:
+        sentences.append("There are no client requests")
+    return ". ".join(sentences)
+
+
+def _confirm(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding:
+    """Replay a schedule that the search has found, and return the violation in its trace."""
+    plan = Plan(seed=0, faults=Faults(), schedule=schedule)
     run = experiment.run(plan)
     if run.violation is None and not exact:
         raise Unsearchable("it behaves differently without them")
@@ -174,69 +203,82 @@ def _finding(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding
             "use state from outside the node: a global variable, a class attribute, time.time(), "
             "random.random()?"
         )
-    length = len(steps(run.trace, run.violation))
     return Finding(
-        experiment, 0, plan, run.violation, length, ShrinkResult(plan, run, 0, True), exact=True
+        experiment,
+        number=0,
+        original=plan,
+        violation=run.violation,
+        before=len(causes.steps(run.trace, run.violation)),
+        shrunk=ShrinkResult(plan, run, runs=0, complete=True),
+        exact=True,
     )
 
 
 def holds_always(invariant: Invariant, trace: Trace) -> Violation | None:
-    """Check an invariant of cluster states after every step of a trace."""
-    items = list(read_steps(trace))
-    boots = [step.seq for step in items if isinstance(step, Step) and step.cause == "boot"]
-    ends = {step.seq for step in items}
-    booted = max(boots[: len(trace.nodes)], default=0)
-    moment = ClusterState()
+    """Check an invariant after every step of a trace, once all nodes have booted."""
+    steps = list(read_steps(trace))
+    step_ends = {step.seq for step in steps}
+    boot_ends = [step.seq for step in steps if isinstance(step, Step) and step.cause == "boot"]
+    all_booted = max(boot_ends[: len(trace.nodes)], default=0)
+
+    state = ClusterState()
     for event in trace:
-        moment.apply(event)
-        if (
-            event.seq >= booted
-            and event.seq in ends
-            and (wrong := violation_text(invariant, moment)) is not None
-        ):
-            return Violation("Invariant", wrong, event.seq, event.time)
+        state.apply(event)
+        if event.seq >= all_booted and event.seq in step_ends:
+            text = _violation_text(invariant, state)
+            if text is not None:
+                return Violation("Invariant", text, event.seq, event.time)
     return None
 
 
-def violation_text(invariant: Invariant, moment: ClusterState) -> str | None:
-    """What an invariant says is wrong, or None. Raises LabkitError if it raises."""
+def _violation_text(invariant: Invariant, state: ClusterState) -> str | None:
+    """Return why an invariant fails in a state, or None. Raise LabkitError if it raises."""
     try:
-        said = invariant(moment)
+        result = invariant(state)
     except Exception as error:
         raise LabkitError(
             f"the invariant {name_of(invariant)} raised {type(error).__name__}: {error}, in the "
-            f"state {moment.state}"
+            f"state {state.state}"
         ) from error
-    if said is None or said is True:
+    if result is None or result is True:
         return None
-    return (
-        f"{name_of(invariant)} does not hold"
-        if said is False
-        else str(getattr(said, "message", said))
-    )
+    if result is False:
+        return f"{name_of(invariant)} does not hold"
+    return str(getattr(result, "message", result))
 
 
 # --- the search
 
 
-class _Stop(Exception):
-    """A bound was reached. The text says which."""
+class _Stopped(Exception):
+    """The search cannot go on. The text says why."""
 
 
-class _Found(Exception):
-    """A state where something is wrong, or (`wrong` is False) where the goal is reached."""
+class _StateFound(Exception):
+    """Ends a breadth-first search at a state."""
 
-    def __init__(self, state: State, wrong: bool):
+    def __init__(self, state: State):
         self.state = state
-        self.wrong = wrong
+
+
+class _ViolationFound(_StateFound):
+    """A property or an invariant does not hold in the state, or a node has raised an error."""
+
+
+class _GoalReached(_StateFound):
+    """The state satisfies the current goal."""
 
 
 @dataclass
 class StateSearch:
     """A breadth-first search of all states.
 
-    With `exact`, nodes have clocks and the random numbers of one seed. After `run`, `stopped` says
-    why the search is incomplete, if it is; `states` and `steps` count states and transitions.
+    Attributes:
+        exact: Whether nodes have clocks and the random numbers of one seed.
+        observer: Judges the clients' history. By default it is built from the properties.
+        stopped: After `run`, why the search is incomplete, or "" if it is complete.
+        steps: The number of transitions that were taken.
+        reached: The name of each goal that was reached, with the length of the path to it.
     """
 
     experiment: Experiment
@@ -244,162 +286,200 @@ class StateSearch:
     limits: Limits = NO_FAULTS
     invariants: Sequence[Invariant] = ()
     within: Predicate | None = None
-    depth: float = math.inf
-    most: int = MOST
-    seconds: float = math.inf
+    max_depth: float = math.inf
+    max_states: int = DEFAULT_MAX_STATES
+    max_seconds: float = math.inf
     observer: Observer | None = None
-    tell: Callable[[str], None] = lambda text: None  # is told now and then how far it is
+    progress: Progress | None = None
 
     def __post_init__(self) -> None:
-        self.observer = self.observer or _observer(self.experiment)
-        checks = [check for check in self.experiment.properties if not is_of_clients(check)]
-        self.of_traces = [check for check in checks if not isinstance(check, Rule)]
-        if rules := [check for check in checks if isinstance(check, Rule)]:
-            # one pass, in which their order holds
-            self.of_traces.append(partial(first_violation, rules=rules))
-        self.cluster = self.experiment.make(seed=0)
+        self.observer = self.observer or _history_observer(self.experiment)
+        self.trace_properties = _trace_properties(self.experiment)
+        self.start_time = time.monotonic()
         self.stopped = ""
-        self.begun = time.monotonic()
-        self.steps = self.looked = 0
-        # the goals so far, each with the number of steps that lead there
+        self.interrupted = False
+        self.reached_max_depth = False
+        self.steps = 0
         self.reached: list[tuple[str, int]] = []
-        # the state that each was first reached from, and by which step
-        self._before: dict[State, Any] = {}
-        # where a search begins, and the schedule up to there
+
+        self._cluster = self.experiment.make(seed=0)
+        self._visited = 0
+        # The initial states of the current stage, each with the choices that lead to it.
         self._starts: dict[State, list[Choice]] = {}
+        # Maps each known state to the state and the transition by which it was first reached.
+        self._parents: dict[State, tuple[State, Transition] | None] = {}
+        # Many states differ only in the messages in flight. These avoid judging them all.
+        self._judged_observer_values: set[int] = set()
+        self._is_within: dict[tuple[int, ...], bool] = {}  # by the local states of the nodes
 
     @property
     def states(self) -> int:
-        return len(self._before)
+        """The number of states that the current stage has found."""
+        return len(self._parents)
 
     def run(self, goals: Sequence[Goal] = ()) -> Schedule | None:
         """Search from goal to goal, and then everywhere.
 
-        Returns a schedule that leads to a violation, if there is one.
+        Returns:
+            A schedule that leads to a violation, or None.
         """
-        parts = [*(goal if isinstance(goal, tuple) else (goal, {}) for goal in goals), (None, {})]
-        limits = [_with(self.limits, own) for _, own in parts]
-        crashes = any(limit.crashes != 0 for limit in limits)
-        self.space = StateSpace(
-            members(self.cluster),
+        stages = [*map(self._stage, goals), (None, self.limits)]
+        self._space = StateSpace(
+            node_specs(self._cluster),
             self.experiment.script.clients,
             self.observer,
-            crashes,
-            self.exact,
+            may_crash=any(limits.crashes != 0 for _, limits in stages),
+            exact=self.exact,
         )
-        collecting = gc.isenabled()
-        gc.disable()  # nothing here is part of a cycle, and there is much of it
+
+        gc_was_enabled = gc.isenabled()
+        gc.disable()  # It would scan the many states again and again, and they form no cycles.
         try:
-            for (goal, _), limit in zip(parts, limits, strict=True):
-                self.space.limit(limit)
-                starts = self._starts or self.space.starts()
-                self._starts = {self.space.with_limits(state): way for state, way in starts.items()}
-                try:
-                    self._breadth_first(goal)
-                except _Found as found:
-                    if found.wrong:
-                        return Schedule(self._way(found.state))
-                    self._starts = {found.state: self._way(found.state)}
-                    self.reached.append((name_of(goal), len(self._starts[found.state])))
-                else:
-                    if goal is not None:
-                        raise _Stop(f"the goal {name_of(goal)} is never reached")
-        except _Stop as why:
-            self.stopped = str(why)
+            for goal, limits in stages:
+                self._run_stage(goal, limits)
+        except _ViolationFound as violation:
+            return Schedule(self._path_to(violation.state))
+        except _Stopped as reason:
+            self.stopped = str(reason)
         except KeyboardInterrupt:
-            self.stopped = INTERRUPTED
+            self.stopped = "it was interrupted"
+            self.interrupted = True
         finally:
-            if collecting:
+            if gc_was_enabled:
                 gc.enable()
         return None
 
+    def _stage(self, goal: Goal) -> tuple[Predicate | None, Limits]:
+        """Return a goal's predicate, and the limits of the search for it."""
+        if not isinstance(goal, tuple):
+            return goal, self.limits
+        predicate, overrides = goal
+        if unknown := overrides.keys() - vars(self.limits).keys():
+            raise LabkitError(
+                f"a goal has no limit {', '.join(sorted(unknown))}; the limits are "
+                f"{', '.join(vars(self.limits))}"
+            )
+        return predicate, replace(self.limits, **overrides)
+
+    def _run_stage(self, goal: Predicate | None, limits: Limits) -> None:
+        """Search until the goal is reached, and make that state the start of the next stage."""
+        self._space.set_limits(limits)
+        starts = self._starts or self._space.initial_states()
+        self._starts = {self._space.with_full_budget(state): path for state, path in starts.items()}
+        try:
+            self._breadth_first(goal)
+        except _GoalReached as reached:
+            path = self._path_to(reached.state)
+            self._starts = {reached.state: path}
+            self.reached.append((name_of(goal), len(path)))
+        else:
+            if goal is not None:
+                raise _Stopped(f"the goal {name_of(goal)} is never reached")
+
     def _breadth_first(self, goal: Predicate | None) -> None:
-        """Go through all states. Raises _Found at the first that is looked for."""
+        """Visit all states, level by level. Raise `_StateFound` at a violation or at the goal."""
         level = list(self._starts)
-        depth = 0
-        before = self._before = dict.fromkeys(level)
+        self._parents = dict.fromkeys(level)
+        self._judged_observer_values = set()
+        self._is_within = {}
         for state in level:
-            if self.space.error(state):
-                raise _Found(state, True)
-        self._judged: dict[Any, bool] = {}  # states of the nodes -> whether to go on from there
-        self._heard: set[int] = set()  # what the observer remembers, where that was judged
+            if self._space.has_error(state):
+                raise _ViolationFound(state)
+
+        depth = 0
         while level:
-            onward: list[State] = []
+            next_level: list[State] = []
             for state in level:
                 self._check_bounds(depth)
-                if not self._look(state, goal) or depth == self.depth:
-                    continue
-                for step, there in self.space.after(state):
-                    self.steps += 1
-                    if self.of_traces:
-                        # every way is a state of its own
-                        there = (*there[: len(self.space.parts)], len(before))
-                    if there not in before:
-                        before[there] = (state, step)
-                        onward.append(there)
-                        if step.error:
-                            raise _Found(there, True)
-            if depth == self.depth:
-                raise _Stop(f"it stopped at depth {depth}")
-            level = onward
-            depth = depth + 1
+                should_expand = self._judge(state, goal)
+                if should_expand and depth != self.max_depth:
+                    self._expand(state, next_level)
+            if depth == self.max_depth:
+                self.reached_max_depth = True
+                raise _Stopped(f"it stopped at depth {depth}")
+            level = next_level
+            depth += 1
 
-    def _look(self, state: State, goal: Predicate | None) -> bool:
-        """Judge a state. Returns whether to go on from there."""
-        seen = state[len(self.space.places)]
-        if self.observer is not None and seen not in self._heard:
-            self._heard.add(seen)
-            if self.observer.judge(self.space.observed[seen]):
-                raise _Found(state, True)
-        if self.of_traces:
-            trace = Schedule(self._way(state)).trace(self.cluster, self.experiment.script.clients)
-            if any(judge(check, trace) for check in self.of_traces):
-                raise _Found(state, True)
+    def _expand(self, state: State, next_level: list[State]) -> None:
+        """Append the unknown successors of a state to `next_level`."""
+        parents = self._parents
+        for transition, successor in self._space.successors(state):
+            self.steps += 1
+            if self.trace_properties:
+                # Different paths must not be merged, so tag each state with a unique number.
+                successor = (*successor[: self._space.width], len(parents))
+            if successor not in parents:
+                parents[successor] = (state, transition)
+                next_level.append(successor)
+                if transition.error:
+                    raise _ViolationFound(successor)
+
+    def _judge(self, state: State, goal: Predicate | None) -> bool:
+        """Raise `_StateFound` at a violation or at the goal. Return whether to expand the state."""
+        if self.observer is not None:
+            value_id = state[self._space.observer_index]
+            if value_id not in self._judged_observer_values:
+                self._judged_observer_values.add(value_id)
+                if self.observer.judge(self._space.observer_values[value_id]):
+                    raise _ViolationFound(state)
+
+        if self.trace_properties:
+            schedule = Schedule(self._path_to(state))
+            trace = schedule.trace(self._cluster, self.experiment.script.clients)
+            if any(judge(check, trace) for check in self.trace_properties):
+                raise _ViolationFound(state)
+
         if not (self.invariants or goal or self.within):
             return True
-        nodes = self.space.nodes_of(state)
-        if nodes not in self._judged:
-            moment = self.space.moment(nodes)
-            if any(violation_text(invariant, moment) for invariant in self.invariants):
-                raise _Found(state, True)
-            if goal is not None and goal(moment):
-                raise _Found(state, False)
-            self._judged[nodes] = self.within is None or bool(self.within(moment))
-        return self._judged[nodes]
+        local_states = self._space.local_states(state)
+        if local_states not in self._is_within:
+            cluster_state = self._space.cluster_state(local_states)
+            if any(_violation_text(invariant, cluster_state) for invariant in self.invariants):
+                raise _ViolationFound(state)
+            if goal is not None and goal(cluster_state):
+                raise _GoalReached(state)
+            self._is_within[local_states] = self.within is None or bool(self.within(cluster_state))
+        return self._is_within[local_states]
 
     def _check_bounds(self, depth: int) -> None:
-        self.looked += 1
-        if self.looked % (LOOK_EVERY if not self.of_traces else 10):
-            return
-        seconds = time.monotonic() - self.begun
-        self.tell(f"{self.states:,} states, {self.steps:,} steps, depth {depth}, {seconds:.0f} s")
-        if self.states >= self.most:
-            raise _Stop("there are more")
-        if seconds > self.seconds:
-            raise _Stop(f"it stopped after {self.seconds:g} s, at depth {depth}")
-
-    def _way(self, state: State) -> list[Choice]:
-        """The choices that lead to a state."""
-        way = []
-        while self._before[state] is not None:
-            earlier, step = self._before[state]
-            way.append(self.space.choice(earlier, step))
-            state = earlier
-        return self._starts[state] + way[::-1]
-
-
-def _with(limits: Limits, own: dict[str, int | None]) -> Limits:
-    unknown = own.keys() - vars(limits).keys()
-    if unknown:
-        raise LabkitError(
-            f"a goal has no limit {', '.join(sorted(unknown))}; the limits are "
-            f"{', '.join(vars(limits))}"
+        """Count a visited state. Periodically show the progress, and stop at a bound."""
+        self._visited += 1
+        interval = (
+            BOUNDS_CHECK_INTERVAL_WITH_REPLAYS if self.trace_properties else BOUNDS_CHECK_INTERVAL
         )
-    return replace(limits, **own)
+        if self._visited % interval != 0:
+            return
+
+        seconds = time.monotonic() - self.start_time
+        if self.progress is not None:
+            status = f"{self.states:,} states, {self.steps:,} steps, depth {depth}, {seconds:.0f} s"
+            self.progress.update(lambda: status)
+        if self.states >= self.max_states:
+            raise _Stopped("there are more")
+        if seconds > self.max_seconds:
+            raise _Stopped(f"it stopped after {self.max_seconds:g} s, at depth {depth}")
+
+    def _path_to(self, state: State) -> list[Choice]:
+        """Return the choices that lead to a state, including those of earlier stages."""
+        backwards = []
+        while (parent := self._parents[state]) is not None:
+            state, transition = parent
+            backwards.append(self._space.choice(state, transition))
+        return self._starts[state] + backwards[::-1]
 
 
-def _observer(experiment: Experiment) -> Observer | None:
-    """Judges what clients are told by the properties that ask for their history, if there are any."""
+def _trace_properties(experiment: Experiment) -> list[Property]:
+    """Return the properties that need a whole trace, with all rules combined into one."""
+    checks = [check for check in experiment.properties if not is_of_clients(check)]
+    functions = [check for check in checks if not isinstance(check, Rule)]
+    rules = [check for check in checks if isinstance(check, Rule)]
+    if rules:  # They are checked in one pass over the trace, in their order.
+        functions.append(partial(first_violation, rules=rules))
+    return functions
+
+
+def _history_observer(experiment: Experiment) -> Observer | None:
+    """Return an observer that applies the properties of histories, or None if there are none."""
     checks = [check for check in experiment.properties if is_of_clients(check)]
     if not checks:
         return None
@@ -408,6 +488,8 @@ def _observer(experiment: Experiment) -> Observer | None:
             f"{name_of(checks[0])} checks the clients' results, but there are no client requests: "
             "send some in the scenario, or pass Script(c1=[...])"
         )
-    return CheckedHistory(
-        experiment.script.clients, lambda trace: any(judge(check, trace) for check in checks)
-    )
+
+    def is_violated(trace: Trace) -> bool:
+        return any(judge(check, trace) for check in checks)
+
+    return CheckedHistory(experiment.script.clients, is_violated)

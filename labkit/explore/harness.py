@@ -12,7 +12,9 @@ from collections.abc import Callable, Collection
 from typing import Any, NamedTuple, NoReturn
 
 from labkit.engine import signatures
+from labkit.engine.disk import Write
 from labkit.engine.envelope import Envelope
+from labkit.engine.futures import Waiter
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import CALLS_PER_BOOT, Clock, MidStepCrash, Process
 from labkit.engine.timers import Timer
@@ -22,42 +24,59 @@ from labkit.explore.random_choices import Unsearchable
 from labkit.message import by_value
 from labkit.node import Node
 
-PACE = 0.001  # virtual seconds from one event of a node to the next, where no timer sets the time
+# A schedule has no times. Consecutive events are this many virtual seconds apart, unless a timer
+# is due later.
+EVENT_SPACING = 0.001
+
+# A point inside a step: ("send", 2) is after its second send, ("disk", 1) after its first sync.
+CrashPoint = tuple[str, int]
 
 
 class NodeSpec(NamedTuple):
-    """A node of the cluster that is searched: its id, its class, its peers, and whom it has a link
-    to (None: all).
+    """The description of one node of the cluster that is searched.
+
+    Attributes:
+        reach: The nodes that it has links to, or None if the cluster has no topology.
+        seed: The cluster's seed, from which signatures are derived.
     """
 
     id: str
     program: type[Node]
     peers: tuple[str, ...]
     reach: frozenset[str] | None
-    seed: int = 0  # of the cluster, for signatures
+    seed: int = 0
 
 
-class ScheduledCall(NamedTuple):
-    """A call that the node has asked for: a timer, the end of a sleep, or the timeout of a call."""
+class Alarm(NamedTuple):
+    """A wake-up that the node has asked for: a timer, the end of a sleep, or a call's timeout.
+
+    Attributes:
+        delay: The seconds between its setting and its due time.
+        due: Its due time on the node's clock.
+        due_in_run: Its due time in the trace of the whole run.
+        callback: The method of the process to call, with `argument`.
+    """
 
     delay: float
-    due: float  # by the node's own time
-    planned: float  # by the time of the run
+    due: float
+    due_in_run: float
     callback: Callable[[Any], Any]
     argument: Any
 
     @property
     def name(self) -> str:
-        """The name of a timer's method, or what else it is."""
+        """The name by which a schedule refers to it."""
         if isinstance(self.argument, Timer):
             return self.argument.name
-        return {"resume": "sleep", "expire": "timeout of a call"}.get(
-            self.callback.__name__, "asyncio's timer"
-        )
+        if isinstance(self.argument, Waiter):
+            return "sleep"
+        if isinstance(self.argument, int):
+            return "timeout of a call"
+        return "asyncio's timer"
 
 
 class NoClock:
-    """The clock of a node in a search that leaves out how much time passes."""
+    """The clock of a node in a search that abstracts from time. Reading it ends that search."""
 
     rate = 1.0
 
@@ -71,201 +90,220 @@ class NotSearched(LabkitError):
 
 
 class Harness:
-    """A machine with one node on it.
+    """A machine with one node on it, and the `World` of that node's process.
 
-    `clients` are the ids that it may answer besides its links; `generator` makes the random numbers
-    of a boot from their seed. With a clock, each event takes a millisecond of the node's own time.
-    `record` is told all events of the trace, at the time of the run, which is not the node's own.
+    The methods that start a step take `until`, a point at which the node crashes within that step.
+
+    Args:
+        spec: The node.
+        clients: The ids of the clients that it may send to.
+        loop: An event loop, which must be running during the steps.
+        make_random: Creates the node's random number generator from the seed of a boot.
+        has_clock: Whether the node may read its clock, which then advances with each event.
+        record: Receives the events for a trace, with the times of the whole run.
+
+    Attributes:
+        time: The time on the node's clock.
+        run_time: The time of the whole run, which the caller sets.
+        last_call: The number of the node's latest call, or 0.
+        alarms: Its pending wake-ups, in the order in which they were set.
+        error: The exception that ended the process in the last step, if any.
+        sent: The messages of the last step.
+        crash_points: The points of the last step at which the node could have crashed.
     """
 
     def __init__(
         self,
-        member: NodeSpec,
+        spec: NodeSpec,
         clients: Collection[str],
         loop: VirtualLoop,
-        generator: Callable[[str], random.Random],
+        make_random: Callable[[str], random.Random],
         *,
-        clock: bool,
+        has_clock: bool,
         record: Callable[[Any], None] | None = None,
     ):
-        self.member = member
-        self.clients = clients
-        self.loop = loop
-        self.generator = generator
-        self.clock: Any = Clock() if clock else NoClock()
-        self.timed = clock
+        self.spec = spec
+        self._clients = clients
+        self._loop = loop
+        self._make_random = make_random
+        self._has_clock = has_clock
+        self._clock: Any = Clock() if has_clock else NoClock()
         self._record = record
+
         self.process: Process | None = None
-        self.run_time = self.time = 0.0
+        self.time = 0.0
+        self.run_time = 0.0
         self.boots = 0
-        self.last_call = 0  # the highest number of a call that it has made
+        self.last_call = 0
         self.durable: dict[Any, Any] = {}
-        # writes: key, value, whether it is a deletion
-        self.unsynced: list[tuple[Any, Any, bool]] = []
-        self.alarms: list[ScheduledCall] = []  # in the order in which they were set
-        self.error: str | None = None  # that ended the process
-        self.sent: list[Envelope] = []  # in this step
-        # of this step, after which the node could have crashed
-        self.points: list[tuple[str, int]] = []
-        self._answered: set[int] = set()
-        self._until: tuple[str, int] | None = None
+        self.unsynced: list[Write] = []
+        self.alarms: list[Alarm] = []
+        self._answered_calls: set[int] = set()
 
-    # --- what happens to the node. `until`: it crashes in the middle of the step, at this point
+        self.error: str | None = None
+        self.sent: list[Envelope] = []
+        self.crash_points: list[CrashPoint] = []
+        self._crash_at: CrashPoint | None = None
 
-    def boot(self, until: tuple[str, int] | None = None) -> None:
-        self._begin(until)
+    # --- events
+
+    def boot(self, until: CrashPoint | None = None) -> None:
+        """Start a new process on the durable data."""
+        self._begin_step(until)
         self.boots += 1
-        seed = f"{self.member.id}/{self.boots}"
+        seed = f"{self.spec.id}/{self.boots}"
         self.process = Process(
-            self.member.program,
-            self.member.id,
-            self.member.peers,
-            loop=self.loop,
+            self.spec.program,
+            self.spec.id,
+            self.spec.peers,
+            loop=self._loop,
             world=self,
             seed=seed,
             boot=self.boots,
-            clock=self.clock,
+            clock=self._clock,
             stored=self.durable,
             traced=self._record is not None,
         )
-        self.process.random = self.generator(seed)
+        self.process.random = self._make_random(seed)
         self.process.boot()
-        self._end()
+        self._end_step()
 
-    def deliver(self, envelope: Envelope, until: tuple[str, int] | None = None) -> None:
+    def deliver(self, envelope: Envelope, until: CrashPoint | None = None) -> None:
+        """Deliver a copy of a message."""
         assert self.process is not None
-        self._begin(until)
+        self._begin_step(until)
         if envelope.reply is not None:
-            self._answered.add(envelope.reply)
-        self.process.deliver(
-            by_value(envelope.message), envelope.sender, envelope.call, envelope.reply
-        )
-        self._end()
+            self._answered_calls.add(envelope.reply)
+        message = by_value(envelope.message)
+        self.process.deliver(message, envelope.sender, envelope.call, envelope.reply)
+        self._end_step()
 
-    def fire(self, which: int, until: tuple[str, int] | None = None) -> None:
-        """Let one of its alarms happen, though others may have been due before."""
+    def fire(self, index: int, until: CrashPoint | None = None) -> None:
+        """Fire `self.alarms[index]`, even if other alarms are due earlier."""
         assert self.process is not None
-        alarm = self.alarms.pop(which)
-        self._begin(until, alarm.due)
+        alarm = self.alarms.pop(index)
+        self._begin_step(until, not_before=alarm.due)
         self.process.late(alarm.callback, alarm.argument, alarm.due)
-        self._end()
+        self._end_step()
 
-    def crash(self, kept: int = 0) -> None:
-        """Of the writes that were not synced, the first `kept` reach the disk."""
+    def crash(self, surviving_writes: int = 0) -> None:
+        """Crash the node between two steps. The first few of its unsynced writes survive."""
         assert self.process is not None
-        process = self.process
         self.sent = []
         self.error = None
-        self._write(self.unsynced[:kept])
-        process.stop()
-        self._down("fault")
+        self._make_durable(self.unsynced[:surviving_writes])
+        self.process.stop()
+        self._mark_down("fault")
 
-    def _begin(self, until: tuple[str, int] | None, due: float = 0.0) -> None:
-        if self.timed:
-            self.time = max(self.time + PACE, due)
-        self.loop.now = self.time
-        self.sent = []
-        self.points = []
+    def _begin_step(self, until: CrashPoint | None, not_before: float = 0.0) -> None:
+        if self._has_clock:
+            self.time = max(self.time + EVENT_SPACING, not_before)
+        self._loop.now = self.time
         self.error = None
-        self._until = until
+        self.sent = []
+        self.crash_points = []
+        self._crash_at = until
 
-    def _end(self) -> None:
-        self.loop.current = None
-        self.loop.ready.clear()
-        self.alarms = [alarm for alarm in self.alarms if not self._is_over(alarm)]
+    def _end_step(self) -> None:
+        self._loop.current = None
+        self._loop.ready.clear()
+        self.alarms = [alarm for alarm in self.alarms if not self._is_stale(alarm)]
 
-    def _is_over(self, alarm: ScheduledCall) -> bool:
-        """Whether it would do nothing any more."""
+    def _is_stale(self, alarm: Alarm) -> bool:
+        """Return whether an alarm would do nothing if it fired."""
         argument = alarm.argument
         if isinstance(argument, Timer):
             return argument.due is None
-        if isinstance(argument, int):
-            return argument in self._answered
-        return bool(argument.finished if hasattr(argument, "finished") else argument.cancelled())
+        if isinstance(argument, Waiter):
+            return argument.finished
+        if isinstance(argument, int):  # the number of a call
+            return argument in self._answered_calls
+        return bool(argument.cancelled())
 
-    def _down(self, why: str) -> None:
+    def _mark_down(self, reason: str) -> None:
         self.process = None
         self.unsynced = []
         self.alarms = []
-        self.record((self.loop.now, "crash", self.member.id, None, None, None, why))
+        self.record((self.now, "crash", self.spec.id, None, None, None, reason))
 
-    def _point(self, kind: str) -> None:
-        """A point in a step after which the node may crash."""
-        point = (kind, 1 + sum(other == kind for other, _ in self.points))
-        self.points.append(point)
-        if point == self._until:
+    def _pass_crash_point(self, kind: str) -> None:
+        """Note that the step has sent or synced, and crash the node if that was asked for."""
+        earlier = [point for point in self.crash_points if point[0] == kind]
+        point = (kind, len(earlier) + 1)
+        self.crash_points.append(point)
+        if point == self._crash_at:
             assert self.process is not None
             self.process.stop()
-            self._down("fault")
-            raise MidStepCrash(f"{self.member.id} crashed here")
+            self._mark_down("fault")
+            raise MidStepCrash(f"{self.spec.id} crashed here")
 
-    def _write(self, writes: list[tuple[Any, Any, bool]]) -> None:
+    def _make_durable(self, writes: list[Write]) -> None:
         for key, value, deleted in writes:
             if deleted:
                 self.durable.pop(key, None)
             else:
                 self.durable[key] = value
 
-    # --- the world of its process (`labkit.engine.world`)
+    # --- the `World` interface
 
     @property
     def now(self) -> float:
-        return self.loop.now
+        return self._loop.now
 
     def sender(self, process: Process) -> Callable[..., None]:
-        id = self.member.id
-        peers = self.member.peers
-        reach = self.member.reach
+        return self._send
 
-        def send(to: str, message: Any, call: int | None = None, reply: int | None = None) -> None:
-            if (
-                to not in self.clients
-                and to != id
-                and to not in (peers if reach is None else reach)
-            ):
-                raise UnknownNode(f"{id} cannot send to {to!r}: its peers are {', '.join(peers)}")
-            if call is not None:
-                if not (type(call) is int and call > CALLS_PER_BOOT):
-                    raise HandlerError(
-                        f"send takes a receiver and a message, but got the extra argument {call!r}"
-                    )
-                self.last_call = call
-            self.sent.append(Envelope(0, id, to, by_value(message), call, reply))
-            self.record((self.loop.now, "send", id, to, None, None, self.sent[-1].message))
-            self._point("send")
+    def _send(
+        self, to: str, message: Any, call: int | None = None, reply: int | None = None
+    ) -> None:
+        id = self.spec.id
+        linked = self.spec.peers if self.spec.reach is None else self.spec.reach
+        if to not in self._clients and to != id and to not in linked:
+            peers = ", ".join(self.spec.peers)
+            raise UnknownNode(f"{id} cannot send to {to!r}: its peers are {peers}")
+        if call is not None:
+            if not (type(call) is int and call > CALLS_PER_BOOT):
+                raise HandlerError(
+                    f"send takes a receiver and a message, but got the extra argument {call!r}"
+                )
+            self.last_call = call
 
-        return send
+        message = by_value(message)
+        self.sent.append(Envelope(0, id, to, message, call=call, reply=reply))
+        self.record((self.now, "send", id, to, None, None, message))
+        self._pass_crash_point("send")
 
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
-        # a timer that is set anew
+        # A timer that is reset replaces its earlier alarm.
         self.alarms = [alarm for alarm in self.alarms if alarm.argument is not argument]
-        delay = due - self.loop.now
-        self.alarms.append(ScheduledCall(delay, due, self.run_time + delay, callback, argument))
+        delay = due - self.now
+        self.alarms.append(Alarm(delay, due, self.run_time + delay, callback, argument))
 
     def record(self, event: Any) -> None:
-        own, kind, node, peer, id, due, data = event
+        node_time, kind, node, peer, id, due, data = event
         if kind == "error":
             self.error = f"{node} raised {data['error']} ({data['where']})"
         if self._record is not None:
-            planned = None if due is None else self.run_time + due - own
-            self._record((self.run_time, kind, node, peer, id, planned, data))
+            due_in_run = None if due is None else self.run_time + due - node_time
+            self._record((self.run_time, kind, node, peer, id, due_in_run, data))
 
     def store(self, process: Any, key: Any, value: Any, deleted: bool) -> None:
         self.unsynced.append((key, value, deleted))
 
     def sync(self, process: Any) -> None:
-        if self.unsynced:
-            self._write(self.unsynced)
-            changed = {key: None if deleted else value for key, value, deleted in self.unsynced}
-            self.unsynced = []
-            self.record((self.loop.now, "disk", self.member.id, None, None, None, plain(changed)))
-            self._point("disk")
+        if not self.unsynced:
+            return
+        self._make_durable(self.unsynced)
+        changed = {key: None if deleted else value for key, value, deleted in self.unsynced}
+        self.unsynced = []
+        self.record((self.now, "disk", self.spec.id, None, None, None, plain(changed)))
+        self._pass_crash_point("disk")
 
     def sign(self, process: Any, digest: str) -> str:
-        return signatures.signature(self.member.seed, process.id, digest)
+        return signatures.signature(self.spec.seed, process.id, digest)
 
     def verify(self, signer: str, digest: str, signature: str) -> bool:
-        return signature == signatures.signature(self.member.seed, signer, digest)
+        return signature == signatures.signature(self.spec.seed, signer, digest)
 
     def open_parts(self) -> None:
         raise NotSearched(
@@ -274,5 +312,5 @@ class Harness:
 
     def failed(self, process: Any, error: BaseException) -> None:
         if isinstance(error, Unsearchable | NotSearched):
-            raise error
-        self._down("error")
+            raise error  # These are limits of the search, not bugs of the node.
+        self._mark_down("error")

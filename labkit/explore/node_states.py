@@ -11,7 +11,7 @@ from __future__ import annotations
 import gc
 import random
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from labkit.engine.envelope import Envelope
@@ -20,159 +20,199 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.timers import Timer
 from labkit.engine.values import is_shown, plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import Harness, NodeSpec
-from labkit.explore.random_choices import EnumeratedRandom, high, low, value
+from labkit.explore.harness import CrashPoint, Harness, NodeSpec
+from labkit.explore.random_choices import EnumeratedRandom, lower_bound, nominal, upper_bound
 
-COLLECT = 500  # steps between two garbage collections, which do not run otherwise
+# The search turns automatic garbage collection off, but discarded processes form cycles. They are
+# collected whenever this many new events have been computed.
+GC_INTERVAL = 500
+
 Value = TypeVar("Value")
 
 
 class InternTable(Generic[Value]):
-    """Assigns consecutive ids, from 0, to values with distinct keys."""
+    """Assigns consecutive ids, from 0, to distinct values."""
 
     def __init__(self) -> None:
-        self.values: list[Value] = []
-        self._numbers: dict[Hashable, int] = {}
+        self._values: list[Value] = []
+        self._ids: dict[Hashable, int] = {}
 
-    def number(self, key: Hashable, value: Value) -> int:
-        found = self._numbers.setdefault(key, len(self.values))
-        if found == len(self.values):
-            self.values.append(value)
-        return found
+    def intern(self, value: Value, key: Hashable = None) -> int:
+        """Return the id of a value. If a `key` is given, values with equal keys count as equal."""
+        id = self._ids.setdefault(value if key is None else key, len(self._values))
+        if id == len(self._values):
+            self._values.append(value)
+        return id
 
-    def __getitem__(self, number: int) -> Value:
-        return self.values[number]
+    def __getitem__(self, id: int) -> Value:
+        return self._values[id]
 
 
 class NodeEvent(NamedTuple):
-    """What happens to a node: "start", "restart", "deliver" (which envelope), "timer" (which of
-    those set) or "crash" (how many unsynced writes reach the disk), and what the node's random
-    choices came to.
+    """Something that happens to a node.
+
+    Attributes:
+        action: One of `schedule.ACTIONS`.
+        target: For a message, the id of its envelope. For "timer", the index of the timer. For
+            "crash", the number of unsynced writes that survive. For "invoke", the request's index.
+        draws: The outcomes of the node's random choices in this step.
+        until: The point in the middle of the step at which the node crashes, if it does.
     """
 
-    do: str
-    which: int = 0
+    action: str
+    target: int = 0
     draws: tuple[int, ...] = ()
-    until: tuple[str, int] | None = None  # the node crashes in the middle of it, after this
+    until: CrashPoint | None = None
 
 
 @dataclass(frozen=True)
 class NodeState:
-    """A state of one node.
+    """A local state of one node. The default is that of a node before its first boot.
 
-    `events` lead there from its last boot, or are empty if it is down. Before that boot its disk
-    held `booted`, and its clock showed `booted_at`; now its disk holds `durable`, and `unsynced`
-    writes more.
+    Attributes:
+        events: The events that lead here, starting with its last boot. Empty if it is down.
+        disk_at_boot: The contents of its disk before that boot.
+        time_at_boot: The time on its clock before that boot.
+        durable: The durable contents of its disk.
+        time: The time on its clock.
+        unsynced_writes: The number of its writes that are not durable yet.
+        boots: How often it has booted.
+        last_call: The number of its latest call, or 0.
+        timers: The name and the delay of each timer, in the order in which they were set.
+        attributes: Its public attributes, as JSON data.
+        error: The exception that ended it, if any.
+        sent: The ids of the envelopes that it sent during the last event.
     """
 
-    events: tuple[NodeEvent, ...]
-    booted: dict[Any, Any]
-    booted_at: float
-    durable: dict[Any, Any]
-    time: float
-    unsynced: int
-    boots: int
-    last_call: int
-    timers: tuple[tuple[str, float], ...]  # name and delay, in the order in which they were set
-    shown: dict[str, Any]  # its public attributes
-    error: str | None  # that ended it
-    sent: tuple[int, ...]  # by the last event
+    events: tuple[NodeEvent, ...] = ()
+    disk_at_boot: dict[Any, Any] = field(default_factory=dict)
+    time_at_boot: float = 0.0
+    durable: dict[Any, Any] = field(default_factory=dict)
+    time: float = 0.0
+    unsynced_writes: int = 0
+    boots: int = 0
+    last_call: int = 0
+    timers: tuple[tuple[str, float], ...] = ()
+    attributes: dict[str, Any] = field(default_factory=dict)
+    error: str | None = None
+    sent: tuple[int, ...] = ()
 
-    def ready(self) -> list[int]:
-        """The timers that may fire next.
+    @property
+    def is_up(self) -> bool:
+        return bool(self.events)
 
-        One goes first if it was set earlier and is sure to be due first: t1 precedes t2 where t2's
-        least delay is no less than t1's greatest (Michael et al., EuroSys 2019).
+    def enabled_timers(self) -> list[int]:
+        """Return the indices of the timers that may fire next.
+
+        A timer must wait for one that was set earlier with a delay that is certainly no longer
+        (Michael et al., EuroSys 2019).
         """
         delays = [delay for _, delay in self.timers]
         return [
-            which
-            for which, delay in enumerate(delays)
-            if not any(low(delay) >= high(earlier) for earlier in delays[:which])
+            index
+            for index, delay in enumerate(delays)
+            if not any(lower_bound(delay) >= upper_bound(earlier) for earlier in delays[:index])
         ]
 
 
 class Effect(NamedTuple):
-    """One way in which an event comes out: the state after it, and the numbers of the envelopes
-    sent.
+    """One possible outcome of an event.
+
+    Attributes:
+        event: The event, with the random draws and the crash point that give this outcome.
+        new_state: The id of the node's local state afterwards.
+        sent: The ids of the envelopes that it sends.
     """
 
     event: NodeEvent
-    after: int
+    new_state: int
     sent: tuple[int, ...]
 
 
 class NodeStates:
-    """The states of some nodes, and what leads from one to another.
+    """The local states of some nodes, and the effects of events on them.
 
-    `exact`: nodes may look at their clocks and decide by any random number. Then a node has a clock
-    of its own, which goes on with each event, and the random numbers of one seed; and what happened
-    to it so far is its state.
+    Args:
+        specs: The nodes.
+        clients: The ids of the clients that they may reply to.
+        may_crash: Whether to include crashes in the middle of a step.
+        exact: Whether nodes may read their clocks and branch on any random number. Each then has a
+            clock that advances with its events, and the random numbers of one seed. Its state is
+            identified by its whole sequence of events, so far fewer states are merged.
     """
 
     def __init__(
-        self, members: Sequence[NodeSpec], clients: Sequence[str], crashes: bool, exact: bool
+        self, specs: Sequence[NodeSpec], clients: Sequence[str], may_crash: bool, exact: bool
     ):
-        self.members = {member.id: member for member in members}
-        self.clients = frozenset(clients)
-        self.crashes = crashes
-        self.exact = exact
-        self.states = InternTable[NodeState]()
-        self.envelopes = InternTable[Envelope]()
+        self.specs = {spec.id: spec for spec in specs}
+        self.states: InternTable[NodeState] = InternTable()
+        self.envelopes: InternTable[Envelope] = InternTable()
+        self._clients = frozenset(clients)
+        self._may_crash = may_crash
+        self._exact = exact
         self._loop = VirtualLoop()  # type: ignore[abstract]
-        self._draws = EnumeratedRandom()
-        self._known: dict[tuple[str, int, str, int], list[Effect]] = {}
+        self._random = EnumeratedRandom()
+        self._effects: dict[tuple[str, int, str, int], list[Effect]] = {}
 
     def intern(self, envelope: Envelope) -> int:
-        """The number of an envelope; equal envelopes share one."""
+        """Return the id of an envelope. Equal envelopes share one."""
         _, sender, receiver, message, call, reply = envelope
-        return self.envelopes.number((sender, receiver, freeze(message), call, reply), envelope)
+        return self.envelopes.intern(envelope, key=(sender, receiver, freeze(message), call, reply))
 
-    def start(self, id: str) -> list[Effect]:
-        """What a node may do when it boots for the first time."""
-        new = NodeState((), {}, 0.0, {}, 0.0, 0, 0, 0, (), {}, None, ())
-        return self.after(id, self.states.number((id, "new"), new), "start")
+    def first_boots(self, id: str) -> list[Effect]:
+        """Return the possible outcomes of a node's first boot."""
+        before_boot = self.states.intern(NodeState(), key=(id, "new"))
+        return self.effects(id, before_boot, "start")
 
-    def after(self, id: str, state: int, do: str, which: int = 0) -> list[Effect]:
-        """All that may come of an event."""
-        key = (id, state, do, which)
-        if key not in self._known:
-            self._known[key] = self._find(id, self.states[state], do, which)
-            if len(self._known) % COLLECT == 0:
+    def effects(self, id: str, state: int, action: str, target: int = 0) -> list[Effect]:
+        """Return all possible outcomes of an event at the node `id` in a local state."""
+        key = (id, state, action, target)
+        if key not in self._effects:
+            with self._loop.running():
+                self._effects[key] = self._find_effects(id, self.states[state], action, target)
+            if len(self._effects) % GC_INTERVAL == 0:
                 gc.collect(0)
-        return self._known[key]
+        return self._effects[key]
 
-    def _find(self, id: str, before: NodeState, do: str, which: int) -> list[Effect]:
+    def _find_effects(self, id: str, before: NodeState, action: str, target: int) -> list[Effect]:
+        """Run an event once for each outcome of its random draws, and for each crash point."""
         effects = []
         draws: tuple[int, ...] | None = ()
-        with self._loop.running():
-            while draws is not None:
-                harness = self._harness(id, before)
-                self._happen(harness, NodeEvent(do, which, draws))
-                drawn = self._draws.drawn
-                draws = self._draws.another()
-                event = NodeEvent(do, which, drawn)
-                effects.append(self._effect(harness, before, event))
-                for point in harness.points if self.crashes and do != "crash" else ():
-                    harness = self._harness(id, before)
-                    self._happen(harness, event._replace(until=point))
-                    effects.append(self._effect(harness, before, event._replace(until=point)))
+        while draws is not None:
+            harness = self._restore(id, before)
+            self._apply(harness, NodeEvent(action, target, draws))
+            event = NodeEvent(action, target, self._random.draws)
+            draws = self._random.next_prefix()
+            effects.append(self._effect(harness, before, event))
+
+            if self._may_crash and action != "crash":
+                for point in harness.crash_points:
+                    interrupted_event = event._replace(until=point)
+                    crashing = self._restore(id, before)
+                    self._apply(crashing, interrupted_event)
+                    effects.append(self._effect(crashing, before, interrupted_event))
         return effects
 
     # --- running a node
 
-    def _harness(self, id: str, state: NodeState) -> Harness:
-        """A node in this state."""
+    def _restore(self, id: str, state: NodeState) -> Harness:
+        """Return a new harness whose node is in a given state."""
         harness = Harness(
-            self.members[id], self.clients, self._loop, self._generator, clock=self.exact
+            self.specs[id], self._clients, self._loop, self._make_random, has_clock=self._exact
         )
-        harness.boots = state.boots - bool(state.events)
         harness.last_call = state.last_call
-        harness.durable = dict(state.booted if state.events else state.durable)
-        harness.time = state.booted_at if state.events else state.time
+        if not state.is_up:
+            harness.boots = state.boots
+            harness.durable = dict(state.durable)
+            harness.time = state.time
+            return harness
+
+        harness.boots = state.boots - 1  # The first event boots it again.
+        harness.durable = dict(state.disk_at_boot)
+        harness.time = state.time_at_boot
         for event in state.events:
-            self._happen(harness, event)
-        if state.events and self._sent(harness) != state.sent:
+            self._apply(harness, event)
+        if self._sent_ids(harness) != state.sent:
             raise LabkitError(
                 f"{id} behaves differently when the same event is replayed. Does it use state "
                 "from outside the node: a global variable, a class attribute, time.time(), "
@@ -180,74 +220,86 @@ class NodeStates:
             )
         return harness
 
-    def _generator(self, seed: str) -> random.Random:
-        return random.Random(seed) if self.exact else self._draws
+    def _make_random(self, seed: str) -> random.Random:
+        return random.Random(seed) if self._exact else self._random
 
-    def _happen(self, harness: Harness, event: NodeEvent) -> None:
-        self._draws.begin(event.draws)
-        if event.do == "deliver":
-            harness.deliver(self.envelopes[event.which], event.until)
-        elif event.do == "timer":
-            harness.fire(event.which, event.until)
-        elif event.do == "crash":
-            harness.crash(event.which)
+    def _apply(self, harness: Harness, event: NodeEvent) -> None:
+        self._random.begin_step(event.draws)
+        if event.action == "deliver":
+            harness.deliver(self.envelopes[event.target], event.until)
+        elif event.action == "timer":
+            harness.fire(event.target, event.until)
+        elif event.action == "crash":
+            harness.crash(event.target)
         else:
             harness.boot(event.until)
 
-    def _sent(self, harness: Harness) -> tuple[int, ...]:
+    def _sent_ids(self, harness: Harness) -> tuple[int, ...]:
         return tuple(map(self.intern, harness.sent))
 
-    # --- its state
+    # --- reading a node's state
 
     def _effect(self, harness: Harness, before: NodeState, event: NodeEvent) -> Effect:
-        sent = self._sent(harness)
-        process = harness.process
-        events = (*before.events, event) if process is not None else ()
-        timers = tuple([(alarm.name, alarm.delay) for alarm in harness.alarms])
-        attributes = {} if process is None else vars(process.node)
-        shown = {
-            name: plain(value(held)) for name, held in attributes.items() if is_shown(name, held)
-        }
+        """Return the outcome of the event that a harness has just run."""
+        events: tuple[NodeEvent, ...] = ()
+        attributes = {}
+        if harness.process is not None:
+            events = (*before.events, event)
+            for name, value in vars(harness.process.node).items():
+                if is_shown(name, value):
+                    attributes[name] = plain(nominal(value))
+
         state = NodeState(
-            events,
-            before.booted if before.events else before.durable,
-            before.booted_at if before.events else before.time,
-            harness.durable,
-            harness.time,
-            len(harness.unsynced),
-            harness.boots,
-            harness.last_call,
-            timers,
-            shown,
-            harness.error,
-            sent,
+            events=events,
+            disk_at_boot=before.disk_at_boot if before.is_up else before.durable,
+            time_at_boot=before.time_at_boot if before.is_up else before.time,
+            durable=harness.durable,
+            time=harness.time,
+            unsynced_writes=len(harness.unsynced),
+            boots=harness.boots,
+            last_call=harness.last_call,
+            timers=tuple([(alarm.name, alarm.delay) for alarm in harness.alarms]),
+            attributes=attributes,
+            error=harness.error,
+            sent=self._sent_ids(harness),
         )
-        return Effect(
-            event, self.states.number((harness.member.id, *self._key(harness, state)), state), sent
-        )
+        key = (harness.spec.id, *self._key(harness, state))
+        return Effect(event, self.states.intern(state, key), state.sent)
 
     def _key(self, harness: Harness, state: NodeState) -> tuple[Any, ...]:
-        """What tells a state from others: equal keys, equal futures."""
-        process = harness.process
-        # they number calls, and seed random numbers
-        boots = state.boots if self.exact or state.last_call else 0
-        if process is None:
+        """Return a key such that states with equal keys behave equally from now on."""
+        # The number of boots matters only through call numbers and the seed of random numbers.
+        boots = state.boots if self._exact or state.last_call else 0
+        if harness.process is None:
             return ("down", state.error, state.time, boots, state.last_call, freeze(state.durable))
+
+        contents = None if self._exact else self._freeze_contents(harness)
+        if contents is not None:
+            return ("up", boots, state.last_call, contents)
+        # Fall back on the node's history, which merges only identical sequences of events.
+        return ("up", state.boots, state.time_at_boot, freeze(state.disk_at_boot), state.events)
+
+    def _freeze_contents(self, harness: Harness) -> Any:
+        """Freeze a node's attributes, disk and timers. Return None if it has any other state."""
+        process = harness.process
+        assert process is not None
         timers = [alarm.argument for alarm in harness.alarms]
-        if not self.exact and process.idle and all(type(timer) is Timer for timer in timers):
-            own = (process, process.node, process.disk, self._draws)
-            known: dict[int, Any] = {id(thing): which for which, thing in enumerate(own)}
-            known |= {id(timer): ("timer", which) for which, timer in enumerate(timers)}
-            set_to = [(timer.method, timer.args, timer.delay, timer.interval) for timer in timers]
-            held = [
-                vars(process.node),
-                process.disk.autosync,
-                state.durable,
-                harness.unsynced,
-                set_to,
-            ]
-            try:
-                return ("up", boots, state.last_call, freeze(held, known))
-            except NotComparable:
-                pass
-        return ("up", state.boots, state.booted_at, freeze(state.booted), state.events)
+        if not process.idle or any(type(timer) is not Timer for timer in timers):
+            return None
+
+        # The attributes may refer to these objects, which are represented by their roles.
+        machinery = (process, process.node, process.disk, self._random)
+        known: dict[int, Any] = {id(item): index for index, item in enumerate(machinery)}
+        known |= {id(timer): ("timer", index) for index, timer in enumerate(timers)}
+
+        contents = [
+            vars(process.node),
+            process.disk.autosync,
+            harness.durable,
+            harness.unsynced,
+            [(timer.method, timer.args, timer.delay, timer.interval) for timer in timers],
+        ]
+        try:
+            return freeze(contents, known)
+        except NotComparable:
+            return None

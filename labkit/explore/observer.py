@@ -14,143 +14,163 @@ from labkit.engine.freezing import freeze
 from labkit.engine.trace import Trace
 from labkit.explore.script import Clients
 
-STEP = 0.001  # virtual seconds between two events of a history whose times are made up
+# The observer keeps only the order of operations. In the trace that is checked, consecutive events
+# are this many virtual seconds apart.
+HISTORY_SPACING = 0.001
 
 
 class Observer:
-    """Base class of observers.
+    """The base class of observers.
 
-    The value is hashable and starts as `start`; `judge` returns True for a violation.
+    An observer's value must be hashable. The search stores it, and passes it to the methods.
+
+    Attributes:
+        start: The initial value.
     """
 
     start: Any = None
 
-    def sees(self, what: str, envelope: Envelope) -> bool:
-        """Whether it looks at a message that is "sent" or "delivered"."""
+    def sees(self, verb: str, envelope: Envelope) -> bool:
+        """Return whether a message that is "sent" or "delivered" can change the value."""
         return True
 
     def sent(self, value: Any, envelope: Envelope) -> Any:
-        """What it remembers after a message was sent."""
+        """Return the value after a message was sent."""
         return value
 
     def delivered(self, value: Any, envelope: Envelope) -> Any:
-        """What it remembers after a message was delivered."""
+        """Return the value after a message was delivered."""
         return value
 
     def judge(self, value: Any) -> bool:
+        """Return whether the value is a violation."""
         return False
 
 
 class ClientCall(NamedTuple):
     """An operation of a client.
 
-    `seen`: how many operations of each client had completed when it began, which is all that a
-    history tells about the order of operations. `answer` is empty while it is pending.
+    Attributes:
+        request: What the observer keeps of the request.
+        completed_before: How many operations of each client had completed when this one began.
+            That is all that a history says about the order of operations.
+        answer: A tuple with what the observer keeps of the reply, or () while there is none.
     """
 
     request: Any
-    seen: tuple[int, ...]
+    completed_before: tuple[int, ...]
     answer: tuple[Any, ...] = ()
 
 
+Calls = tuple[tuple[ClientCall, ...], ...]  # the operations of each client
+
+
 class ClientHistory(Observer):
-    """Remembers what clients asked and were told: a tuple of calls for each."""
+    """An observer whose value is the operations of each client."""
 
     def __init__(self, clients: Iterable[str]):
         self.clients = tuple(clients)
         self.start = ((),) * len(self.clients)
 
-    def sees(self, what: str, envelope: Envelope) -> bool:
-        return (envelope.sender if what == "sent" else envelope.receiver) in self.clients
+    def sees(self, verb: str, envelope: Envelope) -> bool:
+        actor = envelope.sender if verb == "sent" else envelope.receiver
+        return actor in self.clients
 
-    def sent(self, value: Any, envelope: Envelope) -> Any:
-        seen = tuple(sum(bool(call.answer) for call in calls) for calls in value)
-        return self._with(
-            value, envelope.sender, lambda calls: (*calls, ClientCall(self.request(envelope), seen))
-        )
+    def sent(self, value: Calls, envelope: Envelope) -> Calls:
+        client = self.clients.index(envelope.sender)
+        completed = tuple(len([call for call in calls if call.answer]) for calls in value)
+        new_call = ClientCall(self.request(envelope), completed)
+        return _replace_calls(value, client, (*value[client], new_call))
 
-    def delivered(self, value: Any, envelope: Envelope) -> Any:
-        answer = (self.answer(envelope),)
-        return self._with(
-            value, envelope.receiver, lambda calls: (*calls[:-1], calls[-1]._replace(answer=answer))
-        )
+    def delivered(self, value: Calls, envelope: Envelope) -> Calls:
+        client = self.clients.index(envelope.receiver)
+        *earlier_calls, pending_call = value[client]
+        answered_call = pending_call._replace(answer=(self.answer(envelope),))
+        return _replace_calls(value, client, (*earlier_calls, answered_call))
 
     def request(self, envelope: Envelope) -> Any:
-        """What to remember of a request."""
+        """Return what to keep of a request."""
         return None
 
     def answer(self, envelope: Envelope) -> Any:
-        """What to remember of an answer."""
+        """Return what to keep of a reply."""
         return envelope.message
 
-    def _with(self, value: Any, client: str, change: Callable[[Any], Any]) -> Any:
-        place = self.clients.index(client)
-        return (*value[:place], change(value[place]), *value[place + 1 :])
+
+def _replace_calls(history: Calls, client: int, calls: tuple[ClientCall, ...]) -> Calls:
+    return (*history[:client], calls, *history[client + 1 :])
 
 
 class CheckedHistory(ClientHistory):
-    """The history of a script's clients.
+    """Judges the history of a script's clients.
 
-    `check(trace)` judges a trace that contains only their operations.
+    Args:
+        requests: The requests of each client.
+        is_violated: Judges a trace that contains only the clients' operations.
     """
 
-    def __init__(self, asked: Clients, check: Callable[[Trace], bool]):
-        super().__init__(asked)
-        self.asked = asked
-        self.check = check
-        self._answers: dict[Any, Any] = {}
+    def __init__(self, requests: Clients, is_violated: Callable[[Trace], bool]):
+        super().__init__(requests)
+        self._requests = requests
+        self._is_violated = is_violated
+        self._replies: dict[Any, Any] = {}  # The value holds keys, as a message may be unhashable.
 
     def answer(self, envelope: Envelope) -> Any:
         key = freeze(envelope.message)
-        self._answers[key] = envelope.message
+        self._replies[key] = envelope.message
         return key
 
-    def judge(self, value: Any) -> bool:
+    def judge(self, value: Calls) -> bool:
         if not any(call.answer for calls in value for call in calls):
             return False
+
         trace = Trace(nodes=())
-        for kind, client, number in in_order(value):
+        for kind, client, index in in_order(value):
             id = self.clients[client]
-            to, request = self.asked[id][number]
-            told = request if kind == "invoke" else self._answers[value[client][number].answer[0]]
-            trace.now += STEP
-            trace.record((trace.now, kind, id, to, number + 1, None, told))
-        return self.check(trace)
+            to, message = self._requests[id][index]
+            if kind == "ok":
+                (reply_key,) = value[client][index].answer
+                message = self._replies[reply_key]
+            trace.now += HISTORY_SPACING
+            trace.record((trace.now, kind, id, to, index + 1, None, message))
+        return self._is_violated(trace)
 
 
-def in_order(value: Any) -> Iterator[tuple[str, int, int]]:
-    """The calls of clients, a tuple for each, in an order that fits what they had `seen`: as
-    ("invoke" or "ok", the number of the client, the number of its call).
+def in_order(history: Calls) -> Iterator[tuple[str, int, int]]:
+    """Arrange the beginnings and ends of operations in an order that fits their `completed_before`.
 
-    A call completes as soon as no other has to begin before.
+    Each operation begins as early as possible. It completes only when none can begin, and when all
+    operations that overlap with it have begun.
+
+    Yields:
+        "invoke" or "ok", the index of the client, and the index of its operation.
     """
-    begun = [0] * len(value)
-    done = [0] * len(value)
-
-    def later(client: int, number: int) -> bool:
-        """Whether there are calls not yet begun that had not seen this one."""
-        return any(
-            call.seen[client] <= number
-            for k, calls in enumerate(value)
-            for call in calls[begun[k] :]
-        )
+    clients = range(len(history))
+    begun = [0] * len(history)
+    completed = [0] * len(history)
 
     def may_begin(client: int) -> bool:
-        calls = value[client]
-        return begun[client] == done[client] < len(calls) and all(
-            done[k] >= seen for k, seen in enumerate(calls[begun[client]].seen)
-        )
+        is_idle = begun[client] == completed[client]
+        if not is_idle or begun[client] == len(history[client]):
+            return False
+        call = history[client][begun[client]]
+        return all(completed[other] >= call.completed_before[other] for other in clients)
 
-    moved = True
-    while moved:
-        moved = False
-        for k in range(len(value)):
-            if may_begin(k):
-                yield "invoke", k, begun[k]
-                begun[k] += 1
-                moved = True
-        for k, calls in enumerate(value):
-            if not moved and begun[k] > done[k] and calls[done[k]].answer and not later(k, done[k]):
-                yield "ok", k, done[k]
-                done[k] += 1
-                moved = True
+    def may_complete(client: int) -> bool:
+        index = completed[client]
+        if begun[client] == index or not history[client][index].answer:
+            return False
+        not_begun = (call for other in clients for call in history[other][begun[other] :])
+        return all(call.completed_before[client] > index for call in not_begun)
+
+    while True:
+        if beginning := [client for client in clients if may_begin(client)]:
+            for client in beginning:
+                yield "invoke", client, begun[client]
+                begun[client] += 1
+        elif completing := [client for client in clients if may_complete(client)]:
+            client = completing[0]
+            yield "ok", client, completed[client]
+            completed[client] += 1
+        else:
+            return

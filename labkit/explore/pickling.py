@@ -1,7 +1,8 @@
-"""Sending a search to another process: its functions and classes, those of a notebook too.
+"""Serializes a search for another process, including the functions and classes of a notebook.
 
-cloudpickle sends what is defined in `__main__` by value. It cannot do so with messages: their
-fields are laid out in C when the class is made. They are sent as their fields, and made anew.
+cloudpickle sends what is defined in `__main__` by value. It cannot do that for a message class,
+whose fields are laid out in C when the class is created. Such a class is sent as a description of
+its fields, from which the other process creates it again.
 """
 
 from __future__ import annotations
@@ -9,12 +10,14 @@ from __future__ import annotations
 import io
 import pickle
 import sys
+import types
 from typing import Any
 
 import cloudpickle
 import msgspec
 
-_MADE = frozenset(
+# The attributes of a message class that exist as soon as it is created, and must not be set again.
+_GENERATED_ATTRIBUTES = frozenset(
     {
         "__annotations__",
         "__dict__",
@@ -37,52 +40,58 @@ _MADE = frozenset(
         "__firstlineno__",
     }
 )
+_SLOT_TYPES = (types.MemberDescriptorType, types.GetSetDescriptorType)
 
 
 def pack(value: Any) -> bytes:
-    """The value as bytes for `unpack` in another process."""
+    """Serialize a value for `unpack` in another process."""
     file = io.BytesIO()
-    _Packer(file).dump(value)
+    _Pickler(file).dump(value)
     return file.getvalue()
 
 
 def unpack(packed: bytes) -> Any:
+    """Return the value that `pack` has serialized."""
     return pickle.loads(packed)
 
 
-class _Packer(cloudpickle.Pickler):
+class _Pickler(cloudpickle.Pickler):
     def reducer_override(self, obj: Any) -> Any:
-        if isinstance(obj, type) and issubclass(obj, msgspec.Struct) and _goes_by_value(obj):
-            fields = [
-                (field.name, field.type, *([] if field.required else [_default(field)]))
-                for field in msgspec.structs.fields(obj)
-                if field.name not in getattr(obj.__base__, "__struct_fields__", ())
-            ]
-            state = {
-                name: value
-                for name, value in vars(obj).items()
-                if name not in _MADE and not _is_slot(value)
-            }
-            made = (
-                obj.__name__,
-                obj.__module__,
-                obj.__qualname__,
-                obj.__doc__,
-                obj.__bases__,
-                fields,
-            )
-            return _make, made, state, None, None, _fill
+        if isinstance(obj, type) and issubclass(obj, msgspec.Struct) and _is_sent_by_value(obj):
+            return _reduce_message_class(obj)
         return super().reducer_override(obj)
 
 
-def _goes_by_value(kind: type) -> bool:
-    module = kind.__module__
-    registered = module in cloudpickle.list_registry_pickle_by_value()
-    return (
-        registered
-        or module == "__main__"
-        or getattr(sys.modules.get(module), kind.__name__, None) is not kind
-    )
+def _is_sent_by_value(cls: type) -> bool:
+    """Return whether the other process cannot, or should not, import the class by its name."""
+    module = cls.__module__
+    if module == "__main__" or module in cloudpickle.list_registry_pickle_by_value():
+        return True
+    return getattr(sys.modules.get(module), cls.__name__, None) is not cls
+
+
+def _reduce_message_class(cls: type[msgspec.Struct]) -> tuple[Any, ...]:
+    """Describe a message class in the format of `object.__reduce__`.
+
+    Its methods are set after its creation, because they may refer to the class.
+    """
+    inherited = getattr(cls.__base__, "__struct_fields__", ())
+    fields = [field for field in msgspec.structs.fields(cls) if field.name not in inherited]
+    namespace = {
+        "__module__": cls.__module__,
+        "__qualname__": cls.__qualname__,
+        "__doc__": cls.__doc__,
+        "__annotations__": {field.name: field.type for field in fields},
+    }
+    namespace |= {field.name: _default(field) for field in fields if not field.required}
+
+    other_attributes = {
+        name: value
+        for name, value in vars(cls).items()
+        if name not in _GENERATED_ATTRIBUTES and not isinstance(value, _SLOT_TYPES)
+    }
+    arguments = (cls.__name__, cls.__bases__, namespace)
+    return _create_class, arguments, other_attributes, None, None, _set_attributes
 
 
 def _default(field: Any) -> Any:
@@ -91,32 +100,11 @@ def _default(field: Any) -> Any:
     return field.default
 
 
-def _is_slot(value: Any) -> bool:
-    return type(value).__name__ in ("member_descriptor", "getset_descriptor")
+def _create_class(name: str, bases: tuple[type, ...], namespace: dict[str, Any]) -> type:
+    metaclass = type(bases[0])
+    return metaclass(name, bases, namespace)
 
 
-def _make(
-    name: str,
-    module: str,
-    qualname: str,
-    doc: str | None,
-    bases: tuple[type, ...],
-    fields: list[Any],
-) -> type:
-    """A class of messages with these fields; `_fill` then gives it its methods."""
-    namespace: dict[str, Any] = {
-        "__module__": module,
-        "__qualname__": qualname,
-        "__doc__": doc,
-        "__annotations__": {},
-    }
-    for field, kind, *default in fields:
-        namespace["__annotations__"][field] = kind
-        if default:
-            namespace[field] = default[0]
-    return type(bases[0])(name, bases, namespace)
-
-
-def _fill(kind: type, state: dict[str, Any]) -> None:
-    for name, value in state.items():
-        setattr(kind, name, value)
+def _set_attributes(cls: type, attributes: dict[str, Any]) -> None:
+    for name, value in attributes.items():
+        setattr(cls, name, value)

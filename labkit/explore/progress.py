@@ -4,83 +4,76 @@ from __future__ import annotations
 
 import sys
 import time
-from types import TracebackType
+from collections.abc import Callable
 from typing import Any, Self
 
-EVERY = 0.4  # seconds between two looks
+from labkit.display import Card, markup
+
+# Updates are dropped for this many seconds after one was shown, since each has to be drawn.
+MIN_UPDATE_INTERVAL = 0.4
+
+_STATUS = '<div role="status" style="{{ style }}">{{ text }}</div>'
+_STATUS_STYLE = "font:13px system-ui,sans-serif;color:var(--jp-content-font-color2,#666)"
 
 
 class Progress:
-    """A context manager that shows a progress line.
+    """A context manager that shows a progress line, and removes it on exit.
 
-    Without a terminal or a notebook, it shows nothing.
+    It shows nothing if it is not `enabled`, or if there is neither a terminal nor a notebook.
     """
 
-    def __init__(self, wanted: bool = True):
-        self._wanted = wanted
-        self._last = 0.0
-        self._cell: Any = None
-        self._live: Any = None
+    def __init__(self, enabled: bool = True):
+        self._enabled = enabled
+        self._last_update = 0.0
+        self._cell_output: Any = None
+        self._terminal_line: Any = None
 
     def __enter__(self) -> Self:
-        if self._wanted:
-            if _in_notebook():
-                from IPython.display import display
+        if not self._enabled:
+            return self
+        if _in_notebook():
+            from IPython.display import display
 
-                self._cell = display(_Text(""), display_id=True)
-            elif sys.stderr.isatty():
-                from rich.console import Console
-                from rich.live import Live
+            self._cell_output = display(_status(""), display_id=True)
+        elif sys.stderr.isatty():
+            from rich.console import Console
+            from rich.live import Live
 
-                self._live = Live(
-                    console=Console(stderr=True),
-                    transient=True,
-                    auto_refresh=False,
-                    redirect_stdout=False,
-                    redirect_stderr=False,
-                )
-                self._live.start()
+            self._terminal_line = Live(
+                console=Console(stderr=True),
+                transient=True,
+                auto_refresh=False,
+                redirect_stdout=False,
+                redirect_stderr=False,
+            )
+            self._terminal_line.start()
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        at: TracebackType | None,
-    ) -> None:
-        if self._live is not None:
-            self._live.stop()
-        if self._cell is not None:
-            self._cell.update(_Text(""))
+    def __exit__(self, *exception_info: object) -> None:
+        if self._terminal_line is not None:
+            self._terminal_line.stop()
+        if self._cell_output is not None:
+            self._cell_output.update(_status(""))
 
-    def say(self, text: Any, *, now: bool = False) -> None:
-        """Show what `text()` says, unless something was shown just before."""
-        if (self._live is None and self._cell is None) or (
-            not now and time.monotonic() - self._last < EVERY
-        ):
+    def update(self, get_text: Callable[[], str], *, force: bool = False) -> None:
+        """Show `get_text()`. Unless `force` is true, do nothing right after another update."""
+        if self._terminal_line is None and self._cell_output is None:
             return
-        self._last = time.monotonic()
-        if self._live is not None:
-            self._live.update(text(), refresh=True)
+        if not force and time.monotonic() - self._last_update < MIN_UPDATE_INTERVAL:
+            return
+
+        self._last_update = time.monotonic()
+        if self._terminal_line is not None:
+            self._terminal_line.update(get_text(), refresh=True)
         else:
-            self._cell.update(_Text(text()))
+            self._cell_output.update(_status(get_text()))
 
 
-class _Text:
-    def __init__(self, text: str):
-        self._text = text
-
-    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        from html import escape
-
-        style = "font:13px system-ui,sans-serif;color:var(--jp-content-font-color2,#666)"
-        html = (
-            f'<div role="status" style="{style}">{escape(self._text)}</div>' if self._text else ""
-        )
-        return {"text/plain": self._text, "text/html": html}
+def _status(text: str) -> Card:
+    html = str(markup(_STATUS, style=_STATUS_STYLE, text=text)) if text else ""
+    return Card(html, text)
 
 
 def _in_notebook() -> bool:
-    shell = sys.modules.get("IPython")
-    found = shell.get_ipython() if shell is not None else None
-    return found is not None and hasattr(found, "kernel")
+    ipython = sys.modules.get("IPython")
+    return ipython is not None and hasattr(ipython.get_ipython(), "kernel")

@@ -13,7 +13,9 @@ import random
 from collections.abc import Sequence
 from typing import Any, NoReturn
 
-MOST = 64  # ways in which the draws of one step may come out
+# Every outcome of a draw is a branch of the search. A draw with more outcomes needs an exact
+# search.
+MAX_OUTCOMES = 64
 
 
 class Unsearchable(Exception):
@@ -24,45 +26,48 @@ class Unsearchable(Exception):
 
 
 class EnumeratedRandom(random.Random):
-    """A generator that replays a given prefix of draws and then draws 0, for enumerating all
-    outcomes.
+    """A generator for enumerating all outcomes of the draws in one step.
+
+    It returns a given prefix of outcomes, and then 0 for each further draw. Running the step again
+    with each `next_prefix` counts through all outcomes, like an odometer.
     """
 
     def __init__(self) -> None:
         super().__init__(0)
-        self.begin(())
+        self.begin_step(())
 
-    def begin(self, told: Sequence[int]) -> None:
-        """A new step."""
-        self._told = told
-        self._taken: list[tuple[int, int]] = []  # what was drawn, of how many
+    def begin_step(self, prefix: Sequence[int]) -> None:
+        """Start a step whose first draws have these outcomes."""
+        self._prefix = prefix
+        self._history: list[tuple[int, int]] = []  # (outcome, number of possible outcomes)
 
     @property
-    def drawn(self) -> tuple[int, ...]:
-        """What was drawn in this step."""
-        return tuple([drawn for drawn, _ in self._taken])
+    def draws(self) -> tuple[int, ...]:
+        """The outcomes of the draws in this step."""
+        return tuple([outcome for outcome, _ in self._history])
 
-    def another(self) -> tuple[int, ...] | None:
-        """What to tell the same step for it to come out in a way not seen yet; None after the last."""
-        for place in reversed(range(len(self._taken))):
-            drawn, of = self._taken[place]
-            if drawn + 1 < of:
-                return (*self.drawn[:place], drawn + 1)
+    def next_prefix(self) -> tuple[int, ...] | None:
+        """Return the prefix for the step's next combination of outcomes, or None after the last."""
+        for index in reversed(range(len(self._history))):
+            outcome, possible = self._history[index]
+            if outcome + 1 < possible:
+                return (*self.draws[:index], outcome + 1)
         return None
 
     def _randbelow(self, n: int) -> int:
-        place = len(self._taken)
-        drawn = self._told[place] if place < len(self._told) else 0
-        if n > MOST:
+        """Draw from `range(n)`. `random.Random` builds all its discrete draws on this method."""
+        if n > MAX_OUTCOMES:
             raise Unsearchable(f"it draws one of {n:,} numbers, and each would be searched")
-        self._taken.append((drawn, n))
-        return drawn
+        index = len(self._history)
+        outcome = self._prefix[index] if index < len(self._prefix) else 0
+        self._history.append((outcome, n))
+        return outcome
 
     def random(self) -> float:
         return Interval(0.0, 1.0)
 
     def expovariate(self, lambd: float = 1.0) -> float:
-        return Interval(0.0, math.inf, 1 / lambd)
+        return Interval(0.0, math.inf, nominal_value=1 / lambd)
 
     def getrandbits(self, k: int) -> int:
         return self._randbelow(1 << k)
@@ -77,25 +82,33 @@ class EnumeratedRandom(random.Random):
 class Interval(float):
     """An unknown number between `low` and `high`, with interval arithmetic.
 
-    Branching on it is `Unsearchable`.
+    As a float it has a nominal value, by default the midpoint, which is what a state shows. An
+    operation whose result the bounds do not decide raises `Unsearchable`.
     """
 
     low: float
     high: float
 
-    def __new__(cls, low: float, high: float, value: float | None = None) -> Interval:
-        between = super().__new__(cls, (low + high) / 2 if value is None else value)
-        between.low = low
-        between.high = high
-        return between
+    def __new__(cls, low: float, high: float, nominal_value: float | None = None) -> Interval:
+        """Create an interval. `float` is immutable, so `__init__` would be too late."""
+        if nominal_value is None:
+            nominal_value = (low + high) / 2
+        interval = super().__new__(cls, nominal_value)
+        interval.low = low
+        interval.high = high
+        return interval
 
     def __add__(self, other: Any) -> Any:
-        return Interval(self.low + low(other), self.high + high(other), value(self) + value(other))
+        return Interval(
+            self.low + lower_bound(other),
+            self.high + upper_bound(other),
+            nominal(self) + nominal(other),
+        )
 
     __radd__ = __add__
 
     def __neg__(self) -> Interval:
-        return Interval(-self.high, -self.low, -value(self))
+        return Interval(-self.high, -self.low, -nominal(self))
 
     def __sub__(self, other: Any) -> Any:
         return self + (-other)
@@ -104,26 +117,36 @@ class Interval(float):
         return -self + other
 
     def __mul__(self, other: Any) -> Any:
-        ends = [one * two for one in (self.low, self.high) for two in (low(other), high(other))]
-        return Interval(min(ends), max(ends), value(self) * value(other))
+        products = [
+            own_bound * other_bound
+            for own_bound in (self.low, self.high)
+            for other_bound in (lower_bound(other), upper_bound(other))
+        ]
+        return Interval(min(products), max(products), nominal(self) * nominal(other))
 
     __rmul__ = __mul__
 
     def __truediv__(self, other: Any) -> Any:
-        return self * (1 / other) if not isinstance(other, Interval) else self._tell()
+        if isinstance(other, Interval):
+            self._refuse()
+        return self * (1 / other)
 
     def __lt__(self, other: Any) -> bool:
-        return (
-            True if self.high < low(other) else False if self.low >= high(other) else self._tell()
-        )
+        if self.high < lower_bound(other):
+            return True
+        if self.low >= upper_bound(other):
+            return False
+        self._refuse()
 
     def __ge__(self, other: Any) -> bool:
         return not self < other
 
     def __gt__(self, other: Any) -> bool:
-        return (
-            True if self.low > high(other) else False if self.high <= low(other) else self._tell()
-        )
+        if self.low > upper_bound(other):
+            return True
+        if self.high <= lower_bound(other):
+            return False
+        self._refuse()
 
     def __le__(self, other: Any) -> bool:
         return not self > other
@@ -132,36 +155,38 @@ class Interval(float):
         if isinstance(other, Interval):
             return (self.low, self.high) == (other.low, other.high)
         if isinstance(other, int | float) and self.low <= other <= self.high:
-            self._tell()
+            self._refuse()
         return False
 
     def __hash__(self) -> int:
         return hash((self.low, self.high))
 
     def __reduce__(self) -> tuple[type, tuple[float, float]]:
-        """Two of them are the same if their bounds are."""
+        """Let `freeze` identify an interval by its bounds."""
         return Interval, (self.low, self.high)
 
-    def _tell(self, *_: Any) -> NoReturn:
+    def _refuse(self, *_: Any) -> NoReturn:
         raise Unsearchable("it branches on a continuous random value")
 
-    __bool__ = __int__ = __float__ = __trunc__ = __round__ = __floor__ = __ceil__ = _tell  # type: ignore[assignment]
-    __rtruediv__ = __floordiv__ = __mod__ = __pow__ = __rpow__ = _tell  # type: ignore[assignment]
+    __bool__ = __int__ = __float__ = __trunc__ = __round__ = __floor__ = __ceil__ = _refuse  # type: ignore[assignment]
+    __rtruediv__ = __floordiv__ = __mod__ = __pow__ = __rpow__ = _refuse  # type: ignore[assignment]
 
     def __repr__(self) -> str:
         return f"Interval({self.low:g}, {self.high:g})"
 
 
-def value(number: Any) -> Any:
-    """A number without its bounds; anything else as it is."""
-    return float.__add__(number, 0.0) if isinstance(number, Interval) else number
+def nominal(value: Any) -> Any:
+    """Return the nominal value of an interval as a plain float, and anything else unchanged."""
+    if isinstance(value, Interval):
+        return float.__add__(value, 0.0)  # `float(value)` would raise.
+    return value
 
 
-def low(number: Any) -> float:
-    """The least that a number may be."""
+def lower_bound(number: Any) -> float:
+    """Return the smallest value that a number or an interval may have."""
     return number.low if isinstance(number, Interval) else number
 
 
-def high(number: Any) -> float:
-    """The most that a number may be."""
+def upper_bound(number: Any) -> float:
+    """Return the largest value that a number or an interval may have."""
     return number.high if isinstance(number, Interval) else number

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import json
 import random
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
@@ -19,26 +19,43 @@ from labkit.engine.process import CALLS_PER_BOOT
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import PACE, Harness, NodeSpec, NotSearched
+from labkit.explore.harness import EVENT_SPACING, Harness, NodeSpec, NotSearched
 
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
     from labkit.explore.script import Clients
 
-ACTIONS = ("start", "invoke", "deliver", "duplicate", "lose", "timer", "crash", "restart")
+MESSAGE_ACTIONS = ("deliver", "duplicate", "lose")
+ACTIONS = ("start", "invoke", *MESSAGE_ACTIONS, "timer", "crash", "restart")
+
+Candidate = TypeVar("Candidate")
 
 
 @dataclass(frozen=True)
 class Choice:
     """One step of a schedule.
 
-    do: "deliver" (a message from `peer` arrives at `node`), "duplicate" (it arrives, and a copy
-    stays in flight), "lose", "timer", "crash", "restart", "invoke" (the client `node` sends its
-    next request to `peer`), or "start", which precedes all others and fixes the node's random draws
-    at its first boot. what: the message as plain data, or the name of the timer's method. draws:
-    the node's random draws in this step. which: the index among equal messages or timers, from 0;
-    for a crash, how many unsynced writes survive. until: crash the node within the step, after
-    ("send", 2), its second send, or ("disk", 1), its first durable write.
+    Attributes:
+        do: The action. "deliver" lets a message from `peer` arrive, "duplicate" does so but keeps a
+            copy in flight, and "lose" drops it. "invoke" makes a client send its next request to
+            `peer`. "start" precedes all others, and fixes the node's random draws at its first
+            boot. The remaining actions are "timer", "crash" and "restart".
+        node: The node or client that takes the step.
+        peer: The sender of the message, or the receiver of the request.
+        what: The message as plain data, or the name of the timer's method.
+        which: The index among equal messages or timers, from 0. For a crash, it is the number of
+            unsynced writes that survive.
+        draws: The outcomes of the node's random draws in this step.
+        until: Crashes the node within the step: `("send", 2)` after its second send, and
+            `("disk", 1)` after its first durable write.
+
+    Raises:
+        LabkitError: The action is unknown.
+
+    Example:
+        >>> from labkit.explore import Choice
+        >>> Choice("deliver", "n2", peer="n1", what={"$": "Vote", "term": 1})
+        Choice('deliver', 'n2', 'n1', {'$': 'Vote', 'term': 1})
     """
 
     do: str
@@ -56,17 +73,32 @@ class Choice:
             )
 
     def __repr__(self) -> str:
-        parts = [repr(self.do), repr(self.node)]
-        parts += [repr(self.peer), repr(self.what)] if self.peer is not None else []
-        parts += [f"what={self.what!r}"] if self.peer is None and self.what is not None else []
-        rest = {"which": self.which, "draws": self.draws, "until": self.until}
-        return f"Choice({', '.join(parts + [f'{name}={value!r}' for name, value in rest.items() if value])})"
+        arguments = [repr(self.do), repr(self.node)]
+        if self.peer is not None:
+            arguments += [repr(self.peer), repr(self.what)]
+        elif self.what is not None:
+            arguments.append(f"what={self.what!r}")
+        optional = {"which": self.which, "draws": self.draws, "until": self.until}
+        arguments += [f"{name}={value!r}" for name, value in optional.items() if value]
+        return f"Choice({', '.join(arguments)})"
 
 
 class Schedule(list[Choice]):
-    """An ordered list of `choices`, which prints as Python source.
+    """An ordered list of choices, which prints as Python source.
 
-    Raises LabkitError for any other item.
+    Args:
+        choices: The choices.
+
+    Raises:
+        LabkitError: An item is not a `Choice`.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import Choice, Schedule, rerun
+        >>> schedule = Schedule([Choice("crash", "n1"), Choice("restart", "n1")])
+        >>> trace = rerun(Node, size=1, schedule=schedule).trace
+        >>> [event.kind for event in trace.select("start", "crash")]
+        ['start', 'crash', 'start']
     """
 
     def __init__(self, choices: Iterable[Choice] = ()):
@@ -78,210 +110,234 @@ class Schedule(list[Choice]):
                 )
 
     def __repr__(self) -> str:
-        return (
-            f"Schedule([\n{''.join(f'    {choice!r},{chr(10)}' for choice in self)}])"
-            if self
-            else "Schedule()"
-        )
+        if not self:
+            return "Schedule()"
+        lines = "".join(f"    {choice!r},\n" for choice in self)
+        return f"Schedule([\n{lines}])"
 
     __str__ = __repr__
 
     def to_json(self) -> str:
-        """The schedule as JSON text: a list with an object for each choice."""
-        return json.dumps(
-            [{k: v for k, v in vars(choice).items() if v or k in ("do", "node")} for choice in self]
-        )
+        """Return a JSON list with an object for each choice. Empty fields are left out."""
+        objects = [
+            {name: value for name, value in vars(choice).items() if value or name == "node"}
+            for choice in self
+        ]
+        return json.dumps(objects)
 
-    def follow(self, cluster: Cluster, asked: Clients) -> Trace:
-        """Execute the nodes of `cluster` under this schedule and return the trace; the cluster
-        itself does not run.
+    def follow(self, cluster: Cluster, requests: Clients) -> Trace:
+        """Run the nodes of a cluster under this schedule. The cluster itself does not run.
 
-        asked: each client's requests. Raises LabkitError, naming the choice, if the program can no
-        longer make it.
+        Args:
+            cluster: Provides the nodes' classes and links.
+            requests: Each client's requests, as in `Script.clients`.
+
+        Returns:
+            The trace.
+
+        Raises:
+            LabkitError: The program can no longer make one of the choices. The error names it.
         """
-        arrivals = {event.id: event.time for event in self.trace(cluster, asked).select("deliver")}
-        # now it is known when each message is going to arrive
-        return _Run(cluster, asked, arrivals).follow(self)
+        # A send event records when the message will arrive, which only a first run can tell.
+        first_run = self.trace(cluster, requests)
+        arrival_times = {event.id: event.time for event in first_run.select("deliver")}
+        return _Replay(cluster, requests, arrival_times).run(self)
 
-    def trace(self, cluster: Cluster, asked: Clients) -> Trace:
-        """Like `follow(cluster, asked)` but twice as fast, because send events do not record their
-        arrival times.
-        """
-        return _Run(cluster, asked, {}).follow(self)
+    def trace(self, cluster: Cluster, requests: Clients) -> Trace:
+        """Like `follow(cluster, requests)`, but twice as fast and without arrival times."""
+        return _Replay(cluster, requests, arrival_times={}).run(self)
 
 
-def members(cluster: Cluster) -> list[NodeSpec]:
-    """The nodes of a cluster, and who has a link to whom."""
+def node_specs(cluster: Cluster) -> list[NodeSpec]:
+    """Describe the nodes of a cluster and their links."""
     if cluster.network.twins:
         raise NotSearched("twins cannot be searched exhaustively: use a randomized strategy")
-    found = []
+
+    edges = cluster.trace.edges
+    specs = []
     for id, program in cluster.programs.items():
-        edges = cluster.trace.edges
-        reach = (
-            None
-            if edges is None
-            else frozenset(other for edge in edges if id in edge for other in edge)
-        )
-        peers = tuple(
-            peer for peer in cluster.ids if peer != id and (reach is None or peer in reach)
-        )
-        found.append(NodeSpec(id, program, peers, reach, cluster.seed))
-    return found
+        peers = [peer for peer in cluster.ids if peer != id]
+        reach = None
+        if edges is not None:
+            reach = frozenset(end for edge in edges if id in edge for end in edge)
+            peers = [peer for peer in peers if peer in reach]
+        specs.append(NodeSpec(id, program, tuple(peers), reach, cluster.seed))
+    return specs
 
 
-class _Run:
-    """Runs all nodes, each in a harness, and records what happens.
+def client_call_number(operation: int) -> int:
+    """Return the call number of a client's request, given its position from 1."""
+    return CALLS_PER_BOOT + operation
 
-    `arrivals`: when each message is going to arrive.
-    """
 
-    def __init__(self, cluster: Cluster, asked: Clients, arrivals: dict[int | None, float]):
-        self.asked = asked
-        self.arrivals = arrivals
-        self.trace = Trace(
+def call_numbers(envelope: Envelope) -> tuple[int, int]:
+    """Return the key by which `Choice.which` orders envelopes with equal messages."""
+    return envelope.call or 0, envelope.reply or 0
+
+
+class _Impossible(Exception):
+    """The program cannot make a choice. The text says why."""
+
+
+class _Replay:
+    """Runs all nodes under a schedule, each in a harness, and records a trace."""
+
+    def __init__(self, cluster: Cluster, requests: Clients, arrival_times: dict[int | None, float]):
+        self._requests = requests
+        self._arrival_times = arrival_times  # by message id
+        self._trace = Trace(
             title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges
         )
-        self.trace.drawn = cluster.trace.drawn
-        self.loop = VirtualLoop()  # type: ignore[abstract]
-        self.draws: list[int] = []  # of this choice, not drawn yet
-        self.in_flight: list[Envelope] = []
-        self.messages = 0
-        self.invoked = dict.fromkeys(asked, 0)
-        self.harnesses = {
-            member.id: Harness(
-                member, asked, self.loop, self.generator, clock=True, record=self.record
+        self._trace.drawn = cluster.trace.drawn
+        self._loop = VirtualLoop()  # type: ignore[abstract]
+        self._remaining_draws: list[int] = []  # of the current choice; the generators share it
+        self._in_flight: list[Envelope] = []
+        self._last_message_id = 0
+        self._requests_sent = dict.fromkeys(requests, 0)
+        self._harnesses = {
+            spec.id: Harness(
+                spec, requests, self._loop, self._make_random, has_clock=True, record=self._record
             )
-            for member in members(cluster)
+            for spec in node_specs(cluster)
         }
 
-    def follow(self, schedule: Iterable[Choice]) -> Trace:
-        drawn = {choice.node: choice.draws for choice in schedule if choice.do == "start"}
-        with self.loop.running():
-            for id in self.harnesses:
-                self.make(Choice("start", id, draws=drawn.get(id, ())), 0.0)
-            for number, choice in enumerate(schedule, 1):
-                if choice.do != "start":
-                    try:
-                        self.make(choice, self.trace.now + PACE)
-                    except _Impossible as why:
-                        raise LabkitError(
-                            f"choice {number} of the schedule, {choice}: {why}"
-                        ) from None
-        return self.trace
+    def run(self, schedule: Schedule) -> Trace:
+        boot_draws = {choice.node: choice.draws for choice in schedule if choice.do == "start"}
+        with self._loop.running():
+            for id in self._harnesses:
+                self._execute(Choice("start", id, draws=boot_draws.get(id, ())))
 
-    def make(self, choice: Choice, now: float) -> None:
-        """Make one choice."""
-        self.draws[:] = choice.draws
-        harness = self.harnesses.get(choice.node)
+            for number, choice in enumerate(schedule, start=1):
+                if choice.do == "start":
+                    continue
+                self._set_time(self._trace.now + EVENT_SPACING)
+                try:
+                    self._execute(choice)
+                except _Impossible as reason:
+                    raise LabkitError(
+                        f"choice {number} of the schedule, {choice}: {reason}"
+                    ) from None
+        return self._trace
+
+    def _execute(self, choice: Choice) -> None:
+        self._remaining_draws[:] = choice.draws
+        harness = self._harnesses.get(choice.node)
         if choice.do == "invoke":
-            self.at(now)
-            self.invoke(choice)
-        elif choice.do in ("deliver", "duplicate", "lose"):
-            self.at(now)
-            self.arrive(choice, harness)
+            self._invoke(choice)
+        elif choice.do in MESSAGE_ACTIONS:
+            self._arrive(choice, harness)
         elif harness is None:
             raise _Impossible("there is no such node")
         elif choice.do in ("start", "restart"):
-            self.at(now)
-            self.trace.record((now, "start", choice.node, None, harness.boots + 1, None, None))
+            boot = harness.boots + 1
+            self._trace.record((self._trace.now, "start", choice.node, None, boot, None, None))
             harness.boot(choice.until)
         elif harness.process is None:
             raise _Impossible("the node is down")
         elif choice.do == "crash":
-            self.at(now)
             harness.crash(choice.which)
         else:
-            same = [
-                which for which, alarm in enumerate(harness.alarms) if alarm.name == choice.what
-            ]
-            which = _one_of(same, choice.which, "timer")
-            self.at(max(now, harness.alarms[which].planned))
-            harness.fire(which, choice.until)
+            self._fire(choice, harness)
 
-    def at(self, now: float) -> None:
-        self.trace.now = now
-        for harness in self.harnesses.values():
+    def _set_time(self, now: float) -> None:
+        self._trace.now = now
+        for harness in self._harnesses.values():
             harness.run_time = now
 
-    def invoke(self, choice: Choice) -> None:
-        number = self.invoked.get(choice.node, 0)
-        to, message = (*self.asked.get(choice.node, ()), ("nobody", None))[number]
-        if (to, plain(message)) != (choice.peer, choice.what):
-            raise _Impossible("this is not the client's next request")
-        self.invoked[choice.node] = number + 1
-        self.trace.record((self.trace.now, "invoke", choice.node, to, number + 1, None, message))
-        self.send(Envelope(0, choice.node, to, message, CALLS_PER_BOOT + number + 1))
+    def _fire(self, choice: Choice, harness: Harness) -> None:
+        matching = [
+            index for index, alarm in enumerate(harness.alarms) if alarm.name == choice.what
+        ]
+        index = _pick(matching, choice.which, "timer")
+        self._set_time(max(self._trace.now, harness.alarms[index].due_in_run))
+        harness.fire(index, choice.until)
 
-    def arrive(self, choice: Choice, harness: Harness | None) -> None:
-        """Let a message arrive, once or twice, or never."""
-        like = {
-            (one.call or 0, one.reply or 0): one
-            for one in reversed(self.in_flight)
-            if (one.sender, one.receiver) == (choice.peer, choice.node)
-            and plain(one.message) == choice.what
-        }
-        one = like[_one_of(sorted(like), choice.which, "message in flight")]
-        (id, _, to, message, _, reply), now = one, self.trace.now
-        if choice.do == "duplicate":
-            self.messages = id = self.messages + 1
-            self.trace.record((now, "duplicate", one.sender, to, id, now, message))
+    def _invoke(self, choice: Choice) -> None:
+        client = choice.node
+        requests = self._requests.get(client, ())
+        sent = self._requests_sent.get(client, 0)
+        if sent >= len(requests):
+            raise _Impossible("this is not the client's next request")
+        to, message = requests[sent]
+        if to != choice.peer or plain(message) != choice.what:
+            raise _Impossible("this is not the client's next request")
+
+        operation = sent + 1
+        self._requests_sent[client] = operation
+        self._trace.record((self._trace.now, "invoke", client, to, operation, None, message))
+        self._send(Envelope(0, client, to, message, call=client_call_number(operation)))
+
+    def _arrive(self, choice: Choice, harness: Harness | None) -> None:
+        """Deliver, duplicate or lose a message. Without a harness, its receiver is a client."""
+        envelope = self._find_in_flight(choice)
+        id, sender, receiver, message, _, reply = envelope
+        now = self._trace.now
+        if choice.do == "duplicate":  # The copy arrives, and the original stays in flight.
+            id = self._next_message_id()
+            self._trace.record((now, "duplicate", sender, receiver, id, now, message))
         else:
-            self.in_flight.remove(one)
+            self._in_flight.remove(envelope)
         if choice.do == "lose":
-            self.trace.record((now, "drop", to, one.sender, id, None, "loss"))
+            self._trace.record((now, "drop", receiver, sender, id, None, "loss"))
             return
-        self.trace.record((now, "deliver", to, one.sender, id, None, None))
+
+        self._trace.record((now, "deliver", receiver, sender, id, None, None))
         if harness is None:
             assert reply is not None
-            self.trace.record((now, "ok", to, one.sender, reply - CALLS_PER_BOOT, None, message))
+            operation = reply - client_call_number(0)
+            self._trace.record((now, "ok", receiver, sender, operation, None, message))
         elif harness.process is None:
             raise _Impossible("the node is down")
         else:
-            harness.deliver(one, choice.until)
+            harness.deliver(envelope, choice.until)
 
-    # --- what the nodes do
+    def _find_in_flight(self, choice: Choice) -> Envelope:
+        """Return the envelope that a choice refers to. Of several equal ones, take the oldest."""
+        matching: dict[tuple[int, int], Envelope] = {}
+        for envelope in self._in_flight:
+            is_on_link = envelope.sender == choice.peer and envelope.receiver == choice.node
+            if is_on_link and plain(envelope.message) == choice.what:
+                matching.setdefault(call_numbers(envelope), envelope)
+        return matching[_pick(sorted(matching), choice.which, "message in flight")]
 
-    def generator(self, seed: str) -> random.Random:
-        return _ScriptedRandom(seed, self.draws)
+    def _send(self, envelope: Envelope) -> None:
+        id = self._next_message_id()
+        self._in_flight.append(envelope._replace(id=id))
+        _, sender, receiver, message, _, _ = envelope
+        due = self._arrival_times.get(id)
+        self._trace.record((self._trace.now, "send", sender, receiver, id, due, message))
 
-    def record(self, event: Any) -> None:
-        if event[1] == "send":
-            self.send(self.harnesses[event[2]].sent[-1])
+    def _next_message_id(self) -> int:
+        self._last_message_id += 1
+        return self._last_message_id
+
+    # --- callbacks of the harnesses
+
+    def _make_random(self, seed: str) -> random.Random:
+        return _ScriptedRandom(seed, self._remaining_draws)
+
+    def _record(self, event: Any) -> None:
+        _, kind, node, *_ = event
+        if kind == "send":  # The harness knows neither the message's id nor its arrival time.
+            self._send(self._harnesses[node].sent[-1])
         else:
-            self.trace.record(event)
-
-    def send(self, sent: Envelope) -> None:
-        self.messages = id = self.messages + 1
-        self.in_flight.append(sent._replace(id=id))
-        self.trace.record(
-            (
-                self.trace.now,
-                "send",
-                sent.sender,
-                sent.receiver,
-                id,
-                self.arrivals.get(id),
-                sent.message,
-            )
-        )
+            self._trace.record(event)
 
 
 class _ScriptedRandom(random.Random):
-    """The random numbers of a seed, except that draws from a few values come out as told."""
+    """A seeded generator whose discrete draws come from a list, as long as that is not empty."""
 
-    def __init__(self, seed: str, told: list[int]):
+    def __init__(self, seed: str, draws: list[int]):
         super().__init__(seed)
-        self._told = told
+        self._draws = draws
 
     def _randbelow(self, n: int) -> int:
-        return min(self._told.pop(0), n - 1) if self._told else super()._randbelow(n)  # type: ignore[misc,no-any-return]
+        if self._draws:
+            return min(self._draws.pop(0), n - 1)
+        return super()._randbelow(n)  # type: ignore[misc,no-any-return]
 
 
-class _Impossible(Exception):
-    """The program cannot make a choice."""
-
-
-def _one_of(found: Collection[Any], which: int, what: str) -> Any:
-    if which >= len(found):
-        raise _Impossible(f"there is no such {what}")
-    return list(found)[which]
+def _pick(candidates: Sequence[Candidate], index: int, description: str) -> Candidate:
+    if index >= len(candidates):
+        raise _Impossible(f"there is no such {description}")
+    return candidates[index]

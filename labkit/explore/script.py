@@ -3,23 +3,35 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from labkit.client import Operation
 from labkit.cluster import Cluster
-from labkit.engine.trace import Trace
+from labkit.engine.trace import Event, Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
 from labkit.message import Message
 
-# for each client its requests: to which node, and the message
+# Maps each client to its requests, each as (receiver, message).
 Clients = Mapping[str, Sequence[tuple[str, Message]]]
+
+DEFAULT_TIMEOUT = 1.0  # virtual seconds, as for `Client.invoke`
+
+# A timeout that did not expire is unknown. `Script.of` assumes at least this multiple of the time
+# that the client waited, so that a somewhat slower replay does not time out.
+_TIMEOUT_MARGIN = 2
 
 
 class Request(NamedTuple):
-    """At `time` (virtual seconds) a client sends a message to a node, and waits `timeout` seconds
-    for the answer.
+    """One request of a script.
+
+    Attributes:
+        time: The earliest time at which it is sent, in virtual seconds.
+        client: The client that sends it.
+        to: The node that receives it.
+        message: The request.
+        timeout: How long the client waits for the reply, in virtual seconds.
     """
 
     time: float
@@ -33,19 +45,35 @@ class Request(NamedTuple):
 
 
 class Script:
-    """A scenario as data.
+    """A scenario as data: the requests that clients send.
 
-    Each of the `clients` sends its requests in order, each as soon as it can::
+    Each client sends its requests in order, and waits for a reply or a timeout before the next.
 
-        Script(
-            c1=[("n1", Write(key="x", value="1"))],
-            c2=[("n1", Read(key="x")), ("n2", Read(key="x"))],
-        )
+    Args:
+        requests: Requests with times, each as `(time, client, node, message, timeout)` in virtual
+            seconds. One is sent later if its client is still waiting then. This may also be a
+            mapping like `clients`.
+        seconds: The virtual duration of the run. By default it ends with the last reply.
+        **clients: For each client, a list of `(node, message)`. Each request is sent as soon as
+            possible, with a timeout of 1 s.
 
-    Requests may also have times: `Script([(0.5, "c1", "n2", Read(key="x"), 1.0)])` is sent at 0.5 s
-    with a timeout of 1 s, or later if its client is still waiting for a reply. seconds: the virtual
-    duration of the run; by default it ends with the last reply. Raises LabkitError for a malformed
-    request.
+    Raises:
+        LabkitError: A request is malformed.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node, on
+        >>> from labkit.explore import Script
+        >>> class Echo(Message):
+        ...     text: str
+        >>> class Server(Node):
+        ...     @on(Echo)
+        ...     def echo(self, msg, sender):
+        ...         return msg
+        >>> script = Script(c1=[("n1", Echo(text="a")), ("n2", Echo(text="b"))])
+        >>> cluster = Cluster(Server, size=2)
+        >>> script(cluster)
+        >>> [operation.reply.text for operation in cluster.history]
+        ['a', 'b']
     """
 
     def __init__(
@@ -54,71 +82,86 @@ class Script:
         seconds: float = math.inf,
         **clients: Iterable[Any],
     ):
-        asked = {**requests, **clients} if isinstance(requests, Mapping) else clients
-        timed = () if isinstance(requests, Mapping) else requests
-        untimed = [
-            (0.0, client, *_pair(request), 1.0) for client in asked for request in asked[client]
-        ]
-        found = [_request(request) for request in (*timed, *untimed)]
-        self.requests = tuple(sorted(found, key=lambda request: request.time))
+        if isinstance(requests, Mapping):
+            clients = {**requests, **clients}
+            requests = ()
+
+        entries = list(requests)
+        for client, client_entries in clients.items():
+            entries += [_with_default_times(client, entry) for entry in client_entries]
+        parsed = [_parse_request(entry) for entry in entries]
+        self.requests = tuple(sorted(parsed, key=lambda request: request.time))
         self.seconds = seconds
 
     @property
     def __name__(self) -> str:
+        """The name that reports show, as for a scenario that is a function."""
         return "script"
 
     def __call__(self, cluster: Cluster) -> None:
-        """Drive a cluster."""
-        left = list(self.requests)
-        asked: dict[str, Operation] = {}
+        """Send the requests to a cluster, and run it."""
+        unsent = list(self.requests)
+        latest: dict[str, Operation] = {}  # each client's latest operation
         while cluster.now < self.seconds:
-            busy = {
+            pending = {
                 client: operation
-                for client, operation in asked.items()
+                for client, operation in latest.items()
                 if operation.outcome == "pending"
             }
-            place = next((n for n, request in enumerate(left) if request.client not in busy), None)
-            if place is not None and left[place].time <= cluster.now:
-                _, client, to, message, timeout = left.pop(place)
-                asked[client] = cluster.client(client).invoke(to, message, timeout=timeout)
-                continue
-            if self.seconds == math.inf and not busy and not left:
+            if self.seconds == math.inf and not pending and not unsent:
                 return
-            until = self.seconds if place is None else min(self.seconds, left[place].time)
-            more = {request.client for request in left if request.time < until}
-            awaited = [busy[client] for client in busy if client in more or until == math.inf]
-            cluster.advance(until, _any_over(awaited) if awaited else None)
+
+            index = _first_of_an_idle_client(unsent, pending)
+            if index is not None and unsent[index].time <= cluster.now:
+                _, client, to, message, timeout = unsent.pop(index)
+                latest[client] = cluster.client(client).invoke(to, message, timeout=timeout)
+                continue
+
+            # Run until that request is due, or until a client with an earlier one becomes idle.
+            until = self.seconds if index is None else min(self.seconds, unsent[index].time)
+            blocked_clients = {request.client for request in unsent if request.time < until}
+            awaited = [
+                operation
+                for client, operation in pending.items()
+                if client in blocked_clients or until == math.inf
+            ]
+            cluster.advance(until, _any_completed(awaited) if awaited else None)
 
     @property
     def clients(self) -> dict[str, tuple[tuple[str, Message], ...]]:
-        """Each client's requests, without their times."""
-        found: dict[str, tuple[tuple[str, Message], ...]] = {}
-        for _, client, to, message, _ in self.requests:
-            found[client] = (*found.get(client, ()), (to, message))
-        return found
+        """Each client's requests as (node, message), without their times."""
+        by_client: dict[str, list[tuple[str, Message]]] = {}
+        for request in self.requests:
+            by_client.setdefault(request.client, []).append((request.to, request.message))
+        return {client: tuple(requests) for client, requests in by_client.items()}
 
     @classmethod
     def of(cls, trace: Trace, seconds: float = math.inf) -> Script:
-        """Extract the clients' requests from a trace, or from its first `seconds`.
+        """Extract the clients' requests from a trace.
 
         The trace does not record timeouts that did not expire, so those are estimated from the ones
         that did.
+
+        Args:
+            trace: The trace of a run with clients.
+            seconds: The duration of the script. Later requests are left out.
         """
         ends = {(event.node, event.id): event for event in trace.select("ok", "info")}
-        asked = [event for event in trace.select("invoke") if event.time < seconds]
-        patience: dict[str | None, float] = {}
-        for event in asked:
-            end = ends.get((event.node, event.id))
-            if end is not None and end.kind == "info":
-                patience[event.node] = max(patience.get(event.node, 0.0), end.time - event.time)
-            elif end is None:
-                patience[event.node] = max(
-                    patience.get(event.node, 1.0), 2 * (trace.now - event.time)
-                )
-        return cls(_timed(asked, ends, patience), seconds)
+        operations = [
+            (invoke, ends.get((invoke.node, invoke.id)))
+            for invoke in trace.select("invoke")
+            if invoke.time < seconds
+        ]
+        client_timeouts = _estimate_client_timeouts(operations, trace.now)
+        requests = [_request_of(invoke, end, client_timeouts) for invoke, end in operations]
+        return cls(requests, seconds)
 
     def check(self, nodes: Sequence[str]) -> None:
-        """Raises LabkitError if a request's receiver is not among `nodes`, or a client's name is."""
+        """Check that the script fits a cluster with these `nodes`.
+
+        Raises:
+            LabkitError: A request's receiver is not among the nodes, or a client's name is.
+        """
         for _, client, to, message, _ in self.requests:
             if client in nodes:
                 raise LabkitError(
@@ -130,66 +173,101 @@ class Script:
                 )
 
     def __repr__(self) -> str:
-        ends = [f"seconds={self.seconds!r}"] if self.seconds < math.inf else []
-        if all((request.time, request.timeout) == (0.0, 1.0) for request in self.requests):
+        arguments = []
+        if any(request.time or request.timeout != DEFAULT_TIMEOUT for request in self.requests):
+            lines = "".join(f"    {request!r},\n" for request in self.requests)
+            arguments.append(f"[\n{lines}]")
+        elif self.requests:
             clients = {client: list(requests) for client, requests in self.clients.items()}
-            return f"Script({', '.join([repr(clients)] * bool(clients) + ends)})"
-        lines = "".join(f"    {request!r},\n" for request in self.requests)
-        return f"Script({', '.join([f'[{chr(10)}{lines}]', *ends])})"
+            arguments.append(repr(clients))
+        if self.seconds < math.inf:
+            arguments.append(f"seconds={self.seconds!r}")
+        return f"Script({', '.join(arguments)})"
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Script) and (self.requests, self.seconds) == (
-            other.requests,
-            other.seconds,
-        )
+        if not isinstance(other, Script):
+            return False
+        return self.requests == other.requests and self.seconds == other.seconds
 
     def __hash__(self) -> int:
         return hash(repr(self))
 
     def document(self) -> dict[str, Any]:
-        """The script as JSON data."""
-        seconds = self.seconds if self.seconds < math.inf else None
-        return {
-            "requests": [[*r[:3], plain(r.message), r.timeout] for r in self.requests],
-            "seconds": seconds,
-        }
+        """Return the script as JSON data."""
+        requests = [
+            [time, client, to, plain(message), timeout]
+            for time, client, to, message, timeout in self.requests
+        ]
+        return {"requests": requests, "seconds": self.seconds if self.seconds < math.inf else None}
 
 
-def _any_over(operations: list[Operation]) -> Callable[[], bool]:
+def _first_of_an_idle_client(requests: list[Request], pending: Mapping[str, Any]) -> int | None:
+    """Return the index of the first request whose client has no pending operation, or None."""
+    for index, request in enumerate(requests):
+        if request.client not in pending:
+            return index
+    return None
+
+
+def _any_completed(operations: list[Operation]) -> Callable[[], bool]:
     return lambda: any(operation.outcome != "pending" for operation in operations)
 
 
-def _pair(entry: Any) -> tuple[Any, ...]:
-    """Whom to ask, and what."""
-    return entry if isinstance(entry, tuple) and len(entry) == 2 else (entry, None)
+def _with_default_times(client: str, entry: Any) -> tuple[Any, ...]:
+    """Expand `(node, message)` to the fields of a request. `_parse_request` rejects other forms."""
+    is_pair = isinstance(entry, tuple) and len(entry) == 2
+    to, message = entry if is_pair else (entry, None)
+    return 0.0, client, to, message, DEFAULT_TIMEOUT
 
 
-def _request(entry: Any) -> Request:
+def _parse_request(entry: Any) -> Request:
     try:
         request = Request(*entry)
-        numbers = all(
-            isinstance(n, int | float) and n >= 0 for n in (request.time, request.timeout)
-        )
-        if not (numbers and isinstance(request.client, str) and isinstance(request.to, str)):
-            raise TypeError
-        if not isinstance(request.message, Message):
-            raise TypeError
     except TypeError:
+        request = None
+    if request is None or not _is_valid(request):
         raise LabkitError(
             f'{entry!r} is not a request: write Script(c1=[("n1", Read(key="x"))]), or '
-            'Script([(0.5, "c1", "n1", Read(key="x"), 1.0)]) with the time, the client, the node, the message and the '
-            "timeout"
-        ) from None
+            'Script([(0.5, "c1", "n1", Read(key="x"), 1.0)]) with the time, the client, the node, '
+            "the message and the timeout"
+        )
     return request
 
 
-def _timed(asked: list[Any], ends: dict[Any, Any], patience: dict[Any, float]) -> Iterator[Request]:
-    for event in asked:
-        end = ends.get((event.node, event.id))
-        if end is not None and end.kind == "info":
-            timeout = end.time - event.time
-        else:
-            timeout = patience.get(event.node, max(patience.values(), default=1.0))
-            if end is not None:
-                timeout = max(timeout, 2 * (end.time - event.time))
-        yield Request(event.time, str(event.node), str(event.peer), event.data, round(timeout, 6))
+def _is_valid(request: Request) -> bool:
+    times = (request.time, request.timeout)
+    return (
+        all(isinstance(seconds, int | float) and seconds >= 0 for seconds in times)
+        and isinstance(request.client, str)
+        and isinstance(request.to, str)
+        and isinstance(request.message, Message)
+    )
+
+
+def _estimate_client_timeouts(
+    operations: list[tuple[Event, Event | None]], end_of_run: float
+) -> dict[str | None, float]:
+    """Estimate the longest timeout of each client that has an operation without a reply."""
+    timeouts: dict[str | None, float] = {}
+    for invoke, end in operations:
+        client = invoke.node
+        if end is None:  # It was still waiting when the run ended.
+            estimate = _TIMEOUT_MARGIN * (end_of_run - invoke.time)
+            timeouts[client] = max(timeouts.get(client, DEFAULT_TIMEOUT), estimate)
+        elif end.kind == "info":
+            timeouts[client] = max(timeouts.get(client, 0.0), end.time - invoke.time)
+    return timeouts
+
+
+def _request_of(
+    invoke: Event, end: Event | None, client_timeouts: dict[str | None, float]
+) -> Request:
+    """Reconstruct the request of an operation, with its exact or estimated timeout."""
+    if end is not None and end.kind == "info":
+        timeout = end.time - invoke.time
+    else:
+        longest = max(client_timeouts.values(), default=DEFAULT_TIMEOUT)
+        timeout = client_timeouts.get(invoke.node, longest)
+        if end is not None:
+            timeout = max(timeout, _TIMEOUT_MARGIN * (end.time - invoke.time))
+    return Request(invoke.time, str(invoke.node), str(invoke.peer), invoke.data, round(timeout, 6))

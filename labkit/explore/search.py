@@ -82,7 +82,7 @@ class Search:
                 self._take(future.result())
             if self.interrupted or self._decided():
                 return
-            self._progress.say(self._so_far)
+            self._progress.update(self._so_far)
 
     def _so_far(self) -> str:
         """How far the search has come, in words."""
@@ -97,7 +97,7 @@ class Search:
 
     def _check_time(self, number: int) -> None:
         """Raises LabkitError if nothing has come of a search for long after its time."""
-        self._progress.say(self._so_far)
+        self._progress.update(self._so_far)
         late = time.monotonic() - self._deadline
         if late > GRACE:
             raise LabkitError(

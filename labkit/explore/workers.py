@@ -6,6 +6,7 @@ job is serialized (`labkit.explore.pickling`).
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -14,75 +15,91 @@ import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor, Future
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
 from labkit.errors import LabkitError
 from labkit.explore.job import Chunk, Job
 
+# `submit(start, stop, seconds)` has a worker call `Job.work` with these arguments.
 Submit = Callable[[int, int, float], "Future[Chunk]"]
-_job: Job | None = None  # in a worker: the job it was started for
+
+DASK_CONNECT_TIMEOUT = 10  # seconds
 
 
 def cores() -> int:
-    """How many processors this process may use."""
+    """Return the number of processors that this process may use."""
     if sys.platform == "emscripten":
         return 1
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    if hasattr(os, "sched_getaffinity"):
+        return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1
 
 
 @contextmanager
 def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, Submit]]:
-    """How many workers there are, and a function that gives them the runs from one number to
-    another.
+    """Start workers for a job, and stop them on exit.
+
+    Args:
+        job: What they work on.
+        count: The number of local processes. With 1, this process does the work.
+        scheduler: The address of a Dask scheduler, whose workers are then used instead.
+
+    Yields:
+        The number of workers, and a function that submits a range of runs to them.
     """
     if scheduler is not None:
-        with _dask(job, scheduler) as pair:
-            yield pair
+        with _dask_workers(job, scheduler) as (dask_count, submit):
+            yield dask_count, submit
     elif count == 1:
-        yield 1, _InProcess(job).submit
+        yield 1, partial(_work_in_this_process, job)
     else:
-        pool = _processes(job, count)
+        pool = _start_pool(job, count)
         try:
-            yield count, lambda start, stop, seconds: pool.submit(_work, start, stop, seconds)
-        except BaseException:  # interrupted, or a run does not end: they are not waited for
-            _kill(pool)
+            yield count, partial(pool.submit, _work_in_pool)
+        except BaseException:
+            _kill(pool)  # After an interrupt or an endless run, do not wait for the workers.
             raise
         finally:
             pool.shutdown(wait=True, cancel_futures=True)
 
 
-class _InProcess:
-    """No other process: a chunk is done when it is asked for."""
-
-    def __init__(self, job: Job):
-        self._job = job
-
-    def submit(self, start: int, stop: int, seconds: float) -> Future[Chunk]:
-        future: Future[Chunk] = Future()
-        future.set_result(self._job.work(start, stop, seconds))
-        return future
+def _work_in_this_process(job: Job, start: int, stop: int, seconds: float) -> Future[Chunk]:
+    future: Future[Chunk] = Future()
+    future.set_result(job.work(start, stop, seconds))
+    return future
 
 
-def _processes(job: Job, count: int) -> Executor:
+# --- a pool of local processes
+
+_pool_job: Job | None = None  # set in each worker of the pool
+
+
+def _start_pool(job: Job, count: int) -> Executor:
     import multiprocessing
     from concurrent.futures import ProcessPoolExecutor
 
-    with warnings.catch_warnings():
-        # the kernel has threads; the workers use none of them
-        warnings.simplefilter("ignore", DeprecationWarning)
-        if sys.platform == "linux":
-            context: Any = multiprocessing.get_context("fork")
-            pool = ProcessPoolExecutor(
-                count, mp_context=context, initializer=_begin, initargs=(job,)
-            )
-        else:
-            from labkit.explore.pickling import pack
+    job_or_bytes: Job | bytes
+    if sys.platform == "linux":
+        start_method = "fork"
+        job_or_bytes = job
+    else:
+        from labkit.explore.pickling import pack
 
-            context = multiprocessing.get_context("spawn")
-            pool = ProcessPoolExecutor(
-                count, mp_context=context, initializer=_begin_packed, initargs=(pack(job),)
-            )
-        pool.submit(int).result()  # all processes are there now, while nothing else goes on
+        start_method = "spawn"
+        job_or_bytes = pack(job)
+
+    with warnings.catch_warnings():
+        # Python warns about forking a process with threads. A kernel has some, but workers use
+        # none.
+        warnings.simplefilter("ignore", DeprecationWarning)
+        pool = ProcessPoolExecutor(
+            count,
+            mp_context=multiprocessing.get_context(start_method),
+            initializer=_initialize_pool_worker,
+            initargs=(job_or_bytes,),
+        )
+        pool.submit(int).result()  # A trivial task makes the pool start its processes now.
     return pool
 
 
@@ -91,33 +108,35 @@ def _kill(pool: Any) -> None:
         process.kill()
 
 
-def _begin(job: Job) -> None:
-    """In a new worker. An interrupt is for the one who waits for it, not for the workers."""
-    global _job
-    _job = job
+def _initialize_pool_worker(job: Job | bytes) -> None:
+    global _pool_job
+    if isinstance(job, bytes):
+        from labkit.explore.pickling import unpack
+
+        _pool_job = unpack(job)
+    else:
+        _pool_job = job
+
+    # Ctrl-C reaches the whole process group, but only the parent should handle it.
     if hasattr(signal, "pthread_sigmask"):
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
-    import gc
-
-    gc.freeze()
+    gc.freeze()  # Garbage collections need not scan the objects that were inherited or imported.
 
 
-def _begin_packed(packed: bytes) -> None:
-    from labkit.explore.pickling import unpack
-
-    _begin(unpack(packed))
-
-
-def _work(start: int, stop: int, seconds: float) -> Chunk:
-    assert _job is not None
-    return _job.work(start, stop, seconds)
+def _work_in_pool(start: int, stop: int, seconds: float) -> Chunk:
+    assert _pool_job is not None
+    return _pool_job.work(start, stop, seconds)
 
 
 # --- Dask
 
+# A Dask worker may have several threads, but a run redirects the output of the whole process.
+_dask_lock = threading.Lock()
+_dask_job_cache: dict[bytes, Job] = {}  # holds a worker's latest job, so that it is unpacked once
+
 
 @contextmanager
-def _dask(job: Job, scheduler: str) -> Iterator[tuple[int, Submit]]:
+def _dask_workers(job: Job, scheduler: str) -> Iterator[tuple[int, Submit]]:
     from labkit.explore.pickling import pack
 
     try:
@@ -125,34 +144,27 @@ def _dask(job: Job, scheduler: str) -> Iterator[tuple[int, Submit]]:
     except ImportError:
         raise LabkitError("a Dask cluster needs Dask: pip install distributed") from None
     try:
-        client = Client(scheduler, timeout=10, set_as_default=False)
+        client = Client(scheduler, timeout=DASK_CONNECT_TIMEOUT, set_as_default=False)
     except (OSError, ValueError, TimeoutError) as error:
         raise LabkitError(f"there is no Dask scheduler at {scheduler}: {error}") from error
+
     try:
         count = sum(client.nthreads().values())
         if not count:
             raise LabkitError(
                 f"the Dask scheduler at {scheduler} has no workers: start some with `dask worker`"
             )
-        packed = pack(job)
-        pool = client.get_executor(pure=False)
-        yield (
-            count,
-            lambda start, stop, seconds: pool.submit(_work_packed, packed, start, stop, seconds),
-        )
+        executor = client.get_executor(pure=False)
+        yield count, partial(executor.submit, _work_on_dask, pack(job))
     finally:
         client.close()
 
 
-_one_at_a_time = threading.Lock()  # a run redirects what it prints, and a Dask worker has threads
-_unpacked: dict[bytes, Job] = {}  # in a worker: the last job, so that it is unpacked once
-
-
-def _work_packed(packed: bytes, start: int, stop: int, seconds: float) -> Chunk:
+def _work_on_dask(packed_job: bytes, start: int, stop: int, seconds: float) -> Chunk:
     from labkit.explore.pickling import unpack
 
-    with _one_at_a_time:
-        if packed not in _unpacked:
-            _unpacked.clear()
-            _unpacked[packed] = unpack(packed)
-        return _unpacked[packed].work(start, stop, seconds)
+    with _dask_lock:
+        if packed_job not in _dask_job_cache:
+            _dask_job_cache.clear()
+            _dask_job_cache[packed_job] = unpack(packed_job)
+        return _dask_job_cache[packed_job].work(start, stop, seconds)
