@@ -83,8 +83,12 @@ class Client:
     It is not a peer of any node, and partitions do not affect it. It has at most one pending
     request, so use several clients for concurrent requests.
 
-    Attributes:
+    Args:
+        cluster: The cluster that it talks to.
         id: Its id, such as "c1".
+        prepare: The cluster's function that logs a request and returns the client's process.
+
+    Attributes:
         operations: Its requests so far, in order.
 
     Example:

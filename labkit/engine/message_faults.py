@@ -49,7 +49,10 @@ class PendingDelivery(NamedTuple):
 
 
 def in_flight(network: Network) -> list[PendingDelivery]:
-    """Return the messages in flight in sending order, except those queued at their receiver."""
+    """Return the messages in flight in a `network`, in sending order.
+
+    Messages that are queued at a paused or slow receiver do not count.
+    """
     arrival_callbacks = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
     located: list[tuple[Envelope, Entry | None, Link | None]] = []
     for heap_entry in network.loop.heap:
