@@ -1,6 +1,4 @@
-"""The tasks of the unit on Byzantine faults reject plausible mistakes for the true reason, and
-accept other code.
-"""
+"""The tasks on Byzantine faults reject plausible mistakes with the cause, and accept other code."""
 
 import nbformat
 import pytest
@@ -26,14 +24,14 @@ class Careful(Collector):
 """
 NEW = "msg.value not in self.orders"
 VALID = "self.verify(msg)"
-HIS = "msg.signer == 'general'"
-ALL = f"{NEW} and {VALID} and {HIS}"
+FROM_GENERAL = "msg.signer == 'general'"
+ALL_CHECKS = f"{NEW} and {VALID} and {FROM_GENERAL}"
 FORWARD = "self.send(self.other, msg)"
-RESIGN = "self.send(self.other, self.sign(msg))"
+SIGN_AGAIN = "self.send(self.other, self.sign(msg))"
 
 
 @pytest.mark.parametrize(
-    ("step", "code", "said"),
+    ("step", "code", "expected"),
     [
         (
             "be the traitor",
@@ -52,13 +50,17 @@ RESIGN = "self.send(self.other, self.sign(msg))"
         ),
         (
             "check the signature",
-            CAREFUL.format(f"{NEW} and {HIS}", FORWARD),
+            CAREFUL.format(f"{NEW} and {FROM_GENERAL}", FORWARD),
             "has a false signature",
         ),
-        ("check the signature", CAREFUL.format(f"{VALID} and {HIS}", FORWARD), "and only once?"),
-        ("check the signature", CAREFUL.format(ALL, ""), "Ann attacks and Bob retreats"),
-        ("check the signature", CAREFUL.format(ALL, RESIGN), "signature still on it"),
-        ("check the signature", CAREFUL.format(ALL, "self.broadcast(msg)"), "can no longer"),
+        (
+            "check the signature",
+            CAREFUL.format(f"{VALID} and {FROM_GENERAL}", FORWARD),
+            "and only once?",
+        ),
+        ("check the signature", CAREFUL.format(ALL_CHECKS, ""), "Ann attacks and Bob retreats"),
+        ("check the signature", CAREFUL.format(ALL_CHECKS, SIGN_AGAIN), "signature still on it"),
+        ("check the signature", CAREFUL.format(ALL_CHECKS, "self.broadcast(msg)"), "can no longer"),
         ("size a quorum", "def quorum(n, f): return n // 2 + 1", "need not share a correct node"),
         ("size a quorum", "def quorum(n, f): return (n + f) // 2 + 1", "only 2 can vote"),
         (
@@ -73,10 +75,10 @@ RESIGN = "self.send(self.other, self.sign(msg))"
         ),
     ],
 )
-def test_a_task_says_what_happened(step, code, said):
+def test_an_answer_gets_the_expected_feedback(step, code, expected):
     names = {"__name__": "__main__", "_ih": [code]}
     for cell in nbformat.read(SOLUTIONS / "27-byzantine-faults.ipynb", as_version=4).cells:
         if cell.id in ("liar", "generals", "signed"):
             exec(cell.source, names)
     exec(code, names)
-    assert said in check_step(find_step(step), names).text
+    assert expected in check_step(find_step(step), names).text

@@ -1,6 +1,4 @@
-"""The tasks of the units on load balancing and retry storms accept other correct answers, and
-explain wrong ones.
-"""
+"""The tasks on load balancing and retry storms accept other answers, and explain wrong ones."""
 
 import asyncio
 
@@ -17,6 +15,8 @@ from tests.harness.suites import COURSE
 def observed(
     widget=widgets.FloatSlider, passed=lambda change: change["new"], names="value", **options
 ):
+    """Make a `load_control` whose widget calls `set_load(passed(change))`."""
+
     def load_control(set_load):
         control = widget(
             **({"min": 0.1, "max": 1.2} | options if "options" not in options else options)
@@ -64,7 +64,7 @@ def test_another_correct_answer_passes(step, answer):
 
 
 @pytest.mark.parametrize(
-    ("step", "answer", "said"),
+    ("step", "answer", "expected"),
     [
         ("load control", lambda set_load: None, "Return the slider"),
         ("load control", lambda set_load: widgets.FloatSlider(), "set_load was not called"),
@@ -106,8 +106,8 @@ def test_another_correct_answer_passes(step, answer):
         ("shed load", lambda waiting, now: waiting[0], "Remove it"),
     ],
 )
-def test_a_wrong_answer_is_told_why(step, answer, said):
-    with pytest.raises(AssertionError, match=said):
+def test_a_wrong_answer_is_told_why(step, answer, expected):
+    with pytest.raises(AssertionError, match=expected):
         judge(step, answer)
 
 

@@ -13,7 +13,7 @@ def make_tag(key, p):
 def is_authentic(key, me, p):
     return {accepts}
 """
-ALL = "f'{p.sender}|{p.receiver}|{p.number}|{p.payload}'.encode()"
+ALL_FIELDS = "f'{p.sender}|{p.receiver}|{p.number}|{p.payload}'.encode()"
 CHECK = "p.receiver == me and p.tag == make_tag(key, p)"
 FRESH = """
 class Guarded(Authenticating):
@@ -26,7 +26,9 @@ class Guarded(Authenticating):
 
 
 def mac(
-    data: str = ALL, accepts: str = CHECK, tag: str = "hmac.new(key, {}, 'sha256').hexdigest()"
+    data: str = ALL_FIELDS,
+    accepts: str = CHECK,
+    tag: str = "hmac.new(key, {}, 'sha256').hexdigest()",
 ) -> tuple[str, str]:
     return "authenticate", MAC.format(tag=tag.format(data), accepts=accepts)
 
@@ -38,13 +40,13 @@ def fresh(
 
 
 @pytest.mark.parametrize(
-    ("answer", "said"),
+    ("answer", "expected"),
     [
         (mac(), "✓ The genuine packet"),
         (mac(tag="hashlib.blake2b({}, key=key).hexdigest()"), "✓ The genuine packet"),
         (mac("p.payload.encode()"), "changes the sender"),
         (mac("repr(p).encode()"), "rejects a genuine packet"),
-        (mac(ALL.replace("|", "")), "into packet 12"),
+        (mac(ALL_FIELDS.replace("|", "")), "into packet 12"),
         (mac(accepts="p.tag == make_tag(key, p)"), "to n3, unchanged"),
         (mac(accepts="p.receiver == me and make_tag(key, p).startswith(p.tag)"), "removes the tag"),
         (mac(tag="hashlib.sha256({}).hexdigest()"), "a key of her own"),
@@ -58,11 +60,11 @@ def fresh(
         (fresh("p.number", "all({} > one for one in seen)"), "It was overtaken"),
     ],
 )
-def test_an_answer_is_told_what_mallory_does_with_it(answer: tuple[str, str], said: str) -> None:
+def test_an_answer_gets_the_expected_feedback(answer: tuple[str, str], expected: str) -> None:
     step, code = answer
     names = {"__name__": "__main__", "_ih": [code]}
     for cell in nbformat.read(SOLUTIONS / "26-security.ipynb", as_version=4).cells:
         if cell.id in ("bank", "hmac", "mac", "authenticating"):
             exec(cell.source, names)
     exec(code, names)
-    assert said in check_step(find_step(step), names).html
+    assert expected in check_step(find_step(step), names).html

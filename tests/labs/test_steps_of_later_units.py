@@ -1,6 +1,4 @@
-"""The tasks of units 19, 20, 24 and 25 tell wrong answers the cause, and accept correct ones in
-other designs.
-"""
+"""The tasks of units 19, 20, 24 and 25 explain wrong answers, and accept other correct ones."""
 
 import nbformat
 import pytest
@@ -30,7 +28,8 @@ class Fenced(Fenced):
 def in_flight(cut, transfers):
     if any({} for t in transfers):
         return None
-    return {}(t.amount for t in transfers if t.sent <= cut[t.sender] and t.received > cut[t.receiver])
+    return {}(t.amount for t in transfers if t.sent <= cut[t.sender]
+              and t.received > cut[t.receiver])
 """),
     "closing time": ("20-everything-at-once", ("bank", "clearing", "closing"), """
 class Closing(Closing):
@@ -91,7 +90,7 @@ def verdict(step, gaps):
 
 
 @pytest.mark.parametrize(
-    ("step", "gaps", "said"),
+    ("step", "gaps", "expected"),
     [
         ("rush hour", ["cluster.run(1)"], "No link was changed"),
         ("rush hour", ["cluster.partition({'n5'})"], "Change only the latency"),
@@ -142,9 +141,9 @@ def verdict(step, gaps):
         ("a log without locks", ["[0]", "log"], "does not end with its own train"),
     ],
 )
-def test_a_wrong_answer_is_told_the_cause(step, gaps, said):
+def test_a_wrong_answer_is_told_the_cause(step, gaps, expected):
     card = verdict(step, gaps)
-    assert said.lower() in card.text.lower() and "✓" not in card.html
+    assert expected.lower() in card.text.lower() and "✓" not in card.html
 
 
 @pytest.mark.parametrize(

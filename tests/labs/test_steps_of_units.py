@@ -1,4 +1,4 @@
-"""What learners are told when a step of a unit goes wrong: the cause, in a sentence."""
+"""A wrong answer to a task of units 4 to 18 is told its cause, and the model answers hold up."""
 
 from itertools import combinations
 
@@ -12,6 +12,8 @@ from labkit.course.steps import check_step, find_step
 from tests.harness.suites import COURSE
 from tests.notebooks.executor import SOLUTIONS
 
+# Each of these tuples names a unit's notebook, and then the cells that a task needs. The strings
+# between them are wrong answers, or templates for them.
 AT_SEA = ("04-is-anybody-there", "coast", "beacon")
 LISTS = ("06-clocks-and-causes", "phone", "sharer")
 ISLAND = ("12-paxos", "island", "newest-class", "newest", "ask", "ask-propose")
@@ -210,7 +212,7 @@ HONEST = (
 
 
 @pytest.mark.parametrize(
-    ("notebook", "step", "code", "said"),
+    ("notebook", "step", "code", "expected"),
     [
         (
             AT_SEA,
@@ -311,8 +313,18 @@ HONEST = (
             SURE + "(await self.ask(3, Read()))[0]",
             "then Bob's phone shows gate",
         ),
-        (GATE, "ask enough", SURE + "max(await self.ask(4, Read()), key=lambda gate: gate.version)", "does not reply"),
-        (GATE, "write back", HONEST + "await self.ask(5, gate)\n        return gate", "does not reply"),
+        (
+            GATE,
+            "ask enough",
+            SURE + "max(await self.ask(4, Read()), key=lambda gate: gate.version)",
+            "does not reply",
+        ),
+        (
+            GATE,
+            "write back",
+            HONEST + "await self.ask(5, gate)\n        return gate",
+            "does not reply",
+        ),
         (
             GATE,
             "write back",
@@ -475,9 +487,9 @@ HONEST = (
         ),
     ],
 )
-def test_a_wrong_step_is_told_what_happened(notebook, step, code, said):
+def test_a_wrong_step_is_told_what_happened(notebook, step, code, expected):
     card = check_step(find_step(step), run_cells(notebook, code))
-    assert said in card.text
+    assert expected in card.text
     assert "✓" not in card.html
 
 
@@ -509,7 +521,7 @@ def test_the_patient_city_answers_a_read_of_an_older_key():
 
 
 def run_cells(notebook, code=""):
-    """Execute some cells of a unit, given as (stem, *cell ids), and then `code`. Return the globals."""
+    """Execute a unit's cells, given as (stem, *cell ids), and then `code`. Return the globals."""
     names = {"__name__": "__main__", "_ih": [code]}
     name, *cells = notebook
     (unit,) = (unit for unit in COURSE.units if unit.solved.stem == name)

@@ -23,34 +23,37 @@ from labkit.catalog import read_course
 REPOSITORY = Path(__file__).resolve().parents[2]
 SOLUTIONS = REPOSITORY / "solutions"
 SOLVED = [entry.solved for entry in read_course(REPOSITORY).entries]
-SECONDS_A_CELL = 180
+CELL_TIMEOUT = 180  # seconds
 
-# Representations of an output that are kept, and those of them that are the same from one machine
-# to the next.
+# The representations of an output that are kept.
 KEPT = ("text/plain", "text/html", "text/markdown", "text/latex", "image/svg+xml", "image/png")
+# The ones that are compared, because they are the same on every machine.
 COMPARED = ("text/plain", "text/html", "text/markdown", "text/latex", "image/svg+xml")
 
 QUOTED_ATTRIBUTES = r"""(?:[^>"']|"[^"]*"|'[^']*')*"""
 PLAYER = re.compile(
     rf"<(iframe|script)\b{QUOTED_ATTRIBUTES}>.*?</\1\s*>", re.DOTALL | re.IGNORECASE
 )
-# A replay is its style, its poster (a picture and a table) and, over it, its player. The poster is
-# what can be kept.
+# A replay consists of a style sheet, a poster (a picture and a table) and a player. The group
+# captures the poster, which is the only part that is kept.
 REPLAY = re.compile(
     r'<div class="labkit-replay".*?(<div class="labkit-poster">.*?</table>(?:</details>)?)'
     r"<p>[^<]*</p></div></div></div>",
     re.DOTALL,
 )
-FIGURE = re.compile(r'<img class="figure"[^>]*>')  # of a prediction
+FIGURE = re.compile(r'<img class="figure"[^>]*>')  # a figure inside a prediction's card
 ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
 
 
 def execute(path: Path, starts: int = 3) -> NotebookNode:
-    """Run every cell of the notebook from a clean kernel, in the notebook's own folder; returns it
-    with its outputs.
+    """Run a notebook in a clean kernel, in its own folder, and return it with its outputs.
 
-    In a solved notebook, predictions show their answers at once. starts: how often to try starting
-    the kernel, which occasionally never answers on a busy machine. A cell is never run twice.
+    In a solved notebook, predictions show their answers at once.
+
+    Args:
+        path: The notebook.
+        starts: How often to try starting the kernel, which occasionally never answers on a busy
+            machine. A cell is never run twice.
     """
     environment = {
         **os.environ,
@@ -61,7 +64,7 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
     notebook = nbformat.read(path, as_version=4)
     client = NotebookClient(
         notebook,
-        timeout=SECONDS_A_CELL,
+        timeout=CELL_TIMEOUT,
         kernel_name="python3",
         resources={"metadata": {"path": str(path.parent)}},
         record_timing=False,
@@ -69,7 +72,7 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
     with tempfile.TemporaryDirectory() as progress:
         environment["LABKIT_PROGRESS"] = progress
         try:
-            # the kernel's own, not the cells'
+            # This discards the kernel's own log. What cells write to stderr is still an output.
             return client.execute(env=environment, stderr=subprocess.DEVNULL)
         except RuntimeError:
             if client.code_cells_executed or starts == 1:
@@ -78,24 +81,14 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
 
 
 def tidy(notebook: NotebookNode) -> NotebookNode:
-    """Keep what a reader on the web can see and a diff can show: text and SVG. Players and widgets
-    go.
-    """
-    notebook.metadata = NotebookNode(
-        {
-            **{
-                key: value
-                for key, value in notebook.metadata.items()
-                if key not in {"widgets", "language_info"}
-            },
-            "kernelspec": {
-                "display_name": "Python 3 (ipykernel)",
-                "language": "python",
-                "name": "python3",
-            },
-            "language_info": {"name": "python"},
-        }
-    )
+    """Keep the outputs that can be read on the web and diffed. Remove players and widgets."""
+    notebook.metadata.pop("widgets", None)
+    notebook.metadata["kernelspec"] = {
+        "display_name": "Python 3 (ipykernel)",
+        "language": "python",
+        "name": "python3",
+    }
+    notebook.metadata["language_info"] = {"name": "python"}
     for cell in notebook.cells:
         cell.metadata.pop("execution", None)
         if cell.cell_type == "code":
@@ -108,35 +101,30 @@ def _tidy_outputs(outputs: list[NotebookNode]) -> Iterator[NotebookNode]:
         if "data" not in output:
             yield output
             continue
-        if any(
-            "widget-view" in kind for kind in output.data
-        ) or "labkit-fallback" in output.data.get("text/html", ""):
+        is_widget = any("widget-view" in kind for kind in output.data)
+        if is_widget or "labkit-fallback" in output.data.get("text/html", ""):
             continue
         output.metadata = NotebookNode()
         output.data = NotebookNode(
             {kind: output.data[kind] for kind in KEPT if kind in output.data}
         )
         if "text/html" in output.data:
-            output.data["text/html"] = REPLAY.sub(
-                r"\1</div>", PLAYER.sub("", output.data["text/html"])
-            )
+            html = PLAYER.sub("", output.data["text/html"])
+            output.data["text/html"] = REPLAY.sub(r"\1</div>", html)
         if output.data:
             yield output
 
 
 def complaints(notebook: NotebookNode) -> list[str]:
-    """What a learner would see that should not be there: text on stderr, or an error where none was
-    announced.
-    """
-    found = []
+    """List the outputs that a learner should not see: text on stderr, and unannounced errors."""
+    problems = []
     for cell, output in _outputs(notebook):
-        if output.output_type == "error" and "raises-exception" not in cell.metadata.get(
-            "tags", []
-        ):
-            found.append(f"cell {cell.id}: {output.ename}: {output.evalue}")
+        is_announced = "raises-exception" in cell.metadata.get("tags", [])
+        if output.output_type == "error" and not is_announced:
+            problems.append(f"cell {cell.id}: {output.ename}: {output.evalue}")
         if output.get("name") == "stderr":
-            found.append(f"cell {cell.id} wrote to stderr: {output.text}")
-    return found
+            problems.append(f"cell {cell.id} wrote to stderr: {output.text}")
+    return problems
 
 
 def _outputs(notebook: NotebookNode) -> Iterator[tuple[NotebookNode, NotebookNode]]:
@@ -146,9 +134,7 @@ def _outputs(notebook: NotebookNode) -> Iterator[tuple[NotebookNode, NotebookNod
 
 
 def differences(committed: NotebookNode, fresh: NotebookNode) -> str:
-    """A unified diff of the comparable outputs of two runs of a notebook, both tidied; empty if
-    they agree.
-    """
+    """Return a unified diff of two tidied runs of a notebook, or "" if their outputs agree."""
     lines = difflib.unified_diff(
         _comparable(committed), _comparable(fresh), "committed", "executed anew", lineterm="", n=1
     )
@@ -168,7 +154,7 @@ def _comparable(notebook: NotebookNode) -> list[str]:
 
 
 def _joined_streams(outputs: list[NotebookNode]) -> Iterator[NotebookNode]:
-    """Two prints may come as one output or as two: that depends on the moment, not on the program."""
+    """Merge consecutive prints, because timing decides whether they come as one output or two."""
     previous = None
     for output in outputs:
         if (
@@ -201,16 +187,14 @@ def _text(output: NotebookNode) -> str:
 
 
 def _drawn_by_matplotlib(data: NotebookNode) -> bool:
-    """Its pictures differ in the last digit from one version or machine to the next: only their
-    presence counts.
-    """
+    """Recognize a figure, which differs slightly between machines and so is not compared."""
     return "image/png" in data or "matplotlib" in data.get("image/svg+xml", "")
 
 
 def main(arguments: list[str]) -> int:
-    """Execute the notebooks named, or all solved ones, and write them; with --check only compare.
+    """Execute the named notebooks, or all solved ones, and return the exit status.
 
-    The exit status.
+    The notebooks are written with their new outputs. With --check they are only compared.
     """
     check = "--check" in arguments
     paths = [Path(name) for name in arguments if name != "--check"] or SOLVED
@@ -225,7 +209,8 @@ def main(arguments: list[str]) -> int:
             continue
         problems = complaints(fresh)
         if check:
-            problems += filter(None, [differences(nbformat.read(path, as_version=4), fresh)])
+            if difference := differences(nbformat.read(path, as_version=4), fresh):
+                problems.append(difference)
         elif not problems:
             nbformat.write(fresh, path)
         print("\n".join(problems) or ("as committed" if check else "written"))

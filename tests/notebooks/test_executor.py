@@ -23,7 +23,7 @@ def notebook(*sources: str) -> NotebookNode:
     return nbformat.v4.new_notebook(cells=cells)
 
 
-def written(tmp_path: Path, *sources: str) -> Path:
+def write_notebook(tmp_path: Path, *sources: str) -> Path:
     path = tmp_path / "sample.ipynb"
     nbformat.write(notebook(*sources), path)
     return path
@@ -31,7 +31,7 @@ def written(tmp_path: Path, *sources: str) -> Path:
 
 @pytest.mark.notebook
 def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Path) -> None:
-    path = written(
+    path = write_notebook(
         tmp_path,
         "print('hello')",
         f"from IPython.display import HTML; HTML({POSTER.format(player=PLAYER + PLAYER)!r})",
@@ -48,7 +48,7 @@ def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Pa
     assert main(["--check", str(path)]) == 0
 
 
-def test_of_a_replay_its_poster_stays() -> None:
+def test_only_the_poster_of_a_replay_is_kept() -> None:
     cluster = Cluster(Node, 3, seed=1)
     cluster.run(1.0)
     sample = notebook("replay")
@@ -65,7 +65,7 @@ def test_of_a_replay_its_poster_stays() -> None:
 def test_check_finds_an_output_that_is_no_longer_printed(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    path = written(tmp_path, "print(6 * 7)")
+    path = write_notebook(tmp_path, "print(6 * 7)")
     assert main([str(path)]) == 0
     path.write_text(path.read_text().replace("42\\n", "41\\n"))
     assert main(["--check", str(path)]) == 1
@@ -75,7 +75,7 @@ def test_check_finds_an_output_that_is_no_longer_printed(
 
 @pytest.mark.notebook
 def test_a_notebook_that_fails_is_left_as_it_was(tmp_path: Path) -> None:
-    path = written(tmp_path, "1 / 0")
+    path = write_notebook(tmp_path, "1 / 0")
     before = path.read_text()
     assert main([str(path)]) == 1
     assert path.read_text() == before

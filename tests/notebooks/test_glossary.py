@@ -1,4 +1,4 @@
-"""The glossary: each term once, in order, in English and Chinese; and what links to it arrives."""
+"""The glossary has each term once, in order, in English and Chinese, and links to it resolve."""
 
 import re
 from pathlib import Path
@@ -36,19 +36,19 @@ def entries() -> list[Entry]:
         for line in GLOSSARY.read_text(encoding="utf-8").splitlines()
         if line.startswith("| <a")
     ]
-    found = [ROW.fullmatch(row) for row in rows]
-    assert all(found), [row for row, match in zip(rows, found, strict=True) if not match]
-    return [Entry(*match.groups()) for match in found if match]
+    matches = [ROW.fullmatch(row) for row in rows]
+    assert all(matches), [row for row, match in zip(rows, matches, strict=True) if not match]
+    return [Entry(*match.groups()) for match in matches if match]
 
 
-def test_each_term_stands_once_and_in_order() -> None:
+def test_terms_are_unique_and_sorted() -> None:
     terms = [entry.term.casefold() for entry in entries()]
     assert len(terms) >= 120
     assert terms == sorted(set(terms))
     assert len({entry.anchor for entry in entries()}) == len(terms)
 
 
-def test_an_anchor_is_its_term() -> None:
+def test_each_anchor_is_derived_from_its_term() -> None:
     for entry in entries():
         assert entry.anchor == re.sub(
             r"[^a-z0-9]+", "-", entry.term.casefold().replace("'", "")
@@ -69,7 +69,7 @@ def test_each_term_has_one_sentence_in_each_language() -> None:
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: f"{path.parent.name}/{path.stem}")
-def test_every_link_to_the_glossary_arrives(path: Path) -> None:
+def test_every_link_to_the_glossary_resolves(path: Path) -> None:
     anchors = {entry.anchor for entry in entries()}
     text = "\n".join(
         cell.source

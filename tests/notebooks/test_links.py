@@ -1,4 +1,4 @@
-"""What a notebook links to is there."""
+"""Every file that a notebook links to exists."""
 
 import re
 from pathlib import Path
@@ -18,7 +18,7 @@ LINK = re.compile(r"\]\((?!https?:|mailto:|#)([^()\s#]+)(?:#[^()\s]*)?\)")
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: str(path.relative_to(REPOSITORY)))
-def test_every_link_to_a_file_arrives(path: Path) -> None:
+def test_every_linked_file_exists(path: Path) -> None:
     text = "\n".join(
         cell.source
         for cell in nbformat.read(path, as_version=4).cells

@@ -42,7 +42,7 @@ def test_a_notebook_is_valid_and_every_cell_has_an_id_of_its_own(path: Path) -> 
 
 
 @every_notebook
-def test_a_notebook_names_no_path_of_one_machine(path: Path) -> None:
+def test_a_notebook_contains_no_absolute_path(path: Path) -> None:
     for cell in read(path).cells:
         outputs = str(cell.get("outputs", ""))
         assert not ABSOLUTE_PATH.search(cell.source + outputs), f"cell {cell.id}"
@@ -68,7 +68,7 @@ def test_a_notebook_holds_no_players_no_widgets_and_no_timings(path: Path) -> No
 @pytest.mark.parametrize(
     "path", WITHOUT_OUTPUTS, ids=lambda path: str(path.relative_to(REPOSITORY))
 )
-def test_what_learners_get_has_no_outputs(path: Path) -> None:
+def test_the_learners_copies_have_no_outputs(path: Path) -> None:
     for cell in read(path).cells:
         if cell.cell_type == "code":
             assert (cell.outputs, cell.execution_count) == ([], None), f"cell {cell.id}"

@@ -1,6 +1,4 @@
-"""Every solved notebook runs from top to bottom and prints what is committed; the learner's copy
-runs, too.
-"""
+"""Solved notebooks run and print what is committed, and the learners' copies run without error."""
 
 from pathlib import Path
 
@@ -15,7 +13,7 @@ QUICK = ("01-welcome", "rpc")  # these run in `make test`
 LEARNERS = [unit.notebook for unit in read_course(REPOSITORY).units]
 
 
-def each(paths: list[Path]) -> list[object]:
+def as_parameters(paths: list[Path]) -> list[object]:
     return [
         pytest.param(path, id=path.stem, marks=() if path.stem in QUICK else pytest.mark.slow)
         for path in paths
@@ -23,7 +21,7 @@ def each(paths: list[Path]) -> list[object]:
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", each(SOLVED))
+@pytest.mark.parametrize("path", as_parameters(SOLVED))
 def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
     fresh = tidy(execute(path))
     assert not complaints(fresh)
@@ -34,7 +32,7 @@ def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", each(LEARNERS))
+@pytest.mark.parametrize("path", as_parameters(LEARNERS))
 def test_run_all_in_a_learners_copy_gives_no_error(path: Path) -> None:
     assert not complaints(execute(path))
 
