@@ -1,4 +1,7 @@
-"""The animations of the unit "Welcome". Each is named after the cell that shows it."""
+"""The animations of the unit "Welcome".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ class Villager(Node):
 
 
 def rumour(loss: float, seed: int = 1) -> Replay:
-    """Five villagers spread a rumour over a network that loses a message with probability `loss`."""
+    """Five villagers spread a rumour. Each message is lost with probability `loss`."""
     village = Cluster(Villager, size=5, seed=seed)
     village.link(loss=loss)
     village.run(until=lambda village: not village.loop.heap and village.started, limit=1.0)
@@ -42,18 +45,23 @@ def rumour(loss: float, seed: int = 1) -> Replay:
     def lost(step: Step) -> str | None:
         state = village.trace.at(step.time).state
         missed = [flight.receiver for flight in step.sent if not state[flight.receiver]["heard"]]
-        messages = "message to {} is" if len(missed) == 1 else "messages to {} are"
-        return f"{step.node}'s {messages.format(join_names(missed))} lost." if missed else None
+        if not missed:
+            return None
+        if len(missed) == 1:
+            return f"{step.node}'s message to {missed[0]} is lost."
+        return f"{step.node}'s messages to {join_names(missed)} are lost."
 
-    return Replay(village, layout="minimal", start=0.095, **_story({"drop": lost}))
+    return Replay(village, layout="minimal", start=0.095, **_view_options({"drop": lost}))
 
 
 def village(cluster: Cluster) -> None:
-    """The live view of a village, in which the learner injects faults."""
-    cluster.view(**_story({"drop": "{sender}'s message does not reach {receiver}."}))
+    """Show the live view of a village, in which the learner injects faults."""
+    cluster.view(**_view_options({"drop": "{sender}'s message does not reach {receiver}."}))
 
 
-def _story(losses: dict[str, Any]) -> dict[str, Any]:
+def _view_options(loss_captions: dict[str, Any]) -> dict[str, Any]:
+    """Return the options that the replay and the live view have in common."""
+
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return ("heard", "green") if state.get("heard") else ("not heard", None)
 
@@ -62,7 +70,7 @@ def _story(losses: dict[str, Any]) -> dict[str, Any]:
             return f"{step.node} hears the rumour from {step.sender} and passes it on."
         return f"{step.node} tells everyone the rumour."
 
-    says = {"heard": hears} | losses
+    says = {"heard": hears} | loss_captions
     return {
         "title": "Will everyone hear the rumour?",
         "watch": watch,
@@ -78,13 +86,11 @@ def _outcome(village: Cluster) -> tuple[str, str]:
     losses = f"Messages lost: {len(drops)} of {len(list(village.trace.select('send')))}."
     if not missed:
         return "Everyone has heard the rumour.", losses
-    if (
-        len(missed) == 1
-        and missed[0] in state
-        and not any(village.trace.select("deliver", node=missed[0]))
-    ):
-        return f"{missed[0]} never hears the rumour.", f"No message reached it. {losses}"
-    return (
-        f"{join_names(missed)} {'does' if len(missed) == 1 else 'do'} not know the rumour.",
-        losses,
-    )
+    if len(missed) > 1:
+        return f"{join_names(missed)} do not know the rumour.", losses
+
+    (villager,) = missed
+    is_running = villager in state
+    if is_running and not any(village.trace.select("deliver", node=villager)):
+        return f"{villager} never hears the rumour.", f"No message reached it. {losses}"
+    return f"{villager} does not know the rumour.", losses

@@ -1,4 +1,7 @@
-"""Checks for the tasks of the unit "Welcome": retransmitting a rumour, and waiting with a timeout."""
+"""Checks for the tasks of the unit "Welcome".
+
+The tasks: retransmitting a rumour, and waiting with a timeout.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 
-LONG = 3600.0  # seconds: longer than any reasonable timeout
+ONE_HOUR = 3600.0  # seconds: longer than any reasonable timeout
 
 
 def spread(cluster: Cluster) -> None:
@@ -23,7 +26,7 @@ everybody_hears = Rule(
 
 
 @everybody_hears.on_change("heard")
-def _untold(past: Past, step: Step) -> Finding | None:
+def _heard_without_message(past: Past, step: Step) -> Finding | None:
     if step.after["heard"] and step.node != "n1" and not past.received(step.node):
         return Finding(
             f"{step.node} knows the rumour without having received it",
@@ -35,62 +38,73 @@ def _untold(past: Past, step: Step) -> Finding | None:
 
 @everybody_hears.on_end
 def _never_heard(past: Past) -> Finding | None:
-    left = [node for node in past.nodes if not past.state[node]["heard"]]
+    missed = [node for node in past.nodes if not past.state[node]["heard"]]
+    if not missed:
+        return None
     hint = "Messages get lost, so a node that knows the rumour must keep repeating it"
-    return Finding(f"{' and '.join(left)} never heard the rumour", left, hint) if left else None
+    return Finding(f"{' and '.join(missed)} never heard the rumour", missed, hint)
 
 
-def spoken(trace: Trace) -> str:
+def report_spread(trace: Trace) -> str:
     """Report how long the rumour took to spread, and how many messages were sent."""
     past = Past.of(trace)
-    times = [step.time for step in past.steps() if step.changed.get("heard")]
-    sent = [message.time for message in past.sent()]
-    said = (
-        f"All five heard the rumour within {times[-1]:.1f} s. They sent {len(sent):,} messages in "
-        "five seconds"
+    heard_at = [step.time for step in past.steps() if step.changed.get("heard")]
+    sent_at = [message.time for message in past.sent()]
+    summary = (
+        f"All five heard the rumour within {heard_at[-1]:.1f} s. They sent {len(sent_at):,} "
+        "messages in five seconds"
     )
-    if sent[-1] < trace.now - 1:
-        return f"{said}, and then stopped. How did they know that everyone had heard it?"
-    return f"{said}, and they are still retransmitting. How could they know when to stop?"
+    if sent_at[-1] < trace.now - 1:
+        return f"{summary}, and then stopped. How did they know that everyone had heard it?"
+    return f"{summary}, and they are still retransmitting. How could they know when to stop?"
 
 
-def patience(find: Callable[[str], Any]) -> str:
-    """Check that Ada gives up on Bob if he has crashed, and show that a slow Bob looks the same to
-    her.
-    """
+def _ada_beliefs(
+    find: Callable[[str], Any], inject_fault: Callable[[Cluster], Any], seconds: float = ONE_HOUR
+) -> list[tuple[float, str]]:
+    """Run Ada and Bob, and return each value of Ada's `thinks` with the time when it was set."""
+    cluster = Cluster(nodes={"ada": find("Ada"), "bob": find("Bob")}, seed=1)
+    inject_fault(cluster)
+    cluster.run(seconds)
 
-    def ada(trouble: Callable[[Cluster], Any], seconds: float = LONG) -> list[tuple[float, str]]:
-        cluster = Cluster(nodes={"ada": find("Ada"), "bob": find("Bob")}, seed=1)
-        trouble(cluster)
-        cluster.run(seconds)
-        error = next(cluster.trace.select("error"), None)
-        assert error is None, f"Ada stopped with an error: {error and error.data['error']}"
-        states = cluster.trace.select("state", node="ada")
-        return [(event.time, event.data["thinks"]) for event in states if "thinks" in event.data]
+    errors = list(cluster.trace.select("error"))
+    assert not errors, f"Ada stopped with an error: {errors[0].data['error']}"
+    states = cluster.trace.select("state", node="ada")
+    return [(event.time, event.data["thinks"]) for event in states if "thinks" in event.data]
 
-    well = ada(lambda cluster: None)
-    assert not well or well[-1][1] != "dead" or "alive" not in dict(well).values(), (
-        'Bob replied, and Ada thought "alive". Then her timeout expired, and she changed that to "dead". Check '
-        "self.thinks before you change it"
+
+def check_timeout(find: Callable[[str], Any]) -> str:
+    """Check that Ada gives up on a crashed Bob, and show that a slow Bob looks the same to her."""
+    beliefs = [belief for _, belief in _ada_beliefs(find, lambda cluster: None)]
+    final_belief = beliefs[-1] if beliefs else "nothing"
+    assert not (final_belief == "dead" and "alive" in beliefs), (
+        'Bob replied, and Ada thought "alive". Then her timeout expired, and she changed that to '
+        '"dead". Check self.thinks before you change it'
     )
-    assert well and well[-1][1] == "alive", (
-        f"Bob is running and has replied, but in the end Ada thinks {well[-1][1] if well else 'nothing'!r}. When his "
+    assert final_belief == "alive", (
+        f"Bob is running and has replied, but in the end Ada thinks {final_belief!r}. When his "
         'Answer arrives, set self.thinks to "alive"'
     )
-    dead = [time for time, thinks in ada(lambda cluster: cluster.crash("bob")) if thinks == "dead"]
-    assert dead, (
+
+    after_crash = _ada_beliefs(find, lambda cluster: cluster.crash("bob"))
+    gave_up_at = [time for time, belief in after_crash if belief == "dead"]
+    assert gave_up_at, (
         'An hour after Bob crashed, Ada is still waiting. Set self.thinks to "dead" after a timeout'
     )
-    slow = ada(lambda cluster: cluster.slow("bob", dead[0] * 1.02), dead[0] * 3 + 1)
-    answered = next((time for time, thinks in slow if thinks == "alive"), None)
-    came = (
-        f"his reply arrived after {answered:.2f} s"
-        if answered
-        else "his reply was still on its way"
+    timeout = gave_up_at[0]
+
+    # Bob is made just slow enough to miss the timeout.
+    with_slow_bob = _ada_beliefs(
+        find, lambda cluster: cluster.slow("bob", timeout * 1.02), seconds=timeout * 3 + 1
     )
+    answered_at = [time for time, belief in with_slow_bob if belief == "alive"]
+    if answered_at:
+        reply = f"his reply arrived after {answered_at[0]:.2f} s"
+    else:
+        reply = "his reply was still on its way"
     return (
-        f"Ada gives up on Bob after {dead[0]:g} s. In a second run, Bob was only slow, and "
-        f"{came}. Until her timeout expired, the two runs looked identical to Ada. Would a longer "
+        f"Ada gives up on Bob after {timeout:g} s. In a second run, Bob was only slow, and "
+        f"{reply}. Until her timeout expired, the two runs looked identical to Ada. Would a longer "
         "timeout help?"
     )
 
@@ -99,9 +113,15 @@ STEPS = (
     StepCheck(
         "rumour",
         ("Chatterbox",),
-        Part("rumour", "Every node hears the rumour", 1, spread, (everybody_hears,)),
-        spoken,
+        Part(
+            "rumour",
+            "Every node hears the rumour",
+            points=1,
+            drive=spread,
+            properties=(everybody_hears,),
+        ),
+        report_spread,
         seeds=range(1, 13),
     ),
-    StepCheck("patience", ("Ada",), patience),
+    StepCheck("patience", ("Ada",), check_timeout),
 )

@@ -1,5 +1,6 @@
-"""The animations of the unit "Ask, and maybe get an answer". Each is named after the cell that
-shows it.
+"""The animations of the unit "Ask, and maybe get an answer".
+
+Each is named after the cell that shows it.
 """
 
 from __future__ import annotations
@@ -16,15 +17,19 @@ from labkit.view.director import Label, Step
 def cups(cluster: Cluster) -> Replay:
     """A lost reply and a lost request, which look the same to the client."""
     drops = list(cluster.trace.select("drop"))
+    # A lost reply to Ann, followed by a lost request to the shop.
     pairs = [
-        (one, other) for one, other in pairwise(drops) if (one.node, other.node) == ("ann", "shop")
+        (first, second)
+        for first, second in pairwise(drops)
+        if first.node == "ann" and second.node == "shop"
     ]
     period: dict[str, Any] = {}
     if pairs:
-        reply, request = next(
-            (pair for pair in pairs if pair[1].time - pair[0].time < 0.1), pairs[0]
-        )
-        period = {"start": _ordered_before(cluster, reply.time), "end": request.time + 0.02}
+        # Two losses in quick succession make a shorter animation.
+        close_pairs = [(first, second) for first, second in pairs if second.time - first.time < 0.1]
+        reply, request = (close_pairs or pairs)[0]
+        period = {"start": _last_order_before(cluster, reply.time), "end": request.time + 0.02}
+
     says = {
         "paid": "The shop charges Ann for order {number}.",
         "cups": "Ann receives order {number}.",
@@ -42,43 +47,41 @@ def cups(cluster: Cluster) -> Replay:
 
 def crash(cluster: Cluster) -> Replay:
     """The shop crashes between a request and its retry."""
-    crashed = next(cluster.trace.select("crash")).time
-    number = cluster.trace.message(next(cluster.trace.select("drop", node="ann"))).number
+    crash_time = next(cluster.trace.select("crash")).time
+    lost_reply = next(cluster.trace.select("drop", node="ann"))
+    number = cluster.trace.message(lost_reply).number
 
     def order(step: Step) -> str | None:
         if step.message["number"] != number:
             return None
         if "paid" not in step.changed:
             return f"The shop recognizes order {number} and does not charge for it."
-        return f"The shop charges Ann for order {number}{' again' * (step.time > crashed)}."
+        again = " again" if step.time > crash_time else ""
+        return f"The shop charges Ann for order {number}{again}."
 
-    end = next(
-        (one.time for one in cluster.trace.select("deliver", node="shop") if one.time > crashed),
-        cluster.now,
-    )
+    arrivals = cluster.trace.select("deliver", node="shop")
+    end = min((event.time for event in arrivals if event.time > crash_time), default=cluster.now)
     return Replay(
         cluster,
         title="Does the shop remember an order after a crash?",
         watch=_watch,
         outcome=_outcome,
         says={"Order": order, "drop": _lost},
-        start=_ordered_before(cluster, crashed),
+        start=_last_order_before(cluster, crash_time),
         end=end,
     )
 
 
-def _ordered_before(cluster: Cluster, time: float) -> float:
+def _last_order_before(cluster: Cluster, time: float) -> float:
     return max(
         event.time for event in cluster.trace.select("send", node="ann") if event.time < time
     )
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return (
-        (f"paid: {state.get('paid', 0)}", "amber")
-        if node == "shop"
-        else (f"cups: {state.get('cups', 0)}", "green")
-    )
+    if node == "shop":
+        return f"paid: {state.get('paid', 0)}", "amber"
+    return f"cups: {state.get('cups', 0)}", "green"
 
 
 def _lost(step: Step) -> str | None:

@@ -1,4 +1,7 @@
-"""Checks for the tasks of the unit "Ask, and maybe get an answer": retries, and deduplication."""
+"""Checks for the tasks of the unit "Ask, and maybe get an answer".
+
+The tasks: retries, and deduplication.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +11,8 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, StepCheck
 
-# the length of a run in seconds, and the number of coffees that Ann orders
-YEAR = 60.0
-ORDERS = 100
+YEAR = 60.0  # the length of a run, in seconds
+ORDERS = 100  # the number of coffees that Ann orders
 
 
 def year(cluster: Cluster) -> None:
@@ -19,12 +21,17 @@ def year(cluster: Cluster) -> None:
     cluster.run(YEAR)
 
 
-def totals(past: Past) -> tuple[int, int, Counter[Any]]:
-    """The cups that Ann has counted, the coffees that she has paid for, and how often each order
-    reached the shop.
-    """
-    orders = Counter(order["number"] for order in past.received("shop"))
-    return past.state["ann"]["cups"] or 0, past.state["shop"]["paid"] or 0, orders
+def _cups(past: Past) -> int:
+    return past.state["ann"]["cups"] or 0
+
+
+def _paid(past: Past) -> int:
+    return past.state["shop"]["paid"] or 0
+
+
+def _arrivals(past: Past) -> Counter[Any]:
+    """Count how often each order number has reached the shop."""
+    return Counter(order["number"] for order in past.received("shop"))
 
 
 every_cup = Rule(
@@ -34,29 +41,35 @@ every_cup = Rule(
 
 @every_cup.on_end
 def _wrong_cups(past: Past) -> Finding | None:
-    cups = totals(past)[0]
-    asked = Counter(order["number"] for order in past.sent("ann"))
-    if len(asked) > ORDERS:
+    cups = _cups(past)
+    attempts = Counter(order["number"] for order in past.sent("ann"))
+    if len(attempts) > ORDERS:
         text = (
-            f"Ann sent {len(asked)} different orders to get {cups} coffees, so the shop cannot "
+            f"Ann sent {len(attempts)} different orders to get {cups} coffees, so the shop cannot "
             "recognize a retry"
         )
         return Finding(
-            text, ["ann"], "When Ann retries, she must keep the order number", "renumbered"
+            text,
+            ["ann"],
+            hint="When Ann retries, she must keep the order number",
+            diagnosis="renumbered",
         )
-    if cups < ORDERS and len(asked) < ORDERS and asked[max(asked, default=0)] < 2:
+    last_order_was_retried = attempts[max(attempts, default=0)] > 1
+    if cups < ORDERS and len(attempts) < ORDERS and not last_order_was_retried:
         text = f"Ann got {cups} coffees, and then waited forever for the next one"
-        return Finding(text, ["ann"], "Give `call` a timeout", "no-timeout")
+        return Finding(text, ["ann"], hint="Give `call` a timeout", diagnosis="no-timeout")
     if cups < ORDERS:
         return Finding(
             f"Ann got {cups} of {ORDERS} coffees",
             ["ann"],
-            "Retry until a reply arrives",
-            "gives-up",
+            hint="Retry until a reply arrives",
+            diagnosis="gives-up",
         )
     if cups > ORDERS:
         text = f"Ann ordered {ORDERS} coffees and counted {cups} cups"
-        return Finding(text, ["ann"], "Count a cup only when the reply arrives", "miscounted")
+        return Finding(
+            text, ["ann"], hint="Count a cup only when the reply arrives", diagnosis="miscounted"
+        )
     return None
 
 
@@ -67,70 +80,85 @@ paid_once = Rule(
 
 @paid_once.on_end
 def _wrong_bill(past: Past) -> Finding | None:
-    cups, paid, orders = totals(past)
-    again = next((number for number, times in orders.items() if times > 1), None)
+    cups = _cups(past)
+    paid = _paid(past)
+    arrivals = _arrivals(past)
+    duplicates = [number for number, count in arrivals.items() if count > 1]
+
     bill = f"Ann got {cups} coffees and paid for {paid}"
-    if cups < ORDERS and again is not None:
+    if cups < ORDERS and duplicates:
         text = (
             f"Ann got {cups} coffees and is still waiting for the next one. Her retries get no "
             "reply"
         )
         hint = "Ann retries when a reply is lost. Don't charge her again, but do resend the reply"
-        return Finding(text, ["shop"], hint, "retry-ignored")
-    if paid > ORDERS and again is not None:
-        text = f"{bill}. Order {again} arrived {orders[again]} times"
-        return Finding(text, ["shop"], "Record which orders have been charged", "charged-twice")
+        return Finding(text, ["shop"], hint=hint, diagnosis="retry-ignored")
+    if paid > ORDERS and duplicates:
+        text = f"{bill}. Order {duplicates[0]} arrived {arrivals[duplicates[0]]} times"
+        return Finding(
+            text, ["shop"], hint="Record which orders have been charged", diagnosis="charged-twice"
+        )
     if paid < min(cups, ORDERS):
         return Finding(
-            bill, ["shop"], "Does the shop mistake a new order for a retry?", "not-charged"
+            bill,
+            ["shop"],
+            hint="Does the shop mistake a new order for a retry?",
+            diagnosis="not-charged",
         )
-    return Finding(bill, ["shop"]) if cups < ORDERS or paid > ORDERS else None
+    if cups < ORDERS or paid > ORDERS:
+        return Finding(bill, ["shop"])
+    return None
 
 
-def retried(trace: Trace) -> str:
-    """Report what the retries cost Ann."""
+def report_retries(trace: Trace) -> str:
+    """Report what the retries cost Ann, and bookmark the order that was executed most often."""
     past = Past.of(trace)
-    _, paid, orders = totals(past)
-    said, (number, times) = (
-        f"Ann got all {ORDERS} coffees and paid for {paid}.",
-        orders.most_common(1)[0],
-    )
-    if times < 2:
-        return said
-    first = next(
+    summary = f"Ann got all {ORDERS} coffees and paid for {_paid(past)}."
+    number, executions = _arrivals(past).most_common(1)[0]
+    if executions < 2:
+        return summary
+
+    first_execution = next(
         step for step in past.steps("shop") if step.message and step.message["number"] == number
     )
-    trace.mark(first.first, f"order {number}")
-    lost = sum(
-        coffee.dropped == "loss" for coffee in past.sent("shop") if coffee["number"] == number
+    trace.mark(first_execution.first, f"order {number}")
+
+    replies = [coffee for coffee in past.sent("shop") if coffee["number"] == number]
+    lost = sum(reply.dropped == "loss" for reply in replies)
+    if lost != executions - 1:
+        reason = ""
+    elif lost == 1:
+        reason = ", because the first reply was lost"
+    else:
+        reason = f", because the first {lost} replies were lost"
+    return f"{summary} Order {number} was executed {executions} times{reason}."
+
+
+def report_bill(trace: Trace) -> str:
+    past = Past.of(trace)
+    return (
+        f"Ann got {_cups(past)} coffees and paid for {_paid(past)}: "
+        "each order was executed exactly once."
     )
-    why = ", because the first reply was lost" if lost == times - 1 == 1 else ""
-    why = f", because the first {lost} replies were lost" if lost == times - 1 > 1 else why
-    return f"{said} Order {number} was executed {times} times{why}."
-
-
-def settled(trace: Trace) -> str:
-    cups, paid, _ = totals(Past.of(trace))
-    return f"Ann got {cups} coffees and paid for {paid}: each order was executed exactly once."
 
 
 RETRY = Part(
     "retry",
     "Ann retries until the coffee arrives",
-    1,
-    year,
-    (every_cup,),
+    points=1,
+    drive=year,
+    properties=(every_cup,),
     roles={"shop": "Shop", "ann": "Stubborn"},
 )
 ONCE = Part(
     "once",
     "Ann pays for each coffee once",
-    1,
-    year,
-    (paid_once,),
+    points=1,
+    drive=year,
+    properties=(paid_once,),
     roles={"shop": "Careful", "ann": "Stubborn"},
 )
 STEPS = (
-    StepCheck("retry", ("Stubborn",), RETRY, retried),
-    StepCheck("once", ("Careful",), ONCE, settled),
+    StepCheck("retry", ("Stubborn",), RETRY, report_retries),
+    StepCheck("once", ("Careful",), ONCE, report_bill),
 )

@@ -1,5 +1,6 @@
-"""Checks for the tasks of the unit "The same over real sockets": reading frames, and a FIFO
-channel.
+"""Checks for the tasks of the unit "The same over real sockets".
+
+The tasks: reading frames, and a FIFO channel.
 """
 
 from __future__ import annotations
@@ -15,22 +16,27 @@ from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 
 ORDERS = ["coffee", "tea", {"cake": 2}]
 WORDS = ["I am", "not", "angry"]
+# How the stream is split: the size of a piece in bytes, and how to say that to the learner.
+PIECE_SIZES = {1000: "in one piece", 7: "in pieces of 7 bytes", 1: "byte by byte"}
 
 
-def arriving(
-    read: Callable[[Any], Coroutine[Any, Any, Any]], stream: bytes, size: int
+def _decode_in_pieces(
+    read_frame: Callable[[Any], Coroutine[Any, Any, Any]], stream: bytes, size: int
 ) -> list[Any]:
-    """The messages that `read` decodes from a stream that arrives in pieces of `size` bytes."""
+    """Return what `read_frame` decodes from a stream that arrives in pieces of `size` bytes.
+
+    The coroutine is driven by hand, and gets the next piece only when it has to wait.
+    """
     reader = asyncio.StreamReader()
     pieces = [stream[start : start + size] for start in range(0, len(stream), size)]
-    found = []
+    messages = []
     for _ in ORDERS:
-        reading = read(reader)
+        reading = read_frame(reader)
         while True:
             try:
                 reading.send(None)  # runs until it needs more bytes
             except StopIteration as done:
-                found.append(done.value)
+                messages.append(done.value)
                 break
             if not pieces:
                 reading.close()
@@ -39,33 +45,30 @@ def arriving(
                     "bytes"
                 )
             reader.feed_data(pieces.pop(0))
-    return found
+    return messages
 
 
-def frames(find: Callable[[str], Any]) -> str:
+def check_frames(find: Callable[[str], Any]) -> str:
     """Check that `read_frame` decodes the messages, however the network splits the stream."""
     bodies = [json.dumps(order).encode() for order in ORDERS]
     stream = b"".join(struct.pack(">I", len(body)) + body for body in bodies)
-    for size, cut in ((1000, "in one piece"), (7, "in pieces of 7 bytes"), (1, "byte by byte")):
+    for size, manner in PIECE_SIZES.items():
         try:
-            found = arriving(find("read_frame"), stream, size)
+            decoded = _decode_in_pieces(find("read_frame"), stream, size)
         except (struct.error, json.JSONDecodeError, UnicodeDecodeError) as error:
             raise AssertionError(
-                f"The stream arrived {cut}, and your function could not decode it "
+                f"The stream arrived {manner}, and your function could not decode it "
                 f"({type(error).__name__}). Does it read exactly one frame? `reader.read(n)` may "
                 "return fewer bytes than `reader.readexactly(n)`"
             ) from None
         except TypeError as error:
-            waits = "coroutine" in str(error)
+            if "coroutine" in str(error):
+                raise AssertionError("Every call to `readexactly` needs an `await`") from None
             raise AssertionError(
-                "Every call to `readexactly` needs an `await`"
-                if waits
-                else (
-                    f"{error}. Convert the four bytes with `struct.unpack`, which returns a "
-                    "one-element tuple"
-                )
+                f"{error}. Convert the four bytes with `struct.unpack`, which returns a "
+                "one-element tuple"
             ) from None
-        assert found == ORDERS, f"The guest sent {ORDERS}, but your function returned {found}"
+        assert decoded == ORDERS, f"The guest sent {ORDERS}, but your function returned {decoded}"
     return (
         "Your function decodes all three orders, whether they arrive in one piece or byte by byte."
     )
@@ -92,13 +95,16 @@ def _out_of_order(past: Past, step: Step) -> Finding | None:
     text = f"n2 heard “{' '.join(map(str, heard))}”"
     if len(set(map(str, heard))) < len(heard):
         return Finding(
-            f"{text}, which repeats a word", ["n2"], "Has this number arrived before?", "duplicate"
+            f"{text}, which repeats a word",
+            ["n2"],
+            hint="Has this number arrived before?",
+            diagnosis="duplicate",
         )
     return Finding(
         f"{text}, which is out of order",
         ["n2"],
-        "Buffer a word until the earlier ones arrive",
-        "early",
+        hint="Buffer a word until the earlier ones arrive",
+        diagnosis="early",
     )
 
 
@@ -106,27 +112,30 @@ def _out_of_order(past: Past, step: Step) -> Finding | None:
 def _incomplete(past: Past) -> Finding | None:
     if not past.sent("n1"):
         return Finding(
-            "n1 never sends anything", ["n1"], "Does your `start` call `super().start()`?", "silent"
+            "n1 never sends anything",
+            ["n1"],
+            hint="Does your `start` call `super().start()`?",
+            diagnosis="silent",
         )
-    if (heard := past.state["n2"]["heard"]) != WORDS:
-        hint = "After you deliver a word, check whether the next one has already arrived"
-        return Finding(
-            f"n2 heard only “{' '.join(heard if isinstance(heard, list) else ())}”", ["n2"], hint
-        )
-    return None
+    heard = past.state["n2"]["heard"]
+    if heard == WORDS:
+        return None
+    words = " ".join(heard) if isinstance(heard, list) else ""
+    hint = "After you deliver a word, check whether the next one has already arrived"
+    return Finding(f"n2 heard only “{words}”", ["n2"], hint)
 
 
 STEPS = (
-    StepCheck("frames", ("read_frame",), frames),
+    StepCheck("frames", ("read_frame",), check_frames),
     StepCheck(
         "order",
         ("PoliteChat",),
         Part(
             "order",
             "The words are delivered in order",
-            1,
-            chat,
-            (in_order,),
+            points=1,
+            drive=chat,
+            properties=(in_order,),
             size=2,
             latency=(0.005, 0.025),
         ),

@@ -1,4 +1,7 @@
-"""The animations of the unit "Is anybody there?". Each is named after the cell that shows it."""
+"""The animations of the unit "Is anybody there?".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -13,30 +16,27 @@ from labkit.view.director import Label, Step, duration
 def hour(cluster: Cluster) -> Replay:
     """The first false alarm: a reply that arrives after the timeout."""
     trace = cluster.trace
-    alarm = next((event.time for event in trace.select("state") if event.data.get("flights")), 0.0)
-    asked = max(
-        (event.time for event in trace.select("send", node="guard") if event.time < alarm),
-        default=0.0,
+    alarm_time = next(
+        (event.time for event in trace.select("state") if event.data.get("flights")), 0.0
     )
+    questions = trace.select("send", node="guard")
+    question_time = max((event.time for event in questions if event.time < alarm_time), default=0.0)
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if node == "boat":
+            return "afloat", "green"
         flights = state.get("flights", 0)
-        return (
-            ("afloat", "green")
-            if node == "boat"
-            else (f"alarms: {flights}", "red" if flights else None)
-        )
+        return f"alarms: {flights}", "red" if flights else None
 
     def reply(step: Step) -> str | None:
-        return (
-            "The boat's reply arrives after "
-            f"{duration(step.time - asked)}{': too late' * (0 < alarm < step.time)}."
-        )
+        too_late = ": too late" if 0 < alarm_time < step.time else ""
+        return f"The boat's reply arrives after {duration(step.time - question_time)}{too_late}."
 
     says = {
         "AreYouWell": "The boat receives the question and replies that all is well.",
         "flights": (
-            f"The guard has waited {duration(alarm - asked)} for a reply, and sends the helicopter."
+            f"The guard has waited {duration(alarm_time - question_time)} for a reply, and sends "
+            "the helicopter."
         ),
         "AllWell": reply,
     }
@@ -49,7 +49,7 @@ def hour(cluster: Cluster) -> Replay:
         title="Is a silent boat in danger?",
         watch=watch,
         says=says,
-        start=asked,
-        end=alarm + 9.9,
+        start=question_time,
+        end=alarm_time + 9.9,  # just before the guard asks again
         outcome=outcome,
     )

@@ -1,5 +1,6 @@
-"""Checks for the tasks of the unit "Is anybody there?": choosing a timeout, and detecting missing
-heartbeats.
+"""Checks for the tasks of the unit "Is anybody there?".
+
+The tasks: choosing a timeout, and detecting missing heartbeats.
 """
 
 from __future__ import annotations
@@ -16,61 +17,63 @@ RADIOS = {
     "in a storm": latency.Exponential(mean=3.0),
     "by satellite": latency.Exponential(mean=1.5, floor=1.0),
 }
-ANSWERS = 20_000  # replies per day
+REPLIES_PER_DAY = 20_000
+# The task asks for one late reply in a thousand. These margins allow for the difference between
+# the day on which the timeout is chosen and the day on which it is tested.
+MAX_LATE_PER_THOUSAND = 2
+MAX_TIMEOUT_FACTOR = 1.25
 
 
-def waits(radio: latency.Exponential, seed: int) -> list[float]:
-    """The round-trip times of one day, in seconds."""
-    way = radio.sampler(random.Random(seed).random)
-    return [way() + way() for _ in range(ANSWERS)]
+def _round_trips(radio: latency.Exponential, seed: int) -> list[float]:
+    """Return the round-trip times of one day, in seconds."""
+    one_way = radio.sampler(random.Random(seed).random)
+    return [one_way() + one_way() for _ in range(REPLIES_PER_DAY)]
 
 
-def patience(find: Callable[[str], Any]) -> str:
-    """Check that about one reply in a thousand exceeds the timeout that was chosen from the
-    previous day's times.
-    """
-    chosen = {}
-    for where, radio in RADIOS.items():
-        seconds = find("patience")(waits(radio, 1))
-        assert isinstance(seconds, int | float), (
-            f"patience(waits) returned {seconds!r}: return a number of seconds."
+def check_timeout(find: Callable[[str], Any]) -> str:
+    """Check that a timeout chosen from yesterday's times fits all but 0.1% of today's replies."""
+    timeouts = []
+    for conditions, radio in RADIOS.items():
+        timeout = find("patience")(_round_trips(radio, seed=1))
+        assert isinstance(timeout, int | float), (
+            f"patience(waits) returned {timeout!r}: return a number of seconds."
         )
-        today = sorted(waits(radio, 2))
-        late = sum(wait > seconds for wait in today) * 1000 / ANSWERS
-        enough = today[int(0.999 * ANSWERS)]
-        said = f"{where[0].upper()}{where[1:]}, your timeout is {seconds:.1f} s"
-        assert late <= 2, (
-            f"{said}, and {late:.0f} replies in a thousand arrive too late. Each is a false "
-            "positive."
+
+        today = sorted(_round_trips(radio, seed=2))
+        late_per_thousand = sum(wait > timeout for wait in today) * 1000 / REPLIES_PER_DAY
+        ideal_timeout = today[int(0.999 * REPLIES_PER_DAY)]
+        opening = f"{conditions.capitalize()}, your timeout is {timeout:.1f} s"
+        assert late_per_thousand <= MAX_LATE_PER_THOUSAND, (
+            f"{opening}, and {late_per_thousand:.0f} replies in a thousand arrive too late. "
+            "Each is a false positive."
         )
-        assert seconds <= 1.25 * enough, (
-            f"{said}, which delays a rescue: {enough:.1f} s would be enough."
+        assert timeout <= MAX_TIMEOUT_FACTOR * ideal_timeout, (
+            f"{opening}, which delays a rescue: {ideal_timeout:.1f} s would be enough."
         )
-        chosen[where] = f"{seconds:.1f} s {where}"
+        timeouts.append(f"{timeout:.1f} s {conditions}")
     return (
-        f"Your timeouts are {', '.join(chosen.values())}. About one reply in a thousand arrives "
-        "too late."
+        f"Your timeouts are {', '.join(timeouts)}. About one reply in a thousand arrives too late."
     )
 
 
-# seconds: the heartbeat interval, the longest delay, and the timeout
-EVERY = 10.0
-LONGEST = 2.0
-SILENCE = 20.0
-GRACE = 2.0  # extra seconds, for solutions that poll the clock once a second
+# All in seconds.
+HEARTBEAT_INTERVAL = 10.0
+MAX_DELAY = 2.0
+TIMEOUT = 20.0
+GRACE = 2.0  # for solutions that poll the clock once a second
 
 
 def capsize(cluster: Cluster) -> None:
     """The boat sails, capsizes, and resumes her heartbeats a minute later."""
-    cluster.run(60 + random.Random(cluster.seed).uniform(0, EVERY))
+    cluster.run(60 + random.Random(cluster.seed).uniform(0, HEARTBEAT_INTERVAL))
     cluster.crash("boat")
     cluster.run(60)
     cluster.restart("boat")
     cluster.run(30)
 
 
-def alarms(past: Past) -> list[Step]:
-    """The steps in which the coast guard's alarm starts or stops."""
+def _alarm_changes(past: Past) -> list[Step]:
+    """Return the steps in which the coast guard's alarm starts or stops."""
     return [
         step
         for step in past.steps("guard")
@@ -88,8 +91,8 @@ def _false_alarm(past: Past, step: Step) -> Finding | None:
         return Finding(
             f"The alarm goes off at {step.time:.0f} s, but the boat is fine",
             ["guard"],
-            hint,
-            "false-alarm",
+            hint=hint,
+            diagnosis="false-alarm",
         )
     return None
 
@@ -101,8 +104,9 @@ def _sails_again(past: Past, step: Step) -> None:
             f"The boat has been sending heartbeats again since {step.time:.0f} s, but the alarm "
             "still sounds"
         )
-        found = Finding(text, ["guard"], diagnosis="never-stops")
-        past.after(EVERY + LONGEST + GRACE, lambda: found if past.state["guard"]["alarm"] else None)
+        finding = Finding(text, ["guard"], diagnosis="never-stops")
+        deadline = HEARTBEAT_INTERVAL + MAX_DELAY + GRACE
+        past.after(deadline, lambda: finding if past.state["guard"]["alarm"] else None)
 
 
 completeness = Rule("Completeness", "The alarm goes off soon after the boat capsizes.", "liveness")
@@ -110,36 +114,39 @@ completeness = Rule("Completeness", "The alarm goes off soon after the boat caps
 
 @completeness.on_fault("crash")
 def _capsizes(past: Past, crash: Event) -> None:
-    soon = SILENCE + LONGEST + GRACE
-    text = f"The boat capsized at {crash.time:.0f} s, and {soon:.0f} s later there is no alarm"
+    deadline = TIMEOUT + MAX_DELAY + GRACE
+    text = f"The boat capsized at {crash.time:.0f} s, and {deadline:.0f} s later there is no alarm"
     hint = "When nothing arrives, no message handler runs. What else could set self.alarm to True?"
-    past.after(soon, lambda: None if alarms(past) else Finding(text, ["guard"], hint))
+    past.after(deadline, lambda: None if _alarm_changes(past) else Finding(text, ["guard"], hint))
 
 
-def missed(trace: Trace) -> str:
+def report_alarm(trace: Trace) -> str:
+    """Report when the alarm started and stopped, and bookmark its start."""
     past = Past.of(trace)
-    sank, (heard, stopped, *_) = past.crashed["boat"], alarms(past)
-    trace.mark(heard.seq, "The coast guard has heard nothing for 20 s", "bookmark")
+    capsized_at = past.crashed["boat"]
+    started, stopped, *_ = _alarm_changes(past)
+    trace.mark(started.seq, "The coast guard has heard nothing for 20 s", "bookmark")
     return (
-        f"The boat capsized at {sank:.0f} s, and the alarm went off {heard.time - sank:.0f} s "
-        f"later. At {stopped.time:.0f} s her heartbeats resumed, and the alarm stopped."
+        f"The boat capsized at {capsized_at:.0f} s, and the alarm went off "
+        f"{started.time - capsized_at:.0f} s later. At {stopped.time:.0f} s her heartbeats "
+        "resumed, and the alarm stopped."
     )
 
 
 STEPS = (
-    StepCheck("timeout", ("patience",), patience),
+    StepCheck("timeout", ("patience",), check_timeout),
     StepCheck(
         "silence",
         ("Listener",),
         Part(
             "silence",
             "The coast guard detects missing heartbeats",
-            1,
-            capsize,
-            (accuracy, completeness),
+            points=1,
+            drive=capsize,
+            properties=(accuracy, completeness),
             roles={"boat": "Beacon", "guard": "Listener"},
-            latency=(0.2, LONGEST),
+            latency=(0.2, MAX_DELAY),
         ),
-        missed,
+        report_alarm,
     ),
 )

@@ -1,4 +1,7 @@
-"""The animations of the unit "One backup". Each is named after the cell that shows it."""
+"""The animations of the unit "One backup".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -17,37 +20,35 @@ def fire(cluster: Cluster) -> Replay:
 
 def cable(cluster: Cluster) -> Replay:
     """Both offices sell, because one client cannot reach the primary."""
-    cut = max(event.time for event in cluster.trace.select("link"))
+    cut_time = max(event.time for event in cluster.trace.select("link"))
     says = {
         "link": "Ann's line to the office is cut. The office keeps running.",
         "drop": "Messages between Ann and the office are lost.",
     }
-    return _double_sale(cluster, "What if only Ann cannot reach the office?", cut, says)
+    return _double_sale(cluster, "What if only Ann cannot reach the office?", cut_time, says)
 
 
 def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any]) -> Replay:
-    """Follows the first seat that is sold twice."""
+    """Follow the first seat that is sold twice."""
     seats = cluster.nodes["ann"].seats + cluster.nodes["bob"].seats
-    twice = sorted({seat for seat in seats if seats.count(seat) > 1})
-    sales = [
-        one.time
-        for one in cluster.trace.select("deliver")
-        if plain(cluster.trace.message(one))
-        in [{"$": "Seat", "number": seat} for seat in twice[:1]]
-    ]
+    sold_twice = sorted({seat for seat in seats if seats.count(seat) > 1})
+    sale_times = []
+    if sold_twice:
+        ticket = {"$": "Seat", "number": sold_twice[0]}
+        for event in cluster.trace.select("deliver"):
+            if plain(cluster.trace.message(event)) == ticket:
+                sale_times.append(event.time)
 
     def sale(step: Step) -> str | None:
-        if step.time in sales:
-            again = "" if step.time == sales[0] else " as well"
-            return f"The {step.sender} sells seat {twice[0]} to {step.node.title()}{again}."
-        return None
+        if step.time not in sale_times:
+            return None
+        again = "" if step.time == sale_times[0] else " as well"
+        return f"The {step.sender} sells seat {sold_twice[0]} to {step.node.title()}{again}."
 
     def request(step: Step) -> str | None:
-        return (
-            "With no reply from the office, a customer turns to the backup."
-            if step.node == "backup"
-            else None
-        )
+        if step.node != "backup":
+            return None
+        return "With no reply from the office, a customer turns to the backup."
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "seats" not in state:
@@ -56,7 +57,7 @@ def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any
 
     outcome = (
         f"Seats sold twice: {len(seats) - len(set(seats))}.",
-        "The office and the backup each kept their own count." * bool(twice),
+        "The office and the backup each kept their own count." if sold_twice else "",
     )
     says = says | {"Seat": sale, "Buy": request}
     return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)

@@ -1,4 +1,4 @@
-"""Captions for primary-backup replication: who is the primary, and what it forwards to the backup."""
+"""Captions for primary-backup replication: who is the primary, and what it forwards."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from labkit.view.director import (
     Caption,
     Narrator,
     Phrase,
-    RunState,
     Step,
     duration,
     labels_only,
@@ -37,34 +36,38 @@ class ViewServiceNarrator(Narrator):
         return "" if message["$"].lower() == "view" else None
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        primary = self.change(step, "primary")
-        if step.kind == "start" or not (primary or self.change(step, "backup")):
+        primary_change = self.change(step, "primary")
+        if step.kind == "start" or not (primary_change or self.change(step, "backup")):
             return None
-        node = step.node
-        now = self.get(step.node, "primary")
+        primary = self.get(step.node, "primary")
         backup = self.get(step.node, "backup")
-        old = primary[0] if primary else None
-        if now is None:
-            return [Caption(("There is no primary now.",), (), [node], HEADLINE)]
-        why: Phrase = ("{} assigns the roles.", node)
-        heard = self.run.heard.get((node, old)) if old else None
-        if heard is not None and heard < step.time:
-            why = ("{} hasn't heard from {} for {}.", node, old, duration(step.time - heard))
-        if not primary:
-            words: Phrase = "{} becomes the backup for {}.", backup, now
-            return [
-                Caption(
-                    words if backup else ("{} has no backup now.", now), why, [now, backup or now]
-                )
-            ]
-        words = "{} becomes the primary.", now
+        if primary is None:
+            return [Caption(("There is no primary now.",), nodes=[step.node], weight=HEADLINE)]
+
+        why: Phrase = ("{} assigns the roles.", step.node)
+        words: Phrase
+        if not primary_change:
+            if backup:
+                words = ("{} becomes the backup for {}.", backup, primary)
+            else:
+                words = ("{} has no backup now.", primary)
+            return [Caption(words, why, [primary, backup or primary])]
+
+        old_primary = primary_change[0]
+        last_heard = self.run.heard.get((step.node, old_primary))
+        if last_heard is not None and last_heard < step.time:
+            silence = duration(step.time - last_heard)
+            why = ("{} hasn't heard from {} for {}.", step.node, old_primary, silence)
         if backup:
-            words = "{} becomes the primary, with {} as its backup.", now, backup
-        return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now))]
+            words = ("{} becomes the primary, with {} as its backup.", primary, backup)
+        else:
+            words = ("{} becomes the primary.", primary)
+        chapter = ("{} becomes the primary", primary)
+        return [Caption(words, why, [primary], weight=HEADLINE, chapter=chapter)]
 
 
 class PrimaryBackupNarrator(Narrator):
-    """The servers: the primary answers only what its backup has done too."""
+    """The servers: the primary replies to a request only after its backup has executed it too."""
 
     names = {
         "role": ("role",),
@@ -73,10 +76,6 @@ class PrimaryBackupNarrator(Narrator):
         "store": ("store", "data", "value"),
     }
     needs = ("role", "backup", "view")
-
-    def __init__(self, run: RunState):
-        super().__init__(run)
-        self._asked: Phrase = ()
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="store")
@@ -95,38 +94,17 @@ class PrimaryBackupNarrator(Narrator):
             why = ("Only then can it take over.",)
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
         if "forward" in sent:
-            copy = sent["forward"]
-            match copy.message:
+            forward = sent["forward"]
+            match forward.message:
                 case {"request": {"command": {"key": key, "value": value}}}:
-                    said = f"{key} = {short(value, 8)}"
+                    label = f"{key} = {short(value, 8)}"
                 case _:
-                    said = "do this"
-            words = "{} forwards the request to {}.", node, copy.receiver
+                    label = "do this"
+            words = ("{} forwards the request to {}.", node, forward.receiver)
             why = ("Only an up-to-date backup can take over.",)
-            return [Caption(words, why, [node, copy.receiver], labels={copy.id: said})]
+            return [Caption(words, why, [node, forward.receiver], labels={forward.id: label})]
         if "done" in sent:
             return labels_only({sent["done"].id: "done"})
-        return (
-            ()
-            if self.change(step, "role") or self.change(step, "view") or self.change(step, "store")
-            else None
-        )
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} assigns the roles.": "{} 决定由谁服务。",
-    "{} becomes the primary.": "{} 成为主节点。",
-    "{} hasn't heard from {} for {}.": "{1} 已有 {3} 没有收到 {2} 的消息。",
-    "{} becomes the backup for {}.": "{} 成为 {} 的备份。",
-    "{} becomes the primary, with {} as its backup.": "{} 成为主节点，{} 成为备份。",
-    "do this": "执行这个",
-    "{} forwards the request to {}.": "{} 转给 {}。",
-    "Only an up-to-date backup can take over.": "只有拥有全部数据的备份才能接管。",
-    "{} sends {} a full copy of its state.": "{} 把全部数据复制给 {}。",
-    "Only then can it take over.": "之后它才能接管。",
-    "There is no primary now.": "现在没有主节点。",
-    "{} becomes the primary": "{} 成为主节点",
-    "{} has no backup now.": "{} 现在没有备份。",
-    "everything": "全部数据",
-}
+        if any(self.change(step, item) for item in ("role", "view", "store")):
+            return []  # these changes need no caption, not even the default one
+        return None

@@ -1,5 +1,6 @@
-"""Checks for the tasks of the unit "One backup": synchronous replication, and preventing split
-brain.
+"""Checks for the tasks of the unit "One backup".
+
+The tasks: synchronous replication, and preventing split brain.
 """
 
 from __future__ import annotations
@@ -9,9 +10,8 @@ from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 
 SEATS = 40  # per fan
 FANS = {"ann": "Fan", "bob": "Fan"}
-# seconds after which the office burns down, or Ann's line to it is cut
-FIRE = 1.0
-CUT = 0.5
+FIRE_TIME = 1.0  # when the office burns down, in seconds
+CUT_TIME = 0.5  # when Ann's line to the office is cut
 
 
 def fire(cluster: Cluster) -> None:
@@ -22,7 +22,7 @@ def fire(cluster: Cluster) -> None:
     cluster.link("office", "backup", loss=0.3)
     for fan in FANS:
         cluster.link(fan, "backup", loss=1.0)
-    cluster.run(FIRE)
+    cluster.run(FIRE_TIME)
     cluster.crash("office")
     for fan in FANS:
         cluster.link(fan, "backup", loss=0.0)
@@ -31,7 +31,7 @@ def fire(cluster: Cluster) -> None:
 
 def cable(cluster: Cluster) -> None:
     """Cut the link between Ann and the primary. Bob can still reach it."""
-    cluster.run(CUT)
+    cluster.run(CUT_TIME)
     cluster.link("ann", "office", loss=1.0)
     cluster.run(5.0)
 
@@ -45,31 +45,32 @@ def _sold_twice(past: Past, step: Step) -> Finding | None:
         return None
     seat = step.after["seats"][-1]
     fan = step.node
-    if (earlier := past.memory.setdefault(seat, step)) is step:
+    first_sale = past.memory.setdefault(seat, step)
+    if first_sale is step:
         return None
-    first = earlier.node
-    text = (
-        f"{first} and {fan} both have seat {seat}"
-        if first != fan
-        else f"{fan} has seat {seat} twice"
-    )
+
+    first_owner = first_sale.node
+    if first_owner == fan:
+        text = f"{fan} has seat {seat} twice"
+    else:
+        text = f"{first_owner} and {fan} both have seat {seat}"
     if not past.sent("backup", "Seat"):
         hint = (
             "While one sale waits for the backup, the next sale can change self.sold. Did you "
             "copy it first?"
         )
-        return Finding(text, [fan, first], hint, "interleaved")
+        return Finding(text, [fan, first_owner], hint=hint, diagnosis="interleaved")
     if past.crashed:
         hint = (
             "The office burnt down before the backup knew of this sale. What must happen before "
             "it replies?"
         )
-        return Finding(text, [fan, first], hint, "not-replicated")
+        return Finding(text, [fan, first_owner], hint=hint, diagnosis="not-replicated")
     hint = (
         "The backup had taken over, but still let the office sell seats. When should it stop "
         "acknowledging?"
     )
-    return Finding(text, [fan, first], hint, "split-brain")
+    return Finding(text, [fan, first_owner], hint=hint, diagnosis="split-brain")
 
 
 served = Rule(
@@ -88,28 +89,30 @@ def _unserved(past: Past) -> Finding | None:
                 "The backup never replied with Noted. It must acknowledge sales until it sells a "
                 "seat itself"
             )
-        return Finding("the office never sent a seat to a fan", ["office"], hint, "no-sale")
-    seats, fan = min((len(past.state[fan]["seats"] or ()), fan) for fan in FANS)
-    return (
-        Finding(f"{fan} got only {seats} of {SEATS} seats", [fan], hint) if seats < SEATS else None
-    )
+        return Finding(
+            "the office never sent a seat to a fan", ["office"], hint=hint, diagnosis="no-sale"
+        )
+    fewest_seats, fan = min((len(past.state[fan]["seats"] or ()), fan) for fan in FANS)
+    if fewest_seats < SEATS:
+        return Finding(f"{fan} got only {fewest_seats} of {SEATS} seats", [fan], hint)
+    return None
 
 
-def all_sold(trace: Trace) -> str:
+def report_all_sold(trace: Trace) -> str:
     return (
         f"All {2 * SEATS} seats were sold exactly once, although the primary crashed and 30% of "
         "the messages between the offices were lost."
     )
 
 
-def one_seller(trace: Trace) -> str:
+def report_one_seller(trace: Trace) -> str:
     return (
         f"All {2 * SEATS} seats were sold exactly once. After the failover, the old primary could "
         "no longer sell seats."
     )
 
 
-SOLD = (sold_once, served)
+RULES = (sold_once, served)
 STEPS = (
     StepCheck(
         "wait for the backup",
@@ -117,12 +120,12 @@ STEPS = (
         Part(
             "wait",
             "No seat is sold twice, despite message loss",
-            1,
-            fire,
-            SOLD,
+            points=1,
+            drive=fire,
+            properties=RULES,
             roles={"office": "Careful", "backup": "Backup", **FANS},
         ),
-        all_sold,
+        report_all_sold,
         seeds=range(1, 9),
         shrinking=0,  # without the faults that keep fans from the backup, the reference fails too
     ),
@@ -132,11 +135,11 @@ STEPS = (
         Part(
             "one seller",
             "Only one office sells",
-            1,
-            cable,
-            SOLD,
+            points=1,
+            drive=cable,
+            properties=RULES,
             roles={"office": "Careful", "backup": "Firm", **FANS},
         ),
-        one_seller,
+        report_one_seller,
     ),
 )

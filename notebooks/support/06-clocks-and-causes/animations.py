@@ -1,4 +1,7 @@
-"""The animations of the unit "Clocks and causes". Each is named after the cell that shows it."""
+"""The animations of the unit "Clocks and causes".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,8 @@ def milk(cluster: Cluster) -> Replay:
 
 def clash(cluster: Cluster) -> Replay:
     """Two concurrent writes get the same number."""
-    return _phones(
-        cluster,
-        "Which of two simultaneous changes wins?",
-        max(one.time for one in cluster.trace.select("invoke")),
-    )
+    last_edit = max(event.time for event in cluster.trace.select("invoke"))
+    return _phones(cluster, "Which of two simultaneous changes wins?", last_edit)
 
 
 def _phones(cluster: Cluster, title: str, start: float) -> Replay:
@@ -35,19 +35,18 @@ def _phones(cluster: Cluster, title: str, start: float) -> Replay:
         text = step.message["text"]
         if "text" in step.changed:
             return f"{phone} accepts “{text}”."
-        own = cluster.trace.at(step.time).state[step.node]["stamp"]
+        own_stamp = cluster.trace.at(step.time).state[step.node]["stamp"]
         return (
             f"{phone} ignores “{text}”: stamp {step.message['stamp']:.0f} is not greater than "
-            f"{own:.0f}."
+            f"{own_stamp:.0f}."
         )
 
-    ann = cluster.nodes["ann"].text
-    bob = cluster.nodes["bob"].text
-    outcome = (
-        f"Both phones say “{ann}”."
-        if ann == bob
-        else f"Ann's phone says “{ann}”, but Bob's says “{bob}”."
-    )
+    ann_text = cluster.nodes["ann"].text
+    bob_text = cluster.nodes["bob"].text
+    if ann_text == bob_text:
+        outcome = f"Both phones say “{ann_text}”."
+    else:
+        outcome = f"Ann's phone says “{ann_text}”, but Bob's says “{bob_text}”."
     return Replay(
         cluster,
         title=title,

@@ -1,4 +1,7 @@
-"""Checks for the tasks of the unit "Clocks and causes": Lamport clocks, and causal histories."""
+"""Checks for the tasks of the unit "Clocks and causes".
+
+The tasks: Lamport clocks, and causal histories.
+"""
 
 from __future__ import annotations
 
@@ -9,17 +12,18 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Call, Envelope, Finding, Part, Past, Rule, Step, StepCheck, request
 
-STABLE = 1.0  # seconds: longer than any message takes
-# a larger timestamp is a clock reading: Ann's clock starts at 60, and there are four changes
-CLOCKED = 30
+SETTLE_TIME = 1.0  # seconds: longer than any message takes
+# A larger timestamp must be a clock reading: there are only four changes, and Ann's clock starts
+# at 60.
+MAX_COUNTER = 30
 
 
-def write(cluster: Cluster, *changes: tuple[str, str], then: float = STABLE) -> None:
-    """Each of these people types a text at the same moment."""
+def write(cluster: Cluster, *changes: tuple[str, str], then: float = SETTLE_TIME) -> None:
+    """Type each (person, text) of `changes` at the same moment, and run for `then` seconds."""
     cluster.advance(cluster.now)  # boots the phones
     for who, text in changes:
         cluster.client(who.capitalize()).invoke(
-            who, request(cluster, "Typed", text=text), timeout=STABLE / 2
+            who, request(cluster, "Typed", text=text), timeout=SETTLE_TIME / 2
         )
     cluster.run(then)
 
@@ -40,88 +44,108 @@ def in_turns(cluster: Cluster) -> None:
 
 
 def all_at_once(cluster: Cluster) -> None:
-    """Make sequential changes, concurrent changes, and one that arrives after the change that
-    replaces it.
-    """
+    """Make sequential and concurrent changes, and one that arrives after its replacement."""
     write(cluster, ("ann", "milk"))
     write(cluster, ("bob", "oat milk"))
     write(cluster, ("ann", "oat milk, eggs"), ("bob", "oat milk, beer"))
     write(cluster, ("cleo", "oat milk, eggs, beer"))
-    cluster.link("ann", "cleo", latency=5 * STABLE)
+    cluster.link("ann", "cleo", latency=5 * SETTLE_TIME)
     write(cluster, ("ann", "cake"), then=0.1)
-    write(cluster, ("bob", "two cakes"), then=6 * STABLE)
+    write(cluster, ("bob", "two cakes"), then=6 * SETTLE_TIME)
 
 
 class Changes:
-    """What was typed, by whom, and which of the earlier texts its author had seen."""
+    """The changes that have been typed so far, each identified by its text.
+
+    Attributes:
+        author: The phone on which each text was typed.
+        causes: For each text, the earlier texts that its author had seen.
+    """
 
     def __init__(self) -> None:
         self.author: dict[str, str] = {}
-        self.past: dict[str, set[str]] = {}
-        self._seen: dict[str, set[str]] = defaultdict(set)
+        self.causes: dict[str, set[str]] = {}
+        self._seen_by: dict[str, set[str]] = defaultdict(set)
 
-    def take(self, message: Envelope) -> None:
-        node = message.receiver
+    def record(self, message: Envelope) -> None:
+        """Record that a phone has received a text, from its user or from another phone."""
+        phone = message.receiver
         text = message["text"]
         if message.kind == "Typed":
-            self.author[text], self.past[text] = node, set(self._seen[node])
-        if text in self.past:
-            self._seen[node] |= self.past[text] | {text}
+            self.author[text] = phone
+            self.causes[text] = set(self._seen_by[phone])
+        if text in self.causes:
+            self._seen_by[phone] |= self.causes[text] | {text}
 
     def latest(self) -> set[str]:
-        """The texts that no later change has replaced."""
-        return set(self.past) - set().union(*self.past.values())
+        """Return the texts that no later change has replaced."""
+        replaced = set().union(*self.causes.values())
+        return set(self.causes) - replaced
 
 
 def when_quiescent(
     title: str, statement: str, check: Callable[[Past, Changes, str], Finding | None]
 ) -> Rule:
-    """The rule that `check(past, changes, phone)` finds nothing whenever no message is in flight."""
+    """Make a rule that calls `check(past, changes, phone)` while no message is in flight.
+
+    It checks every phone before each new change, and at the end of the run.
+    """
     rule = Rule(title, statement, memory=Changes)
-    rule.on_receive()(lambda past, step: past.memory.take(step.message))
+
+    @rule.on_receive()
+    def _record(past: Past, step: Step) -> None:
+        past.memory.record(step.message)
 
     @rule.on_request()
     @rule.on_end
-    def _look(past: Past, call: Call | None = None) -> Finding | None:
-        typed = len(past.calls) - (call is not None)
-        if not 0 < typed == len(past.memory.author) or any(
-            one.delivered is None for one in past.sent()
-        ):
+    def _check_phones(past: Past, new_call: Call | None = None) -> Finding | None:
+        earlier_calls = [call for call in past.calls if call is not new_call]
+        all_typed = len(earlier_calls) == len(past.memory.author)
+        in_flight = any(message.delivered is None for message in past.sent())
+        if not earlier_calls or not all_typed or in_flight:
             return None
-        return next(filter(None, (check(past, past.memory, phone) for phone in past.nodes)), None)
+
+        for phone in past.nodes:
+            if finding := check(past, past.memory, phone):
+                return finding
+        return None
 
     return rule
 
 
 def _stale(past: Past, changes: Changes, phone: str) -> Finding | None:
-    text = [*changes.author][-1]
+    text = list(changes.author)[-1]
     author = changes.author[text]
     shown = past.state[phone]
     if shown["text"] == text:
         return None
     if phone == author:
-        said = (
+        problem = (
             f"{_name(phone)} typed “{text}”, but it is not on the screen. write() must also set "
             "self.text"
         )
-        return Finding(said, [phone], diagnosis="not-shown")
-    said = f"{_name(author)} changed the list to “{text}”, and {_name(phone)} still sees "
-    said += _quoted({shown["text"]} - {"", None})
-    if not (stamps := [note["stamp"] for note in past.sent(author) if note["text"] == text]):
+        return Finding(problem, [phone], diagnosis="not-shown")
+
+    old_text = _quoted({shown["text"]} - {"", None})
+    problem = (
+        f"{_name(author)} changed the list to “{text}”, and {_name(phone)} still sees {old_text}"
+    )
+    stamps = [note["stamp"] for note in past.sent(author) if note["text"] == text]
+    if not stamps:
         return Finding(
-            f"{said}. The change was never sent: broadcast a Note",
+            f"{problem}. The change was never sent: broadcast a Note",
             [phone, author],
             diagnosis="not-sent",
         )
-    said += (
+    problem += (
         f". The change has the timestamp {stamps[-1]}, and {_name(phone)}'s phone already has "
         f"{shown['stamp']}"
     )
     return Finding(
-        said,
+        problem,
         [phone, author],
-        "A timestamp must exceed every timestamp that its author has seen",
-        "low-stamp",
+        hint="A timestamp must exceed every timestamp that its author has seen",
+        diagnosis="low-stamp",
     )
 
 
@@ -130,23 +154,26 @@ def _wrong_versions(past: Past, changes: Changes, phone: str) -> Finding | None:
     shown = set(notes.values()) if isinstance(notes, dict) else set()
     latest = changes.latest()
     screen = f"{_name(phone)}'s phone shows {_quoted(shown)}"
-    if missing := sorted(latest - shown):
-        author = _name(changes.author[missing[0]])
-        others = sorted(latest & shown)
-        why = (
-            f"{author} had not seen “{others[0]}”: keep both"
-            if others
-            else "it is new: put it on the screen"
-        )
-        return Finding(
-            f"{screen}. {author} wrote “{missing[0]}”, and {why}", [phone], diagnosis="lost"
-        )
-    for old in sorted(shown - latest):
-        if newer := next((text for text, seen in changes.past.items() if old in seen), None):
-            screen += (
-                f". {_name(changes.author[newer])} had seen “{old}” when writing “{newer}”, which "
-                "replaces it"
-            )
+
+    missing = latest - shown
+    if missing:
+        lost = min(missing)
+        author = _name(changes.author[lost])
+        concurrent = latest & shown
+        if concurrent:
+            why = f"{author} had not seen “{min(concurrent)}”: keep both"
+        else:
+            why = "it is new: put it on the screen"
+        return Finding(f"{screen}. {author} wrote “{lost}”, and {why}", [phone], diagnosis="lost")
+
+    obsolete = sorted(shown - latest)
+    if obsolete:
+        old = obsolete[0]
+        replacements = [text for text, causes in changes.causes.items() if old in causes]
+        if replacements:
+            newer = replacements[0]
+            author = _name(changes.author[newer])
+            screen += f". {author} had seen “{old}” when writing “{newer}”, which replaces it"
         return Finding(screen, [phone], diagnosis="obsolete")
     return None
 
@@ -157,12 +184,13 @@ none_lost = when_quiescent(
     "Every phone shows the changes that no other change supersedes.",
     _wrong_versions,
 )
-counted = Rule("Logical time", "Timestamps count changes; they are not clock readings.")
+logical_time = Rule("Logical time", "Timestamps count changes; they are not clock readings.")
 
 
-@counted.on_change("stamp")
+@logical_time.on_change("stamp")
 def _clock_read(past: Past, step: Step) -> Finding | None:
-    if isinstance(stamp := step.after["stamp"], int | float) and stamp > CLOCKED:
+    stamp = step.after["stamp"]
+    if isinstance(stamp, int | float) and stamp > MAX_COUNTER:
         text = (
             f"{_name(step.node)}'s change has the timestamp {stamp:g}. Did you read the clock? "
             "Use a counter"
@@ -179,15 +207,15 @@ def _quoted(texts: set[Any]) -> str:
     return " and ".join(f"“{text}”" for text in sorted(texts)) or "nothing"
 
 
-def agreed(trace: Trace) -> str:
-    last = Past.of(trace).state
+def report_agreement(trace: Trace) -> str:
+    state = Past.of(trace).state
     return (
-        f"All phones show “{last['ann']['text']}”, with timestamp {last['ann']['stamp']:g}, "
+        f"All phones show “{state['ann']['text']}”, with timestamp {state['ann']['stamp']:g}, "
         "despite the clock skew."
     )
 
 
-def merged(trace: Trace) -> str:
+def report_merge(trace: Trace) -> str:
     """Bookmark the moment at which two concurrent changes are first shown."""
     for event in trace.select("state"):
         if len(event.data.get("notes") or ()) == 2:
@@ -205,12 +233,12 @@ STEPS = (
         Part(
             "numbers",
             "Every phone shows the last change",
-            1,
-            in_turns,
-            (newest_everywhere, counted),
+            points=1,
+            drive=in_turns,
+            properties=(newest_everywhere, logical_time),
             roles={"ann": "Counting", "bob": "Counting", "cleo": "Counting"},
         ),
-        agreed,
+        report_agreement,
     ),
     StepCheck(
         "seen",
@@ -218,11 +246,11 @@ STEPS = (
         Part(
             "seen",
             "Concurrent versions are kept, and obsolete ones are dropped",
-            1,
-            all_at_once,
-            (none_lost,),
+            points=1,
+            drive=all_at_once,
+            properties=(none_lost,),
             roles={"ann": "Sharing", "bob": "Sharing", "cleo": "Sharing"},
         ),
-        merged,
+        report_merge,
     ),
 )

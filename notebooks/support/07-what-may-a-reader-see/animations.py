@@ -1,11 +1,14 @@
-"""The animations of the unit "What may a reader see?". Each is named after the cell that shows it."""
+"""The animations of the unit "What may a reader see?".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
 
-from labkit import Cluster
+from labkit import Cluster, Event
 from labkit.view import Replay
 from labkit.view.director import Label, Step, join_names
 
@@ -13,7 +16,10 @@ from labkit.view.director import Label, Step, join_names
 def train(cluster: Cluster) -> Replay:
     """One client reads from two replicas in turn."""
     return _store(
-        cluster, "Does Ann see her own change?", _written(cluster, 1), _reads(cluster, "Ann")
+        cluster,
+        "Does Ann see her own change?",
+        _second_write_time(cluster),
+        _describe_reads(cluster, "Ann"),
     )
 
 
@@ -22,20 +28,20 @@ def cat(cluster: Cluster) -> Replay:
     return _store(
         cluster,
         "Can a reply overtake its cause?",
-        _written(cluster, 1),
-        _reads(cluster, "Cho"),
+        _second_write_time(cluster),
+        _describe_reads(cluster, "Cho"),
         copies=("lima",),
     )
 
 
 def dinners(cluster: Cluster) -> Replay:
     """Two replicas apply two writes in opposite orders."""
-    paris, tokyo = (city.notes["dinner"] for city in cluster.nodes.values())
-    outcome = (
-        f"Both cities say “{paris}”."
-        if paris == tokyo
-        else f"Paris says “{paris}”, and Tokyo says “{tokyo}”."
-    )
+    paris = cluster.nodes["paris"].notes["dinner"]
+    tokyo = cluster.nodes["tokyo"].notes["dinner"]
+    if paris == tokyo:
+        outcome = f"Both cities say “{paris}”."
+    else:
+        outcome = f"Paris says “{paris}”, and Tokyo says “{tokyo}”."
     return _store(
         cluster, "Do the cities agree in the end?", 0.0, outcome, copies=("paris", "tokyo")
     )
@@ -44,76 +50,66 @@ def dinners(cluster: Cluster) -> Replay:
 def first(cluster: Cluster) -> Replay:
     """Two readers see two concurrent writes in different orders."""
 
-    def seen(state: Mapping[str, Any]) -> list[str]:
-        notes = [
-            *state.get("notes", {}),
-            *(reply["key"] for reply in state.get("replies", ()) if reply["value"] != "nothing"),
-        ]
-        return [f"{author}'s" for author in notes]
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        # A city has notes, and a client has replies. The key of a comment is its author.
+        authors = list(state.get("notes", {}))
+        for reply in state.get("replies", ()):
+            if reply["value"] != "nothing":
+                authors.append(reply["key"])
+        return join_names([f"{author}'s" for author in authors]) or None
+
+    def posted(step: Step) -> str | None:
+        return f"{step.sender} posts a comment in {step.node.title()}."
 
     def copied(step: Step) -> str | None:
-        return (
-            f"{step.node.title()} receives {step.message['key']}'s comment."
-            if step.node in ("lima", "oslo")
-            else None
-        )
+        if step.node not in ("lima", "oslo"):
+            return None
+        return f"{step.node.title()} receives {step.message['key']}'s comment."
 
-    found = {
-        reader: join_names(
-            [
-                f"{one.data.key}'s"
-                for one in cluster.trace.select("ok", node=reader)
-                if one.data.value != "nothing"
-            ]
-        )
-        or "no"
-        for reader in ("Cho", "Dan")
-    }
+    def seen_by(reader: str) -> str:
+        notes = [event.data for event in cluster.trace.select("ok", node=reader)]
+        return join_names([f"{note.key}'s" for note in notes if note.value != "nothing"]) or "no"
+
     return Replay(
         cluster,
         title="Whose comment was first?",
-        watch=lambda node, state: join_names(seen(state)) or None,
-        says={
-            "Write": lambda step: f"{step.sender} posts a comment in {step.node.title()}.",
-            "Note": copied,
-        },
-        outcome=f"Cho sees {found['Cho']} comment, and Dan sees {found['Dan']} comment.",
+        watch=watch,
+        says={"Write": posted, "Note": copied},
+        outcome=f"Cho sees {seen_by('Cho')} comment, and Dan sees {seen_by('Dan')} comment.",
     )
 
 
 def cut(cluster: Cluster) -> Replay:
     """A replica that asks the primary cannot answer during a partition."""
-    says = {
-        "drop": lambda step: (
-            f"{step.node.title()}'s {'question' if step.sent[0].name == 'Read' else 'update'} is "
-            "dropped."
-        )
-    }
+
+    def dropped(step: Step) -> str | None:
+        message = "question" if step.sent[0].name == "Read" else "update"
+        return f"{step.node.title()}'s {message} is dropped."
+
     start = next(cluster.trace.select("partition")).time
     return _store(
         cluster,
         "Can Tokyo answer Bob during a partition?",
         start,
-        _reads(cluster, "Bob"),
-        says=says,
+        _describe_reads(cluster, "Bob"),
+        says={"drop": dropped},
     )
 
 
-def _written(cluster: Cluster, index: int) -> float:
-    return list(cluster.trace.select("invoke"))[index].time
+def _second_write_time(cluster: Cluster) -> float:
+    """Return when the story begins. The first write only sets the scene."""
+    return list(cluster.trace.select("invoke"))[1].time
 
 
-def _reads(cluster: Cluster, client: str) -> str:
-    reads = {
-        event.id
-        for event in cluster.trace.select("invoke", node=client)
-        if type(event.data).__name__ == "Read"
-    }
-    values = [
-        f"“{event.data.value}”"
-        for event in cluster.trace.select("ok", node=client)
-        if event.id in reads
-    ]
+def _read_requests(cluster: Cluster, client: str) -> list[Event]:
+    requests = cluster.trace.select("invoke", node=client)
+    return [event for event in requests if type(event.data).__name__ == "Read"]
+
+
+def _describe_reads(cluster: Cluster, client: str) -> str:
+    read_ids = {event.id for event in _read_requests(cluster, client)}
+    replies = cluster.trace.select("ok", node=client)
+    values = [f"“{event.data.value}”" for event in replies if event.id in read_ids]
     return f"{client} reads {', then '.join(values)}." if values else f"{client} gets no reply."
 
 
@@ -126,20 +122,20 @@ def _store(
     copies: tuple[str, ...] = (),
     says: Any = None,
 ) -> Replay:
-    """Captions writes, reads, and the updates that reach the cities in `copies`."""
+    """Caption the writes, the reads, and the updates that reach the cities in `copies`."""
 
     def read(step: Step) -> str | None:
         city = step.node.title()
         replies = [flight.message for flight in step.sent if flight.name == "Note"]
         if not replies:
             return f"{step.sender} asks {city}, which does not reply yet."
-        asked = [
-            one
-            for one in cluster.trace.select("invoke", node=step.sender)
-            if one.peer == step.node and one.time < step.time
+        reads_here = [
+            event
+            for event in _read_requests(cluster, step.sender)
+            if event.peer == step.node and event.time < step.time
         ]
-        again = "then " * (sum(type(one.data).__name__ == "Read" for one in asked) > 1)
-        return f"{step.sender} {again}reads “{replies[0]['value']}” in {city}."
+        then = "then " if len(reads_here) > 1 else ""
+        return f"{step.sender} {then}reads “{replies[0]['value']}” in {city}."
 
     def copied(step: Step) -> str | None:
         if step.node in copies and "notes" in step.changed:

@@ -1,4 +1,7 @@
-"""Checks for the tasks of the unit "What may a reader see?": session guarantees, and convergence."""
+"""Checks for the tasks of the unit "What may a reader see?".
+
+The tasks: session guarantees, and convergence.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +12,8 @@ from labkit import Cluster, Trace
 from labkit.authoring import Call, Finding, Part, Past, Rule, StepCheck, request
 
 CITIES = ("paris", "tokyo")
-SOON = 1.0  # seconds within which a replica must reply if it is up to date for the client
-LONGEST = 9.0  # the longest replication delay, in seconds
+REPLY_TIME = 1.0  # seconds within which a replica must reply if it is up to date for the client
+MAX_REPLICATION_DELAY = 9.0  # the longest replication delay, in seconds
 
 
 def hop(cluster: Cluster) -> None:
@@ -20,7 +23,7 @@ def hop(cluster: Cluster) -> None:
     has a recent timestamp, but not for the key that Ann reads.
     """
     rng = random.Random(cluster.seed)
-    cluster.link("paris", "tokyo", latency=rng.uniform(3.0, LONGEST))
+    cluster.link("paris", "tokyo", latency=rng.uniform(3.0, MAX_REPLICATION_DELAY))
     cluster.run(0.1)
     seen: dict[tuple[str, str], float] = {}  # the newest timestamp for each client and key
 
@@ -41,7 +44,7 @@ def hop(cluster: Cluster) -> None:
     send("Ann", "paris", "Read", "lunch")
     send("Ann", "tokyo", "Read", "dinner")
     send("Bob", "tokyo", "Read", "dinner")
-    cluster.run(LONGEST + 2 * SOON)
+    cluster.run(MAX_REPLICATION_DELAY + 2 * REPLY_TIME)
 
 
 read_your_writes = Rule(
@@ -67,22 +70,22 @@ answered = Rule("Progress", "A read waits only for a write that its client has s
 
 
 @answered.on_request("Read")
-def _asked(past: Past, call: Call) -> None:
-    patience, hint = (
-        (LONGEST + SOON, "")
-        if call.request["since"]
-        else (SOON, "A client that has seen nothing need not wait")
-    )
+def _await_reply(past: Past, call: Call) -> None:
+    if call.request["since"]:
+        deadline = MAX_REPLICATION_DELAY + REPLY_TIME
+        hint = ""
+    else:
+        deadline = REPLY_TIME
+        hint = "A client that has seen nothing need not wait"
     text = (
         f"{call.client} asked {call.node.title()} about {call.request['key']}, "
-        f"and still had no reply {patience:.0f} s later"
+        f"and still had no reply {deadline:.0f} s later"
     )
-    past.after(
-        patience, lambda: None if call.reply else Finding(text, [call.client], hint, call.client)
-    )
+    finding = Finding(text, [call.client], hint=hint, diagnosis=call.client)
+    past.after(deadline, lambda: None if call.reply else finding)
 
 
-def waited(trace: Trace) -> str:
+def report_wait(trace: Trace) -> str:
     read = Past.of(trace).last_call("Ann")
     assert read.reply is not None and read.ended is not None
     dinner = read.reply["value"]
@@ -93,34 +96,35 @@ def waited(trace: Trace) -> str:
     )
 
 
-def quarrel(cluster: Cluster) -> None:
+def concurrent_writes(cluster: Cluster) -> None:
     """Ann in Paris and Bob in Tokyo write at nearly the same time, and then the writes stop."""
     rng = random.Random(cluster.seed)
-    cluster.link("paris", "tokyo", latency=rng.uniform(2.0, LONGEST))
+    cluster.link("paris", "tokyo", latency=rng.uniform(2.0, MAX_REPLICATION_DELAY))
     cluster.run(0.1)
-    ann = ("Ann", "paris", "pizza")
-    bob = ("Bob", "tokyo", "sushi")
-    for name, city, dinner in (ann, bob) if cluster.seed % 2 else (bob, ann):
-        cluster.client(name).invoke(
-            city, request(cluster, "Write", key="dinner", value=dinner), timeout=None
-        )
+    writes = [("Ann", "paris", "pizza"), ("Bob", "tokyo", "sushi")]
+    if cluster.seed % 2 == 0:
+        writes.reverse()
+    for name, city, dinner in writes:
+        write = request(cluster, "Write", key="dinner", value=dinner)
+        cluster.client(name).invoke(city, write, timeout=None)
         cluster.run(rng.uniform(0.1, 1.0))
-    cluster.run(2 * LONGEST)
+    cluster.run(2 * MAX_REPLICATION_DELAY)
 
 
 def dinners(past: Past) -> list[Any]:
-    """The value at each replica."""
+    """Return the value at each replica."""
     return [(past.state[city]["notes"] or {}).get("dinner", "nothing") for city in CITIES]
 
 
-agree = Rule(
+convergence = Rule(
     "Convergence", "Once the writes stop, both replicas converge to the last one.", "liveness"
 )
 
 
-@agree.on_end
+@convergence.on_end
 def _diverged(past: Past) -> Finding | None:
-    (paris, tokyo), last = dinners(past), past.calls[-1].request["value"]
+    paris, tokyo = dinners(past)
+    last = past.calls[-1].request["value"]
     if paris != tokyo:
         return Finding(
             f"The replicas diverge: Paris has {paris}, Tokyo has {tokyo}",
@@ -129,15 +133,17 @@ def _diverged(past: Past) -> Finding | None:
         )
     if paris != last:
         text = f"Both replicas have {paris}, but {last} was written later"
-        return Finding(text, CITIES, "Compare the timestamps of the two notes", "older-wins")
+        return Finding(
+            text, CITIES, hint="Compare the timestamps of the two notes", diagnosis="older-wins"
+        )
     return None
 
 
-def agreed(trace: Trace) -> str:
+def report_convergence(trace: Trace) -> str:
     dinner = dinners(Past.of(trace))[0]
-    other = "Ann" if dinner == "sushi" else "Bob"
+    loser = "Ann" if dinner == "sushi" else "Bob"
     return (
-        f"Both replicas converge to {dinner}. The cost of last writer wins: {other}'s write is "
+        f"Both replicas converge to {dinner}. The cost of last writer wins: {loser}'s write is "
         "silently discarded."
     )
 
@@ -149,12 +155,12 @@ STEPS = (
         Part(
             "fresh",
             "Ann reads what she wrote",
-            1,
-            hop,
-            (read_your_writes, answered),
+            points=1,
+            drive=hop,
+            properties=(read_your_writes, answered),
             roles={"paris": "Patient", "tokyo": "Patient"},
         ),
-        waited,
+        report_wait,
     ),
     StepCheck(
         "agree",
@@ -162,11 +168,11 @@ STEPS = (
         Part(
             "agree",
             "The replicas converge",
-            1,
-            quarrel,
-            (agree,),
+            points=1,
+            drive=concurrent_writes,
+            properties=(convergence,),
             roles={"paris": "Agreeing", "tokyo": "Agreeing"},
         ),
-        agreed,
+        report_convergence,
     ),
 )

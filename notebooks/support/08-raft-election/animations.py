@@ -1,15 +1,21 @@
-"""The animations of the unit "Raft: an election". Each is named after the cell that shows it."""
+"""The animations of the unit "Raft: an election".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Step, duration, join_names
+from labkit.view.director import Label, Step, duration, join_names
 
 
 def mornings(cluster: Cluster) -> Replay:
     """A second timer expires while the first leader's announcement is in flight."""
-    start = _first_timer(cluster)
+    start = _just_before_first_timer(cluster)
 
     def announced(step: Step) -> str | None:
         if cluster.nodes[step.node].role == "leader":
@@ -22,7 +28,7 @@ def mornings(cluster: Cluster) -> Replay:
         title="Is the first to speak the only leader?",
         says=says,
         start=start,
-        outcome=_leaders,
+        outcome=_describe_leaders,
     )
 
 
@@ -31,11 +37,12 @@ def stuck(cluster: Cluster) -> Replay:
 
     def vote(step: Step) -> str | None:
         candidate = step.changed["voted_for"]
-        return (
-            f"{step.node} becomes a candidate and votes for itself."
-            if candidate == step.node
-            else f"{step.node} votes for {candidate}."
-        )
+        if candidate == step.node:
+            return f"{step.node} becomes a candidate and votes for itself."
+        return f"{step.node} votes for {candidate}."
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        return f"for {state['voted_for']}" if state.get("voted_for") else None
 
     votes = [node.voted_for for node in cluster.nodes.values() if node.voted_for]
     counts = ", ".join(
@@ -45,23 +52,29 @@ def stuck(cluster: Cluster) -> Replay:
         cluster,
         title="Does a vote always elect a leader?",
         says={"voted_for": vote},
-        start=_first_timer(cluster),
-        watch=lambda node, state: state.get("voted_for") and f"for {state['voted_for']}",
-        outcome=(_leaders(cluster), f"Votes: {counts}. A majority is {len(cluster.ids) // 2 + 1}."),
+        start=_just_before_first_timer(cluster),
+        watch=watch,
+        outcome=(
+            _describe_leaders(cluster),
+            f"Votes: {counts}. A majority is {len(cluster.ids) // 2 + 1}.",
+        ),
     )
 
 
 def kill(cluster: Cluster) -> Replay:
     """The election after the leader's crash."""
-    crashed = next(cluster.trace.select("crash")).time
-    elected = max(
+    crash_time = next(cluster.trace.select("crash")).time
+    election_time = max(
         event.time for event in cluster.trace.select("state") if event.data.get("role") == "leader"
     )
-    outcome = _leaders(cluster), f"The cluster had no leader for {duration(elected - crashed)}."
+    outcome = (
+        _describe_leaders(cluster),
+        f"The cluster had no leader for {duration(election_time - crash_time)}.",
+    )
     return Replay(
         cluster,
         title="How long is the cluster without a leader?",
-        start=crashed - 0.01,
+        start=crash_time - 0.01,
         outcome=outcome,
     )
 
@@ -69,32 +82,28 @@ def kill(cluster: Cluster) -> Replay:
 def cut(cluster: Cluster) -> Replay:
     """Two leaders in different terms, on the two sides of a partition."""
     start = next(cluster.trace.select("partition")).time
-    healed = next(cluster.trace.select("heal")).time
-    before = cluster.trace.at(healed).state
+    heal_time = next(cluster.trace.select("heal")).time
     terms = [
         f"{node} in term {state['term']}"
-        for node, state in before.items()
+        for node, state in cluster.trace.at(heal_time).state.items()
         if state["role"] == "leader"
     ]
 
     def role(step: Step) -> str | None:
         if step.changed["role"] == "leader":
-            state = cluster.trace.at(step.time).state
-            others = [
-                node for node in state if node != step.node and state[node]["role"] == "leader"
-            ]
-            return f"{step.node} wins the election for term {state[step.node]['term']}." + "".join(
-                f" {node} still acts as leader." for node in others
-            )
+            states = cluster.trace.at(step.time).state
+            caption = f"{step.node} wins the election for term {states[step.node]['term']}."
+            for node, state in states.items():
+                if node != step.node and state["role"] == "leader":
+                    caption += f" {node} still acts as leader."
+            return caption
         if step.before["role"] == "leader":
             return f"{step.node} learns of a higher term and steps down."
-        return (
-            f"{step.node} receives no heartbeats and starts an election."
-            if step.changed["role"] == "candidate"
-            else None
-        )
+        if step.changed["role"] == "candidate":
+            return f"{step.node} receives no heartbeats and starts an election."
+        return None
 
-    outcome = _leaders(cluster), f"Leaders during the partition: {join_names(terms)}."
+    outcome = _describe_leaders(cluster), f"Leaders during the partition: {join_names(terms)}."
     return Replay(
         cluster,
         title="Who leads during a partition?",
@@ -104,11 +113,11 @@ def cut(cluster: Cluster) -> Replay:
     )
 
 
-def _first_timer(cluster: Cluster) -> float:
+def _just_before_first_timer(cluster: Cluster) -> float:
     return next(cluster.trace.select("timer")).time - 0.01
 
 
-def _leaders(cluster: Cluster) -> str:
+def _describe_leaders(cluster: Cluster) -> str:
     leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]
     if len(leaders) > 1:
         return f"{join_names(leaders)} are leaders at the same time."

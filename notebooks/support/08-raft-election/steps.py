@@ -1,5 +1,6 @@
-"""The tasks of the unit "Raft: an election": voting once, and a counterexample for votes that are
-not durable.
+"""Checks for the tasks of the unit "Raft: an election".
+
+The tasks: voting once, and a counterexample for votes that are not durable.
 """
 
 from __future__ import annotations
@@ -22,34 +23,44 @@ def morning(cluster: Cluster) -> None:
 
 
 def voters(past: Past, node: str) -> set[str]:
-    """The node itself, and the servers whose Yes it has received."""
+    """Return the node itself, and the servers whose Yes it has received."""
     return {node, *(vote.sender for vote in past.received(node, "Yes"))}
 
 
-one_leads = Rule(
+at_most_one_leader = Rule(
     "Election Safety", "A leader has the votes of a majority, so there is at most one."
 )
 
 
-@one_leads.on_change("role")
+@at_most_one_leader.on_change("role")
 def _second_leader(past: Past, step: Step) -> Finding | None:
     if step.after["role"] != "leader":
         return None
     node = step.node
     votes = voters(past, step.node)
     hint = "How many votes does a leader need?"
-    first = past.memory.setdefault("leader", node)
-    if first == node:
+    first_leader = past.memory.setdefault("leader", node)
+    if first_leader == node:
+        if len(votes) >= MAJORITY:
+            return None
         text = (
             f"{node} became leader with only {len(votes)} of 5 votes, so the others could elect a "
             "second leader"
         )
-        return Finding(text, [node], hint, "no-majority") if len(votes) < MAJORITY else None
-    text = f"{first} and {node} are both leaders"
-    if both := votes & voters(past, first):
+        return Finding(text, [node], hint=hint, diagnosis="no-majority")
+
+    leaders = [first_leader, node]
+    text = f"{first_leader} and {node} are both leaders"
+    double_voters = votes & voters(past, first_leader)
+    if double_voters:
         hint = "A server has one vote. What must it remember once it has cast it?"
-        return Finding(f"{text}: {min(both)} voted for both", [first, node], hint, "voted-twice")
-    return Finding(text, [first, node], hint, "no-majority")
+        return Finding(
+            f"{text}: {min(double_voters)} voted for both",
+            leaders,
+            hint=hint,
+            diagnosis="voted-twice",
+        )
+    return Finding(text, leaders, hint=hint, diagnosis="no-majority")
 
 
 somebody_leads = Rule(
@@ -59,64 +70,64 @@ somebody_leads = Rule(
 
 @somebody_leads.on_end
 def _no_leader(past: Past) -> Finding | None:
-    asked = sorted({request.sender for request in past.sent(kind="Ask")})
-    if not asked or any(step.after["role"] == "leader" for step in past.steps()):
+    candidates = sorted({request.sender for request in past.sent(kind="Ask")})
+    if not candidates or any(step.after["role"] == "leader" for step in past.steps()):
         return None
-    best = max(asked, key=lambda node: len(voters(past, node)))
-    if not (votes := len(voters(past, best)) - 1):
+
+    favourite = max(candidates, key=lambda node: len(voters(past, node)))
+    other_votes = len(voters(past, favourite)) - 1
+    if other_votes == 0:
+        text = f"{' and '.join(candidates)} asked for votes, but no server replied Yes"
         hint = "To reply to the sender, return a message from the handler: return Yes()"
-        return Finding(
-            f"{' and '.join(asked)} asked for votes, but no server replied Yes",
-            [best],
-            hint,
-            "no-votes",
-        )
-    if len(asked) == 1 or votes + 1 >= MAJORITY:
-        text = (
-            f"{best} got {votes} vote{'s' * (votes > 1)} besides its own, but did not become leader"
-        )
-        return Finding(
-            text,
-            [best],
-            f"Collect the senders in self.votes. Set self.role once there are {MAJORITY}",
-        )
-    return None
+        return Finding(text, [favourite], hint=hint, diagnosis="no-votes")
+    if len(candidates) > 1 and other_votes + 1 < MAJORITY:
+        return None  # a split vote, which correct code allows
+
+    votes = "1 vote" if other_votes == 1 else f"{other_votes} votes"
+    text = f"{favourite} got {votes} besides its own, but did not become leader"
+    hint = f"Collect the senders in self.votes. Set self.role once there are {MAJORITY}"
+    return Finding(text, [favourite], hint)
 
 
-def elected(trace: Trace) -> str:
+def report_elections(trace: Trace) -> str:
     return f"In {len(MORNINGS)} runs, there was never more than one leader."
 
 
-def night(find: Callable[[str], Any]) -> tuple[str, Trace]:
+def check_night(find: Callable[[str], Any]) -> tuple[str, Trace]:
     """Check that the learner's faults break election safety for `Forgetful`, but not for Raft."""
-    forgot = _after(find("night"), find("Forgetful"))
-    found = election_safety(forgot)
-    if found is None:
-        steps = Past.of(forgot).steps()
-        several = len({step.after["term"] for step in steps if step.after["role"] == "leader"}) > 1
-        raise AssertionError(
-            "There were several leaders, but in different terms. A server must be asked to vote "
-            "again in the same term, after it has forgotten its first vote."
-            if several
-            else (
-                "No second leader was elected. Followers don't start an election while they "
-                "receive heartbeats."
+    trace = _run_night(find("night"), find("Forgetful"))
+    violation = election_safety(trace)
+    if violation is None:
+        steps = Past.of(trace).steps()
+        terms_with_leader = {step.after["term"] for step in steps if step.after["role"] == "leader"}
+        if len(terms_with_leader) > 1:
+            raise AssertionError(
+                "There were several leaders, but in different terms. A server must be asked to "
+                "vote again in the same term, after it has forgotten its first vote."
             )
+        raise AssertionError(
+            "No second leader was elected. Followers don't start an election while they "
+            "receive heartbeats."
         )
-    if election_safety(_after(find("night"), RaftElection)) is not None:
+    if election_safety(_run_night(find("night"), RaftElection)) is not None:
         raise AssertionError(
             "That breaks correct Raft too. Inject only faults, and don't change the servers' "
             "attributes or disks."
         )
-    forgot.mark(found.seq, found.message)
+
+    trace.mark(violation.seq, violation.message)
+    sentence = violation.message[0].upper() + violation.message[1:]
     return (
-        f"{found.message[0].upper()}{found.message[1:]}. The servers forgot their votes and voted "
-        "again. Raft survives the same faults because its votes are durable.",
-        forgot,
+        (
+            f"{sentence}. The servers forgot their votes and voted again. Raft survives the same "
+            "faults because its votes are durable."
+        ),
+        trace,
     )
 
 
-def _after(night: Callable[[Cluster], Any], program: type) -> Trace:
+def _run_night(night: Callable[[Cluster], Any], program: type) -> Trace:
+    """Let five servers elect a leader, and then inject the learner's faults."""
     cluster = Cluster(program, size=5, seed=7)
     cluster.run(0.5)
     night(cluster)
@@ -128,9 +139,15 @@ STEPS = (
     StepCheck(
         "one vote each",
         ("Voter",),
-        Part("votes", "Never two leaders", 1, morning, (one_leads, somebody_leads)),
-        elected,
+        Part(
+            "votes",
+            "Never two leaders",
+            points=1,
+            drive=morning,
+            properties=(at_most_one_leader, somebody_leads),
+        ),
+        report_elections,
         seeds=MORNINGS,
     ),
-    StepCheck("a bad night", ("night",), night),
+    StepCheck("a bad night", ("night",), check_night),
 )

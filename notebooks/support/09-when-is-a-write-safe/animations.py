@@ -1,4 +1,7 @@
-"""The animations of the unit "Raft: the log". Each is named after the cell that shows it."""
+"""The animations of the unit "Raft: the log".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +16,7 @@ from labkit.view.director import Label, Step, join_names, plain
 def evening(cluster: Cluster) -> Replay:
     """The leader acknowledges writes and crashes before it has replicated them."""
     requests = list(cluster.trace.select("invoke"))
+    last_requests = requests[-2:]
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return f"{len(state['log'])} names" if "log" in state else None
@@ -28,7 +32,7 @@ def evening(cluster: Cluster) -> Replay:
         title="Does “saved” mean safe?",
         watch=watch,
         says=says,
-        start=requests[-2:][0].time,
+        start=last_requests[0].time,
         outcome=outcome,
     )
 
@@ -41,37 +45,35 @@ def rosa(cluster: Cluster) -> Replay:
             return None
         return ("has Rosa", "green") if _has_rosa(state["log"]) else ("no Rosa", None)
 
-    asked = next(event for event in cluster.trace.select("invoke") if event.data.command == "Rosa")
-    saved = next(
-        event.time for event in cluster.trace.select("ok", node=asked.node) if event.id == asked.id
-    )
+    trace = cluster.trace
+    request = next(event for event in trace.select("invoke") if event.data.command == "Rosa")
+    replies = trace.select("ok", node=request.node)
+    saved_at = next(event.time for event in replies if event.id == request.id)
 
     def acknowledged(step: Step) -> str | None:
-        holders = [
-            node
-            for node, state in cluster.trace.at(step.time).state.items()
-            if _has_rosa(state["log"])
-        ]
-        return f"Rosa is saved, on {join_names(holders)}." if step.time == saved else None
+        if step.time != saved_at:
+            return None
+        states = trace.at(step.time).state
+        holders = [node for node, state in states.items() if _has_rosa(state["log"])]
+        return f"Rosa is saved, on {join_names(holders)}."
 
     def overwritten(step: Step) -> str | None:
         lost = _has_rosa(step.before["log"]) and not _has_rosa(step.changed["log"])
         return f"{step.sender} overwrites the other logs with its own." if lost else None
 
     def elected(step: Step) -> str | None:
-        return _elected(cluster, step) if step.time > saved else None
+        return _elected(cluster, step) if step.time > saved_at else None
 
     holders = [id for id, node in cluster.nodes.items() if _has_rosa(node.log)]
-    outcome = (
-        f"Rosa is on {join_names(holders)}."
-        if holders
-        else "Rosa is no longer on any running server."
-    )
+    if holders:
+        outcome = f"Rosa is on {join_names(holders)}."
+    else:
+        outcome = "Rosa is no longer on any running server."
     return Replay(
         cluster,
         title="Can a new leader erase a saved name?",
         watch=watch,
-        start=asked.time,
+        start=request.time,
         says={"ok": acknowledged, "role": elected, "log": overwritten, "heal": ""},
         outcome=(outcome, "Ann had been told that the name was saved."),
     )

@@ -1,4 +1,7 @@
-"""The animations of the unit "Your store on Raft". Each is named after the cell that shows it."""
+"""The animations of the unit "Your store on Raft".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -12,44 +15,43 @@ from labkit.view.director import Label, Step, join_names
 
 def places(cluster: Cluster) -> Replay:
     """Replicas receive the same commands in different orders."""
-    arrivals = {id: list(cluster.trace.select("deliver", node=id))[:2] for id in _places(cluster)}
-    orders = {
-        id: ", then ".join(f"“{cluster.trace.message(one).order}”" for one in two)
-        for id, two in arrivals.items()
+    first_two = {id: list(cluster.trace.select("deliver", node=id))[:2] for id in _places(cluster)}
+    sequences = {
+        id: ", then ".join(f"“{cluster.trace.message(event).order}”" for event in deliveries)
+        for id, deliveries in first_two.items()
     }
-    examples = {order: id for id, order in orders.items()}.values()
+    # Only one replica is captioned for each distinct sequence.
+    example_of = {sequence: id for id, sequence in sequences.items()}
 
     def drive(step: Step) -> str | None:
-        second = step.node in examples and step.time == arrivals[step.node][-1].time
-        return f"{step.node} receives {orders[step.node]}." if second else None
+        if step.node in example_of.values() and step.time == first_two[step.node][-1].time:
+            return f"{step.node} receives {sequences[step.node]}."
+        return None
 
     return _rover(
         cluster,
         "Do the same commands give the same state?",
         {"Drive": drive},
-        _sent(cluster),
+        _first_order_time(cluster),
         _agreement(cluster),
     )
 
 
 def explore(cluster: Cluster) -> Replay:
     """Replicas apply a nondeterministic command."""
-    moves = [
-        one
-        for one in cluster.trace.select("state")
-        if one.time and one.data.keys() & {"place", "way"}
-    ]
-    firsts = {one.node: one.time for one in reversed(moves)}
+    first_move: dict[str | None, float] = {}  # the time, by replica
+    for event in cluster.trace.select("state"):
+        if event.time > 0 and ("place" in event.data or "way" in event.data):
+            first_move.setdefault(event.node, event.time)
 
     def applied(step: Step) -> str | None:
-        if step.time > firsts[step.node]:
+        if step.time > first_move[step.node]:
             return None
-        done = [
-            verb for name, verb in (("place", "drives"), ("way", "turns")) if name in step.changed
-        ]
-        return f"{step.node} applies “explore” and {join_names(done)}."
+        verbs = {"place": "drives", "way": "turns"}
+        actions = [verb for name, verb in verbs.items() if name in step.changed]
+        return f"{step.node} applies “explore” and {join_names(actions)}."
 
-    start = min(firsts.values(), default=0.02) - 0.02
+    start = min(first_move.values(), default=0.02) - 0.02
     return _rover(
         cluster,
         "Does the same log give the same state?",
@@ -76,15 +78,14 @@ def done(cluster: Cluster) -> Replay:
     )
     says = {"Order": order, "log": log, "role": _elected}
     return _rover(
-        cluster, "Is an order done once the leader has it?", says, _partitioned(cluster), outcome
+        cluster, "Is an order done once the leader has it?", says, _partition_time(cluster), outcome
     )
 
 
 def twice(cluster: Cluster) -> Replay:
     """A retried command is appended, and applied, more than once."""
-    first = next(
-        (one for one in cluster.trace.select("state") if one.data.get("place")), cluster.trace[-1]
-    )
+    moves = (event for event in cluster.trace.select("state") if event.data.get("place"))
+    captioned_replica = next(moves, cluster.trace[-1]).node
 
     def order(step: Step) -> str | None:
         if "log" not in step.changed or step.message["number"] > 1:
@@ -94,19 +95,18 @@ def twice(cluster: Cluster) -> Replay:
         return f"{step.node} appends order 1 to its log."
 
     def applied(step: Step) -> str | None:
-        if step.node == first.node and any(
-            flight.name == "Done" and flight.message["number"] == 1 for flight in step.sent
-        ):
-            again = " again" * bool(step.before["place"])
-            return f"{step.node} applies order 1{again}: the rover is at {step.changed['place']} m."
-        return None
+        acknowledged = [flight.message["number"] for flight in step.sent if flight.name == "Done"]
+        if step.node != captioned_replica or 1 not in acknowledged:
+            return None
+        again = " again" if step.before["place"] else ""
+        return f"{step.node} applies order 1{again}: the rover is at {step.changed['place']} m."
 
     outcome = _agreement(cluster), f"Ann ordered {cluster.nodes['ann'].done} m."
     return _rover(
         cluster,
         "What does a retry do to the rover?",
         {"Order": order, "place": applied},
-        _sent(cluster),
+        _first_order_time(cluster),
         outcome,
     )
 
@@ -120,7 +120,7 @@ def where(cluster: Cluster) -> Replay:
         f"The rover is at {max(_places(cluster).values())} m.",
     )
     return _rover(
-        cluster, "Can a leader answer a read on its own?", says, _partitioned(cluster), outcome
+        cluster, "Can a leader answer a read on its own?", says, _partition_time(cluster), outcome
     )
 
 
@@ -135,20 +135,18 @@ def _rover(
     return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)
 
 
-def _sent(cluster: Cluster) -> float:
+def _first_order_time(cluster: Cluster) -> float:
     return next(cluster.trace.select("send", node="ann")).time
 
 
-def _partitioned(cluster: Cluster) -> float:
+def _partition_time(cluster: Cluster) -> float:
     return next(cluster.trace.select("partition")).time
 
 
 def _elected(step: Step) -> str | None:
-    return (
-        f"The majority elects {step.node} as its leader."
-        if step.changed["role"] == "leader"
-        else None
-    )
+    if step.changed["role"] != "leader":
+        return None
+    return f"The majority elects {step.node} as its leader."
 
 
 def _places(cluster: Cluster) -> dict[str, int]:
@@ -156,9 +154,7 @@ def _places(cluster: Cluster) -> dict[str, int]:
 
 
 def _agreement(cluster: Cluster) -> str:
-    found = [f"{place} m" for place in sorted(set(_places(cluster).values()))]
-    return (
-        f"All computers put the rover at {found[0]}."
-        if len(found) == 1
-        else f"The computers disagree: {join_names(found)}."
-    )
+    positions = [f"{place} m" for place in sorted(set(_places(cluster).values()))]
+    if len(positions) == 1:
+        return f"All computers put the rover at {positions[0]}."
+    return f"The computers disagree: {join_names(positions)}."

@@ -1,5 +1,6 @@
-"""The tasks of the unit "Your store on Raft": a deterministic state machine, and duplicate
-detection.
+"""Checks for the tasks of the unit "Your store on Raft".
+
+The tasks: a deterministic state machine, and duplicate detection.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ Find = Callable[[str], Any]
 
 
 def _run(
-    computer: type, ann: type, seed: int, seconds: float, crash: bool = False
+    computer: type, ann: type, *, seed: int, seconds: float, crash: bool = False
 ) -> tuple[Cluster, str]:
-    """Run five replicas and Ann.
+    """Run five replicas and Ann until she has begun, and then for `seconds` more.
 
-    Returns the cluster and its first leader, which crashes midway if `crash` is set.
+    Returns the cluster and its first leader, which crashes in between if `crash` is set.
     """
     cluster = Cluster(nodes=dict.fromkeys(SERVERS, computer) | {"ann": ann}, seed=seed)
     cluster.run(0.7)
@@ -37,11 +38,11 @@ def _places(cluster: Cluster) -> list[int]:
     return sorted({nodes[id].place for id in SERVERS if cluster.up(id)})
 
 
-def coin(find: Find) -> tuple[str, Trace]:
+def check_determinism(find: Find) -> tuple[str, Trace]:
     """Check that the rover explores at random, and that all replicas agree on its position."""
-    ended = set()
+    final_places = set()
     for seed in range(1, 9):
-        cluster, leader = _run(find("Lucky"), find("Curious"), seed, 0.5)
+        cluster, leader = _run(find("Lucky"), find("Curious"), seed=seed, seconds=0.5)
         node: Any = cluster.nodes[leader]
         log = [entry.command for entry in node.raft.log]
         places = _places(cluster)
@@ -50,36 +51,42 @@ def coin(find: Find) -> tuple[str, Trace]:
                 "The log is empty. Does `drive` pass a command to `self.raft.propose`?"
             )
         if len(places) > 1:
-            raise AssertionError(
-                f"The replicas compute {len(places)} different positions. "
-                + (
-                    "The log contains “explore”, so each replica tosses its own coin."
-                    if "explore" in log
-                    else "`apply` must have the same effect on every replica."
-                )
-            )
-        ended.add(places[0])
-    if len(ended) == 1:
+            if "explore" in log:
+                cause = "The log contains “explore”, so each replica tosses its own coin."
+            else:
+                cause = "`apply` must have the same effect on every replica."
+            raise AssertionError(f"The replicas compute {len(places)} different positions. {cause}")
+        final_places.add(places[0])
+    if len(final_places) == 1:
         raise AssertionError(
-            f"In every run, the rover ends up at {ended.pop()}. It should explore at random."
+            f"In every run, the rover ends up at {final_places.pop()}. It should explore at random."
         )
     return "All five replicas agree on the position, and it varies from run to run.", cluster.trace
 
 
-def once(find: Find) -> tuple[str, Trace]:
-    """Check that each command is applied exactly once, even if the leader crashes or replies are
-    lost.
-    """
+def check_exactly_once(find: Find) -> tuple[str, Trace]:
+    """Check that each command is applied exactly once, despite a crash or lost replies."""
     computer = find("Careful")
     ann = find("Impatient")
-    _judge(*_run(computer, ann, 1, 2.0), "")
+
+    cluster, _ = _run(computer, ann, seed=1, seconds=2.0)
+    if problem := _find_problem(cluster):
+        raise AssertionError(problem[0].upper() + problem[1:])
+
     for seed in range(1, 9):
-        cluster, leader = _run(computer, ann, seed, 2.0, crash=True)
-        _judge(cluster, leader, f"Your code works without a crash. But when {leader} crashes, ")
+        cluster, leader = _run(computer, ann, seed=seed, seconds=2.0, crash=True)
+        if problem := _find_problem(cluster, crashed_leader=leader):
+            raise AssertionError(
+                f"Your code works without a crash. But when {leader} crashes, {problem}"
+            )
+
     _check_with_lost_replies(computer, ann)
     return (
-        "The rover goes ten metres, even when the leader crashes or replies are lost. The record "
-        "of applied commands is part of the replicated state, so the next leader has it too.",
+        (
+            "The rover goes ten metres, even when the leader crashes or replies are lost. The "
+            "record of applied commands is part of the replicated state, so the next leader has "
+            "it too."
+        ),
         cluster.trace,
     )
 
@@ -104,38 +111,39 @@ def _check_with_lost_replies(computer: type, client: type) -> None:
         )
 
 
-def _judge(cluster: Cluster, leader: str, crashed: str) -> None:
-    """Raises AssertionError if Ann's commands were not all applied exactly once."""
+def _find_problem(cluster: Cluster, crashed_leader: str | None = None) -> str | None:
+    """Say what went wrong, or return None if each of Ann's commands was applied exactly once."""
     ann: Any = cluster.nodes["ann"]
-    done = ann.done
+    if ann.done < ORDERS:
+        if crashed_leader:
+            hint = "Do the replicas treat it as a duplicate, although it was never applied?"
+        else:
+            hint = "Is it ever applied? `super().apply(command)` applies it and replies to her."
+        return f"Ann never gets a reply to command {ann.done + 1}. {hint}"
+
     places = _places(cluster)
-    if done < ORDERS:
-        why = f"Ann never gets a reply to command {done + 1}. "
-        why += (
-            "Do the replicas treat it as a duplicate, although it was never applied?"
-            if crashed
-            else "Is it ever applied? `super().apply(command)` applies it and replies to her."
-        )
-    elif len(places) > 1:
-        why = (
+    if len(places) > 1:
+        return (
             f"the replicas compute {len(places)} different positions. Does `apply` use state that "
             "is not replicated?"
         )
-    elif places[0] > ORDERS:
-        why = f"the rover goes {places[0]} metres. "
-        why += (
-            f"A command was applied twice. How can the next leader recognise what {leader} had "
-            "already seen?"
-            if crashed
-            else "Some command numbers are in the log twice, and `apply` executes them twice."
-        )
-    elif places[0] < ORDERS:
-        why = (
-            f"the rover goes only {places[0]} metres, although all ten commands were acknowledged."
-        )
-    else:
-        return
-    raise AssertionError(crashed + (why if crashed else why[0].upper() + why[1:]))
+
+    metres = places[0]
+    if metres > ORDERS:
+        if crashed_leader:
+            hint = (
+                "A command was applied twice. How can the next leader recognise what "
+                f"{crashed_leader} had already seen?"
+            )
+        else:
+            hint = "Some command numbers are in the log twice, and `apply` executes them twice."
+        return f"the rover goes {metres} metres. {hint}"
+    if metres < ORDERS:
+        return f"the rover goes only {metres} metres, although all ten commands were acknowledged."
+    return None
 
 
-STEPS = (StepCheck("one coin", ("Lucky",), coin), StepCheck("ten metres", ("Careful",), once))
+STEPS = (
+    StepCheck("one coin", ("Lucky",), check_determinism),
+    StepCheck("ten metres", ("Careful",), check_exactly_once),
+)

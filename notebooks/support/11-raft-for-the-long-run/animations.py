@@ -1,4 +1,7 @@
-"""The animations of the unit "Raft for the long run". Each is named after the cell that shows it."""
+"""The animations of the unit "Raft for the long run".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -18,27 +21,22 @@ def five(cluster: Cluster) -> Replay:
         return f"list of {len(members)}" if node in members and len(members) > 2 else None
 
     def adopted(step: Step) -> str | None:
-        leads = cluster.trace.at(step.time).state[step.node]["role"] == "leader"
-        return (
-            f"{step.node} switches to a configuration of {len(step.changed['members'][-1])} "
-            "servers."
-            if leads
-            else None
-        )
+        if cluster.trace.at(step.time).state[step.node]["role"] != "leader":
+            return None
+        size = len(step.changed["members"][-1])
+        return f"{step.node} switches to a configuration of {size} servers."
 
     def elected(step: Step) -> str | None:
+        if step.changed["role"] != "leader":
+            return None
         size = len(cluster.trace.at(step.time).state[step.node]["members"][-1])
-        return (
-            f"{step.node} is elected by a majority of the {size}-server configuration."
-            if step.changed["role"] == "leader"
-            else None
-        )
+        return f"{step.node} is elected by a majority of the {size}-server configuration."
 
     leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]
-    outcome = (
-        f"{join_names(leaders) or 'No server'} "
-        f"{'are both leaders' if len(leaders) == 2 else 'leads'}."
-    )
+    if len(leaders) == 2:
+        outcome = f"{join_names(leaders)} are both leaders."
+    else:
+        outcome = f"{join_names(leaders) or 'No server'} leads."
     return Replay(
         cluster,
         title="Can the membership change in one step?",

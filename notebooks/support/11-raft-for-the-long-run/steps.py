@@ -1,5 +1,7 @@
-"""The tasks of the unit "Raft for the long run": log compaction, a counterexample for membership
-changes as they were first published, and the fix.
+"""Checks for the tasks of the unit "Raft for the long run".
+
+The tasks: log compaction, a counterexample for membership changes as they were first published, and
+the fix.
 """
 
 from __future__ import annotations
@@ -12,9 +14,11 @@ from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck, request
 from labkit.protocols.raft import AddServer, Raft, RemoveServer
 from labkit.protocols.raft.invariants import leader_of
 from labkit.protocols.sessions import Done, Put
+from labkit.view.director import join_names
 
-FULL = 10  # orders in the log when the till compacts it
+MAX_LOG_LENGTH = 10  # orders in the log when the till compacts it
 ORDERS = 25
+CLIENTS = ("ann", "bob", "cho", "dora", "eve")  # one for each server that might be a leader
 
 
 def power_cut(cluster: Cluster) -> None:
@@ -44,14 +48,14 @@ def _miscounted(past: Past, step: Step) -> Finding | None:
             "start() tell?"
         )
         text = f"Ann has ordered {_teas(ordered)}, but the till says that it has sold {sold}"
-        return Finding(text, ["till"], hint, "counted-twice")
+        return Finding(text, ["till"], hint=hint, diagnosis="counted-twice")
     if sold < served:
         hint = "Is there a moment when an order is neither in the log nor in the snapshot?"
         return Finding(
             f"Ann has been served {_teas(served)}, but the till has counted {sold}",
             ["till"],
-            hint,
-            "lost",
+            hint=hint,
+            diagnosis="lost",
         )
     return None
 
@@ -60,138 +64,128 @@ def _teas(number: int) -> str:
     return "1 tea" if number == 1 else f"{number} teas"
 
 
-tidied_up = Rule("Log compaction", f"The log holds at most {FULL} orders.", "cost")
+tidied_up = Rule("Log compaction", f"The log holds at most {MAX_LOG_LENGTH} orders.", "cost")
 
 
 @tidied_up.on_change("log")
 def _too_long(past: Past, step: Step) -> Finding | None:
-    if (kept := len(step.after["log"] or ())) > FULL:
+    kept = len(step.after["log"] or ())
+    if kept > MAX_LOG_LENGTH:
         return Finding(
             f"The log holds {kept} orders", ["till"], "Empty both self.log and the log on the disk"
         )
     return None
 
 
-def counted(trace: Trace) -> str:
+def report_compaction(trace: Trace) -> str:
     return (
         "The till counts every order once, no matter when the power fails. "
-        f"Its log never holds more than {FULL} orders."
+        f"Its log never holds more than {MAX_LOG_LENGTH} orders."
     )
 
 
-# --- changes of membership
+# --- Membership changes
 
 
-def four(program: type, luck: Callable[[Cluster], Any]) -> Cluster:
+def _run_schedule(program: type, schedule: Callable[[Cluster], Any]) -> Cluster:
     """Start four servers, led by n1, and a fifth that may join. Then run the learner's schedule."""
     cluster = Cluster(program, size=4, seed=2)
     cluster.add("n5", peers=["n1"])
     cluster.run(0.5)
-    luck(cluster)
+    schedule(cluster)
     return cluster
 
 
-def both_confirm(cluster: Cluster) -> list[str]:
-    """The leaders that acknowledge a client's write."""
+def _acknowledging_leaders(cluster: Cluster) -> list[str]:
+    """Send a different write to each leader, and return the leaders that acknowledge theirs."""
     nodes: Any = cluster.nodes
     leaders = [id for id in cluster.ids if cluster.up(id) and nodes[id].role == "leader"]
-    asked = {
-        id: cluster.client(name).invoke(id, Put(key="espresso", value=price, serial=1), timeout=0.5)
-        for id, name, price in zip(
-            leaders, ("ann", "bob", "cho", "dora", "eve"), range(220, 300, 10), strict=False
-        )
-    }
+    writes = {}
+    for index, leader in enumerate(leaders):
+        put = Put(key="espresso", value=220 + 10 * index, serial=1)
+        writes[leader] = cluster.client(CLIENTS[index]).invoke(leader, put, timeout=0.5)
     cluster.run(0.5)
-    return [id for id, operation in asked.items() if operation.reply == Done()]
+    return [leader for leader, write in writes.items() if write.reply == Done()]
 
 
-def bad_luck(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Whether the learner's schedule makes two leaders, each with a majority of the members that it
-    knows.
-    """
-    cluster = four(find("Published"), find("bad_luck"))
-    confirmed = both_confirm(cluster)
+def check_counterexample(find: Callable[[str], Any]) -> tuple[str, Trace]:
+    """Check that the learner's schedule gives two leaders a quorum in their own configurations."""
+    cluster = _run_schedule(find("Published"), find("bad_luck"))
+    confirmed = _acknowledging_leaders(cluster)
     if len(confirmed) < 2:
         raise AssertionError(_how_far(cluster))
-    if len(both_confirm(four(Raft, find("bad_luck")))) > 1:
+    if len(_acknowledging_leaders(_run_schedule(Raft, find("bad_luck")))) > 1:
         raise AssertionError(
             "That breaks correct Raft too. Use only the listed functions, and don't modify the "
             "servers."
         )
-    one, other = confirmed[:2]
+    first, second = confirmed[:2]
     trace = cluster.trace
-    last = [event for event in trace.select("ok") if event.peer in confirmed][-1]
-    said = f"{one} and {other} are both leaders, and each has acknowledged a different price"
-    trace.mark(last.seq, said)
+    last_reply = [event for event in trace.select("ok") if event.peer in confirmed][-1]
+    summary = f"{first} and {second} are both leaders, and each has acknowledged a different price"
+    trace.mark(last_reply.seq, summary)
     return (
-        f"{said}. Each made a single change, but their configurations differ by two servers.",
+        f"{summary}. Each made a single change, but their configurations differ by two servers.",
         trace,
     )
 
 
 def _how_far(cluster: Cluster) -> str:
-    """Feedback on how close the schedule came to two disjoint quorums."""
+    """Tell the learner how close the schedule came to two disjoint quorums."""
     nodes: Any = cluster.nodes
     founders = ["n1", "n2", "n3", "n4"]
-    lists = {id: nodes[id].members for id in founders if cluster.up(id)}
-    changed = [id for id in lists if lists[id] != [founders]]
+    configurations = {id: nodes[id].members for id in founders if cluster.up(id)}
+    changed = [id for id, members in configurations.items() if members != [founders]]
     if not changed:
         return (
             "All four servers still have the original configuration: n1, n2, n3 and n4. Ask n1 "
             "to add n5."
         )
-    if any(lists[id] != lists[changed[0]] for id in changed):
+    if any(configurations[id] != configurations[changed[0]] for id in changed):
         return (
             "Two leaders have made different changes, but they don't both have a quorum. "
             "A server can vote for one of them only if it has not heard from the other."
         )
-    who = _and(changed)
     if len(changed) > 2:
         return (
-            f"{who} all know about the change, so the next one builds on it. Which servers must "
-            "miss it?"
+            f"{join_names(changed)} all know about the change, so the next one builds on it. "
+            "Which servers must miss it?"
         )
-    return (
-        f"Only {who} {'know' if len(changed) > 1 else 'knows'} about a change. Now another leader "
-        "has to make one."
-    )
+    verb = "know" if len(changed) > 1 else "knows"
+    return f"Only {join_names(changed)} {verb} about a change. Now another leader has to make one."
 
 
-def _and(names: list[str]) -> str:
-    return " and ".join(filter(None, [", ".join(names[:-1]), names[-1]]))
+def _add_after_failover(cluster: Cluster) -> None:
+    cluster.crash("n1")
+    cluster.run(1.0)
+    cluster.restart("n1")
+    cluster.client("ann").invoke(leader_of(cluster) or "n2", AddServer(server="n5"), timeout=1.0)
+    cluster.run(1.0)
 
 
-def one_line(find: Callable[[str], Any]) -> str:
-    """Whether the learner's rule survives the counterexample, and still lets servers join."""
-    confirmed = both_confirm(four(find("Fixed"), find("bad_luck")))
+def _two_changes_without_quorum(cluster: Cluster) -> None:
+    cluster.partition({"n1", "n5"}, {"n2", "n3", "n4"})
+    for change in (AddServer(server="n5"), RemoveServer(server="n4")):
+        cluster.client("ann").invoke("n1", change, timeout=0.2)
+        cluster.run(0.2)
+
+
+def check_fix(find: Callable[[str], Any]) -> str:
+    """Check that the learner's rule survives the counterexample, and still lets servers join."""
+    confirmed = _acknowledging_leaders(_run_schedule(find("Fixed"), find("bad_luck")))
     if len(confirmed) > 1:
         raise AssertionError(
-            f"{_and(confirmed)} each still have a majority. "
+            f"{join_names(confirmed)} each still have a majority. "
             "When the second leader removed a server, what had it committed in its own term?"
         )
 
-    def replaced(cluster: Cluster) -> None:
-        cluster.crash("n1")
-        cluster.run(1.0)
-        cluster.restart("n1")
-        cluster.client("ann").invoke(
-            leader_of(cluster) or "n2", AddServer(server="n5"), timeout=1.0
-        )
-        cluster.run(1.0)
-
-    nodes: Any = four(find("Fixed"), replaced).nodes
+    nodes: Any = _run_schedule(find("Fixed"), _add_after_failover).nodes
     if any("n5" not in node.members[0] for node in nodes.values()):
         raise AssertionError(
             "Your rule is safe, but too strict: after a failover, the new leader never adds n5."
         )
 
-    def hurried(cluster: Cluster) -> None:
-        cluster.partition({"n1", "n5"}, {"n2", "n3", "n4"})
-        for change in (AddServer(server="n5"), RemoveServer(server="n4")):
-            cluster.client("ann").invoke("n1", change, timeout=0.2)
-            cluster.run(0.2)
-
-    nodes = four(find("Fixed"), hurried).nodes
+    nodes = _run_schedule(find("Fixed"), _two_changes_without_quorum).nodes
     if "n4" not in nodes["n1"].members[0]:
         raise AssertionError(
             "n1 has added n5 and removed n4, although the first change was not committed. That "
@@ -206,11 +200,18 @@ STEPS = (
         "tidy up",
         ("Tidy",),
         Part(
-            "till", "The till remembers", 1, power_cut, (adds_up, tidied_up), roles={"till": "Tidy"}
+            "till",
+            "The till remembers",
+            points=1,
+            drive=power_cut,
+            properties=(adds_up, tidied_up),
+            roles={"till": "Tidy"},
         ),
-        counted,
-        seeds=range(FULL - 1, FULL + 5),
+        report_compaction,
+        seeds=range(
+            MAX_LOG_LENGTH - 1, MAX_LOG_LENGTH + 5
+        ),  # the disk writes around the first compaction
     ),
-    StepCheck("two changes", ("bad_luck",), bad_luck),
-    StepCheck("one line", ("Fixed",), one_line),
+    StepCheck("two changes", ("bad_luck",), check_counterexample),
+    StepCheck("one line", ("Fixed",), check_fix),
 )

@@ -1,4 +1,7 @@
-"""The animations of the unit "Paxos". Each is named after the cell that shows it."""
+"""The animations of the unit "Paxos".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +36,9 @@ def late(cluster: Cluster) -> Replay:
     winners = [id for id, node in cluster.nodes.items() if getattr(node, "chosen", None)]
 
     def asked(step: Step) -> str | None:
-        if (
-            step.sender == winners[-1]
-            and step.sent
-            and step.sent[0].message["accepted_value"] is None
-        ):
+        if step.sender != winners[-1] or not step.sent:
+            return None
+        if step.sent[0].message["accepted_value"] is None:
             return f"A clerk tells {step.sender.title()} that it has accepted nothing."
         return None
 
@@ -56,20 +57,17 @@ def _morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Replay:
         return (value, COLOURS.get(value)) if value else None
 
     def sign(step: Step) -> str | None:
-        return (
-            f"{step.node.title()} has a majority, and puts up the sign “{step.changed['chosen']}”."
-            if step.changed["chosen"]
-            else None
-        )
+        value = step.changed["chosen"]
+        if not value:
+            return None
+        return f"{step.node.title()} has a majority, and puts up the sign “{value}”."
 
-    signs = sorted(
-        {f"“{node.chosen}”" for node in cluster.nodes.values() if getattr(node, "chosen", None)}
-    )
-    outcome = (
-        f"The signs disagree: {join_names(signs)}."
-        if len(signs) > 1
-        else f"{signs[0]} is chosen."
-        if signs
-        else "No proposal has a majority, so nothing is chosen."
-    )
+    values = {getattr(node, "chosen", None) for node in cluster.nodes.values()}
+    signs = sorted(f"“{value}”" for value in values if value)
+    if len(signs) > 1:
+        outcome = f"The signs disagree: {join_names(signs)}."
+    elif signs:
+        outcome = f"{signs[0]} is chosen."
+    else:
+        outcome = "No proposal has a majority, so nothing is chosen."
     return Replay(cluster, title=title, watch=watch, says=says | {"chosen": sign}, outcome=outcome)

@@ -1,5 +1,6 @@
-"""The tasks of the unit "Paxos": a proposer that asks first, and an acceptor that keeps its
-promise.
+"""Checks for the tasks of the unit "Paxos".
+
+The tasks: a proposer that asks first, and an acceptor that keeps its promise.
 """
 
 from __future__ import annotations
@@ -12,8 +13,8 @@ from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 
 ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSERS = ("ann", "bob", "cho")
-PROPOSE = "await self.majority(Accept(n=n, value=value), Accepted)"
-# seconds that a message takes to and from each of the proposers
+PROPOSE_CODE = "await self.majority(Accept(n=n, value=value), Accepted)"
+# The latencies of the links of Ann, Bob and Cho, in seconds. They put the proposers in this order.
 FAST = 0.01
 SLOW = 0.2
 SLOWER = 1.0
@@ -34,7 +35,7 @@ def one_by_one(cluster: Cluster) -> None:
         for acceptor in ("beta", "gamma"):
             cluster.link("ann", acceptor, loss=1.0)
         if cluster.seed > 3:
-            # so the last answer that she gets isn't the newest
+            # Cho's last promise is then not the one with the newest proposal.
             cluster.link("cho", "alpha", latency=SLOWER + FAST)
     cluster.advance(4 * SLOWER + 0.1)
 
@@ -49,7 +50,7 @@ def all_at_once(cluster: Cluster) -> None:
 
 
 def signs(past: Past) -> list[tuple[str, Any]]:
-    """The proposers that have announced a value, each with that value, in order."""
+    """Return the proposers that have announced a value, each with that value, in order."""
     steps = (step for step in past.steps() if step.node in PROPOSERS)
     return [
         (step.node, step.after["chosen"])
@@ -65,33 +66,34 @@ only_what_is_chosen = Rule(
 
 @only_what_is_chosen.on_change("accepted_n", "chosen")
 def _not_chosen(past: Past, step: Step) -> Finding | None:
+    # past.memory maps a proposal, as (number, repr of its value), to the acceptors that took it.
     node = step.node
+    if node in ACCEPTORS:
+        if step.after["accepted_n"]:
+            proposal = (step.after["accepted_n"], repr(step.after["accepted_value"]))
+            past.memory.setdefault(proposal, set()).add(node)
+        return None
+
     value = step.after["chosen"]
-    if node in ACCEPTORS and step.after["accepted_n"]:
-        past.memory.setdefault(
-            (step.after["accepted_n"], repr(step.after["accepted_value"])), set()
-        ).add(node)
-    if node in ACCEPTORS or value is None:
+    if value is None:
         return None
-    who = max(
-        (sorted(those) for (_, accepted), those in past.memory.items() if accepted == repr(value)),
-        key=len,
-        default=[],
-    )
-    if 2 * len(who) > len(ACCEPTORS):
+    groups = [group for (_, accepted), group in past.memory.items() if accepted == repr(value)]
+    acceptors: set[str] = max(groups, key=len, default=set())
+    if 2 * len(acceptors) > len(ACCEPTORS):
         return None
-    text = (
-        f"{node} puts up a sign that says {value}, but "
-        f"{f'only {who[0]}' if who else 'no acceptor'} has accepted it"
-    )
+
+    who = f"only {min(acceptors)}" if acceptors else "no acceptor"
+    text = f"{node} puts up a sign that says {value}, but {who} has accepted it"
     if any(proposal["value"] != value for proposal in past.sent(node, "Accept")):
         return Finding(
             text,
             [node],
-            "Return the value that you proposed, which may not be the one that you wanted",
-            "other-value",
+            hint="Return the value that you proposed, which may not be the one that you wanted",
+            diagnosis="other-value",
         )
-    return Finding(text, [node], f"Propose it, and wait until a quorum has accepted it: {PROPOSE}")
+    return Finding(
+        text, [node], f"Propose it, and wait until a quorum has accepted it: {PROPOSE_CODE}"
+    )
 
 
 one_value = Rule("Agreement", "Only one value is chosen.")
@@ -104,35 +106,37 @@ def _two_values(past: Past, step: Step) -> Finding | None:
     if node not in PROPOSERS or value is None:
         return None
     first, chosen = signs(past)[0]
+    if value == chosen:
+        return None
     text = f"{first} puts up a sign that says {chosen}, and {node} puts up one that says {value}"
-    return None if value == chosen else Finding(text, [node, first], _heard(past, node))
+    return Finding(text, [node, first], _explain_proposal(past, node))
 
 
-def _heard(past: Past, who: str) -> str:
-    """What the proposer had been told before it proposed."""
-    promises = past.received(who, "Promise")[:2]
-    heard = {
+def _explain_proposal(past: Past, proposer: str) -> str:
+    """Return a hint that is based on the promises that a proposer had when it proposed."""
+    promises = past.received(proposer, "Promise")[:2]
+    reported = {
         promise["accepted_n"]: promise["accepted_value"]
         for promise in promises
         if promise["accepted_n"]
     }
     if len(promises) < 2:
         return (
-            f"{who} proposed without asking a quorum first. What have the acceptors already "
+            f"{proposer} proposed without asking a quorum first. What have the acceptors already "
             "accepted?"
         )
-    if not heard:
+    if not reported:
         return (
-            f"The acceptors that replied to {who} reported no accepted value. What did they "
+            f"The acceptors that replied to {proposer} reported no accepted value. What did they "
             "accept later?"
         )
-    if len(heard) > 1:
-        both = " and ".join(f"{value} (proposal {n})" for n, value in sorted(heard.items()))
-        return f"{who} was told about {both}. Which of these values may have been chosen?"
-    (value,) = heard.values()
+    if len(reported) > 1:
+        both = " and ".join(f"{value} (proposal {n})" for n, value in sorted(reported.items()))
+        return f"{proposer} was told about {both}. Which of these values may have been chosen?"
+    (value,) = reported.values()
     return (
-        f"{who} was told that {value} had been accepted. It may have been chosen, so {who} must "
-        "propose it"
+        f"{proposer} was told that {value} had been accepted. It may have been chosen, so "
+        f"{proposer} must propose it"
     )
 
 
@@ -144,7 +148,8 @@ promises_kept = Rule(
 @promises_kept.on_change("accepted_n")
 def _broken_promise(past: Past, step: Step) -> Finding | None:
     promised = max((promise["n"] for promise in past.sent(step.node, "Promise")), default=0)
-    if 0 < (number := step.after["accepted_n"] or 0) < promised:
+    number = step.after["accepted_n"] or 0
+    if 0 < number < promised:
         text = f"{step.node} had promised number {promised}, and then accepted proposal {number}"
         return Finding(
             text,
@@ -164,44 +169,45 @@ def _no_sign(past: Past) -> Finding | None:
     return Finding(
         "cho never puts up a sign, although her proposal number is the highest",
         ["cho"],
-        _stuck(past),
+        _explain_stall(past),
     )
 
 
-def _stuck(past: Past) -> str:
-    """What stopped the proposer with the highest number."""
-    asked = past.sent("cho", "Prepare")
-    told = past.sent("cho", "Accept")
-    if not asked:
+def _explain_stall(past: Past) -> str:
+    """Return a hint at what stopped the proposer with the highest number."""
+    prepares = past.sent("cho", "Prepare")
+    accepts = past.sent("cho", "Accept")
+    if not prepares:
         return "Ask first: await self.majority(Prepare(n=n), Promise)"
-    number = asked[0]["n"]
-    if told and told[0]["n"] != number:
+    number = prepares[0]["n"]
+    if accepts and accepts[0]["n"] != number:
         return (
-            f"cho sent Prepare with number {number}, and then proposed with number {told[0]['n']}: "
-            "use the same number for both"
+            f"cho sent Prepare with number {number}, and then proposed with number "
+            f"{accepts[0]['n']}: use the same number for both"
         )
-    kind, request = ("Accepted", "Accept") if told else ("Promise", "Prepare")
-    silent = sorted(
-        set(ACCEPTORS) - {reply.sender for reply in past.sent(kind=kind) if reply["n"] == number}
-    )
+
+    request_kind = "Accept" if accepts else "Prepare"
+    reply_kind = "Accepted" if accepts else "Promise"
+    replied = {reply.sender for reply in past.sent(kind=reply_kind) if reply["n"] == number}
+    silent = sorted(set(ACCEPTORS) - replied)
     if len(silent) > 1:
         return (
-            f"{silent[0]} does not reply to her {request} with number {number}. It should reject "
-            "only lower numbers"
+            f"{silent[0]} does not reply to her {request_kind} with number {number}. It should "
+            "reject only lower numbers"
         )
-    return (
-        "A majority has accepted. Does `propose` return the value?"
-        if told
-        else f"A majority has promised. Now propose: {PROPOSE}"
-    )
+    if accepts:
+        return "A majority has accepted. Does `propose` return the value?"
+    return f"A majority has promised. Now propose: {PROPOSE_CODE}"
 
 
-def one_sign(trace: Trace) -> str:
-    who, values = zip(*signs(Past.of(trace)), strict=True)
-    return f"{', '.join(who[:-1])} and {who[-1]} all put up the same sign: {values[0]}."
+def report_signs(trace: Trace) -> str:
+    announcements = signs(Past.of(trace))
+    *others, last = [proposer for proposer, _ in announcements]
+    _, value = announcements[0]
+    return f"{', '.join(others)} and {last} all put up the same sign: {value}."
 
 
-def kept(trace: Trace) -> str:
+def report_promises(trace: Trace) -> str:
     return (
         "In eight runs with slow messages, only one value was ever chosen. Every promise was "
         "kept, and the proposer with the highest number always succeeded."
@@ -215,12 +221,12 @@ STEPS = (
         Part(
             "ask first",
             "What was chosen stays chosen",
-            1,
-            one_by_one,
-            (only_what_is_chosen, one_value, highest_succeeds),
+            points=1,
+            drive=one_by_one,
+            properties=(only_what_is_chosen, one_value, highest_succeeds),
             roles=dict.fromkeys(ACCEPTORS, "Reporting") | dict.fromkeys(PROPOSERS, "Asking"),
         ),
-        one_sign,
+        report_signs,
         seeds=(1, 2, 3, 5),
         # without the latencies the proposers overlap, and these acceptors make no promises yet
         shrinking=0,
@@ -231,12 +237,12 @@ STEPS = (
         Part(
             "promise",
             "One value, however slow the messages are",
-            1,
-            all_at_once,
-            (promises_kept, one_value, highest_succeeds),
+            points=1,
+            drive=all_at_once,
+            properties=(promises_kept, one_value, highest_succeeds),
             roles=dict.fromkeys(ACCEPTORS, "Faithful") | dict.fromkeys(PROPOSERS, "Asking"),
         ),
-        kept,
+        report_promises,
         seeds=range(1, 9),
     ),
 )

@@ -1,4 +1,7 @@
-"""The animations of the unit "Shards". Each is named after the cell that shows it."""
+"""The animations of the unit "Shards".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -13,28 +16,26 @@ from labkit.view.director import Label, Step
 def ann(cluster: Cluster) -> Replay:
     """The old server goes on accepting writes after it has handed over its shard."""
     start = next(cluster.trace.select("send", node="boss")).time
-    handed = next(event.time for event in cluster.trace.select("deliver") if event.peer == "boss")
+    deliveries = cluster.trace.select("deliver")
+    handover_time = next(event.time for event in deliveries if event.peer == "boss")
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         basket = state.get("basket")
-        return (
-            None
-            if basket is None
-            else (f"{len(basket)} things", "amber" if node == "old" else "green")
-        )
+        if basket is None:
+            return None
+        return f"{len(basket)} things", "amber" if node == "old" else "green"
+
+    def stored(step: Step) -> str | None:
+        return f"The new server stores the copy, which has {len(step.message['things'])} items."
 
     def added(step: Step) -> str | None:
-        return (
-            f"Ann adds items to the basket on the {step.node} server."
-            if step.time > handed and "basket" in step.changed
-            else None
-        )
+        if step.time > handover_time and "basket" in step.changed:
+            return f"Ann adds items to the basket on the {step.node} server."
+        return None
 
     says = {
         "HandOver": "The old server sends a copy of the basket.",
-        "Basket": lambda step: (
-            f"The new server stores the copy, which has {len(step.message['things'])} items."
-        ),
+        "Basket": stored,
         "Add": added,
         "crash": "The {node} server is switched off.",
     }

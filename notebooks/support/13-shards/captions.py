@@ -10,51 +10,55 @@ from msgspec import Meta
 from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labels_only
 
 
-def owners_of(configurations: Any) -> list[list[str | None]]:
-    """The owner of each shard, in one configuration after the other."""
-    found = configurations.values() if isinstance(configurations, Mapping) else configurations
+def _owner_lists(configurations: Any) -> list[list[str | None]]:
+    """Return, for each configuration, the list of the shards' owners."""
+    if isinstance(configurations, Mapping):
+        configurations = configurations.values()
     return [
-        one["owners"]
-        for one in found
-        if isinstance(one, Mapping) and isinstance(one.get("owners"), list)
+        configuration["owners"]
+        for configuration in configurations
+        if isinstance(configuration, Mapping) and isinstance(configuration.get("owners"), list)
     ]
 
 
 class ShardControllerNarrator(Narrator):
-    """A shard controller, which decides who owns what."""
+    """A shard controller, which decides which server owns each shard."""
 
     names = {"configs": ("configs", "configurations", "history")}
     needs = ("configs",)
     types = {"configs": list | dict}
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        found = self.get(node, "configs", attributes)
-        return isinstance(found, list | Mapping) and len(owners_of(found)) == len(found)
+        configs = self.get(node, "configs", attributes)
+        return isinstance(configs, list | Mapping) and len(_owner_lists(configs)) == len(configs)
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "configs")
         if step.kind == "start" or change is None:
             return None
-        new = owners_of(change[1])
-        if len(new) < 2:
+        history = _owner_lists(change[1])
+        if len(history) < 2:
             return None
-        number = len(new) - 1
-        old = new[-2]
-        now = new[-1]
-        moving = [shard for shard, owner in enumerate(now) if owner != old[shard] is not None]
-        to = list(dict.fromkeys(str(now[shard]) for shard in moving))
-        words: Phrase = "Configuration {} begins.", number
-        if moving:
-            words = "Configuration {}: {} shards go to {}.", number, len(moving), to
-            if len(moving) == 1:
-                words = "Configuration {}: shard {} goes to {}.", number, moving[0], to
-        elif None not in now and None in old:
-            words = "Configuration {}: all shards start on {}.", number, sorted(map(str, {*now}))
+
+        number = len(history) - 1
+        old, new = history[-2:]
+        moving = [shard for shard, owner in enumerate(new) if old[shard] not in (None, owner)]
+        receivers = list(dict.fromkeys(str(new[shard]) for shard in moving))
+
+        words: Phrase
+        if len(moving) == 1:
+            words = ("Configuration {}: shard {} goes to {}.", number, moving[0], receivers)
+        elif moving:
+            words = ("Configuration {}: {} shards go to {}.", number, len(moving), receivers)
         elif None not in old:
-            words = "Configuration {} begins, and no shard has to move.", number
-        return [
-            Caption(words, (), [step.node, *to], HEADLINE, chapter=("Configuration {}", number))
-        ]
+            words = ("Configuration {} begins, and no shard has to move.", number)
+        elif None not in new:
+            owners = sorted(str(owner) for owner in set(new))
+            words = ("Configuration {}: all shards start on {}.", number, owners)
+        else:
+            words = ("Configuration {} begins.", number)
+        chapter = ("Configuration {}", number)
+        return [Caption(words, nodes=[step.node, *receivers], weight=HEADLINE, chapter=chapter)]
 
 
 class ShardServerNarrator(Narrator):
@@ -62,7 +66,7 @@ class ShardServerNarrator(Narrator):
 
     names = {"stores": ("stores", "shards"), "config": ("config",)}
     needs = ("stores",)
-    # by the number of the shard
+    # The keys must be shard numbers, which JSON has turned into strings.
     types = {"stores": dict[Annotated[str, Meta(pattern=r"^\d+$")], Any]}
     minor = ("config", "state", "before", "copies", "thanks", "asked")
 
@@ -70,9 +74,9 @@ class ShardServerNarrator(Narrator):
         return self.shows(node, "cells", of="stores")
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return isinstance(message.get("shard"), int) and any(
-            isinstance(one, Mapping) for one in message.values()
-        )
+        """Recognize a message that transfers a shard: it has a shard number and a dict of data."""
+        has_data = any(isinstance(value, Mapping) for value in message.values())
+        return has_data and isinstance(message.get("shard"), int)
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].lower() in ("config", "getconfig") else None
@@ -80,62 +84,43 @@ class ShardServerNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
-        sent = [flight for flight in step.sent if self.wants(flight.message)]
-        labels = {flight.id: f"shard {flight.message['shard']}" for flight in sent}
-        before, now = self.change(step, "stores") or ({}, {})
-        if gained := sorted(int(shard) for shard in now if shard not in (before or {})):
-            words: Phrase = (
-                "{} now has shards {}." if len(gained) > 1 else "{} now has shard {}.",
-                step.node,
-                gained,
+        transfers = [flight for flight in step.sent if self.wants(flight.message)]
+        labels = {flight.id: f"shard {flight.message['shard']}" for flight in transfers}
+
+        before, after = self.change(step, "stores") or ({}, {})
+        before = before or {}
+        gained = sorted(int(shard) for shard in after if shard not in before)
+        if gained:
+            return [self._gained(step, gained, labels)]
+        dropped = sorted(int(shard) for shard in before if shard not in after)
+        if dropped:
+            return [self._dropped(step, dropped, labels)]
+
+        if transfers:
+            shards = sorted({int(flight.message["shard"]) for flight in transfers})
+            receivers = list(dict.fromkeys(flight.receiver for flight in transfers))
+            template = (
+                "{} sends shards {} to {}." if len(shards) > 1 else "{} sends shard {} to {}."
             )
-            why: Phrase = (
-                ("{} sent it.", step.flight.sender)
-                if step.flight and step.flight.sender in self.members
-                else ()
-            )
-            return [Caption(words, why, [step.node], labels=labels)]
-        if gone := sorted(int(shard) for shard in before or {} if shard not in now):
-            others = [
-                node for node in self.members if node != step.node and self._has(node, gone[0])
-            ]
-            why = ("{} has it now.", others[0]) if others and len(gone) == 1 else ()
-            words = (
-                "{} drops shards {}." if len(gone) > 1 else "{} drops shard {}.",
-                step.node,
-                gone,
-            )
-            return [Caption(words, why, [step.node, *others[:1]], labels=labels)]
-        if sent:
-            shards = sorted({int(flight.message["shard"]) for flight in sent})
-            to = list(dict.fromkeys(flight.receiver for flight in sent))
-            words = (
-                "{} sends shards {} to {}." if len(shards) > 1 else "{} sends shard {} to {}.",
-                step.node,
-                shards,
-                to,
-            )
-            return [Caption(words, (), [step.node, *to], labels=labels)]
+            words = (template, step.node, shards, receivers)
+            return [Caption(words, nodes=[step.node, *receivers], labels=labels)]
         return labels_only(labels) if self.change(step, "config") else None
 
-    def _has(self, node: str, shard: int) -> bool:
-        return str(shard) in (self.get(node, "stores") or {})
+    def _gained(self, step: Step, shards: list[int], labels: dict[int, str]) -> Caption:
+        template = "{} now has shards {}." if len(shards) > 1 else "{} now has shard {}."
+        why: Phrase = ()
+        if step.flight and step.flight.sender in self.members:
+            why = ("{} sent it.", step.flight.sender)
+        return Caption((template, step.node, shards), why, [step.node], labels=labels)
 
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "Configuration {}": "配置 {}",
-    "Configuration {} begins.": "配置 {} 开始。",
-    "Configuration {}: all shards start on {}.": "配置 {}：{} 拥有全部分片。",
-    "Configuration {}: {} shards go to {}.": "配置 {}：{} 个分片移到 {}。",
-    "Configuration {}: shard {} goes to {}.": "配置 {}：分片 {} 移到 {}。",
-    "Configuration {} begins, and no shard has to move.": "配置 {} 开始，没有分片需要移动。",
-    "{} now has shard {}.": "{} 现在有分片 {}。",
-    "{} now has shards {}.": "{} 现在有分片 {}。",
-    "{} drops shards {}.": "{} 丢弃分片 {}。",
-    "{} sends shards {} to {}.": "{} 把分片 {} 发给 {}。",
-    "{} sent it.": "由 {} 发来。",
-    "{} has it now.": "{} 已经有了。",
-    "{} drops shard {}.": "{} 丢弃分片 {}。",
-    "{} sends shard {} to {}.": "{} 把分片 {} 发给 {}。",
-}
+    def _dropped(self, step: Step, shards: list[int], labels: dict[int, str]) -> Caption:
+        template = "{} drops shards {}." if len(shards) > 1 else "{} drops shard {}."
+        holders = [
+            node
+            for node in self.members
+            if node != step.node and str(shards[0]) in (self.get(node, "stores") or {})
+        ]
+        why: Phrase = ()
+        if holders and len(shards) == 1:
+            why = ("{} has it now.", holders[0])
+        return Caption((template, step.node, shards), why, [step.node, *holders[:1]], labels=labels)

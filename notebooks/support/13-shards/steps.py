@@ -1,4 +1,7 @@
-"""The tasks of the unit "Shards": placing keys, and migrating a shard."""
+"""Checks for the tasks of the unit "Shards".
+
+The tasks: placing keys, and migrating a shard.
+"""
 
 from __future__ import annotations
 
@@ -9,36 +12,41 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Envelope, Finding, Part, Past, Rule, Step, StepCheck
 
-FOUR = ["n1", "n2", "n3", "n4"]
+OLD_SERVERS = ["n1", "n2", "n3", "n4"]
 USERS = [f"client {n}" for n in range(2_000)]
 THINGS = 100  # items that Ann adds to her basket
-TRIES = 15  # attempts at the handover; with 30% loss, a correct one almost never needs more
+MAX_ATTEMPTS = 15  # attempts at the handover; with 30% loss, a correct one almost never needs more
 
 
-def stays(find: Callable[[str], Any]) -> str:
+def check_placement(find: Callable[[str], Any]) -> str:
     """Check that keys move only to the new server, and that the servers get similar shares."""
     place = find("place")
-    five = [*FOUR, "n5"]
-    before = {user: place(user, list(FOUR)) for user in USERS}
-    after = {user: place(user, list(five)) for user in USERS}
-    if strange := [home for home in after.values() if home not in five]:
-        raise AssertionError(
-            f"place returned {strange[0]!r}. It should return one of the servers, such as 'n1'"
-        )
+    all_servers = [*OLD_SERVERS, "n5"]
+    # The learner's function gets copies, in case it changes the list.
+    before = {user: place(user, list(OLD_SERVERS)) for user in USERS}
+    after = {user: place(user, list(all_servers)) for user in USERS}
+    for home in after.values():
+        if home not in all_servers:
+            raise AssertionError(
+                f"place returned {home!r}. It should return one of the servers, such as 'n1'"
+            )
+
     shares = Counter(after.values())
-    poor = min(five, key=lambda server: shares[server])
-    rich = max(five, key=lambda server: shares[server])
-    if shares[rich] > 2 * shares[poor]:
+    emptiest = min(all_servers, key=lambda server: shares[server])
+    fullest = max(all_servers, key=lambda server: shares[server])
+    if shares[fullest] > 2 * shares[emptiest]:
         raise AssertionError(
-            f"{rich} has {shares[rich]} of {len(USERS):,} baskets, and {poor} has {shares[poor]}: "
-            "distribute them evenly"
+            f"{fullest} has {shares[fullest]} of {len(USERS):,} baskets, and {emptiest} has "
+            f"{shares[emptiest]}: distribute them evenly"
         )
+
     moved = [user for user in USERS if before[user] != after[user]]
-    if among := [user for user in moved if after[user] != "n5"]:
-        who = among[0]
+    moved_needlessly = [user for user in moved if after[user] != "n5"]
+    if moved_needlessly:
+        user = moved_needlessly[0]
         raise AssertionError(
-            f"{len(among)} baskets move from one old server to another. For example, {who} moves "
-            f"from {before[who]} to {after[who]}. Baskets should move only to n5"
+            f"{len(moved_needlessly)} baskets move from one old server to another. For example, "
+            f"{user} moves from {before[user]} to {after[user]}. Baskets should move only to n5"
         )
     return (
         f"{100 * len(moved) / len(USERS):.0f} of 100 baskets move, all to the new server, which "
@@ -47,9 +55,7 @@ def stays(find: Callable[[str], Any]) -> str:
 
 
 def moving_day(cluster: Cluster) -> None:
-    """The basket moves while messages between the servers get lost; then the old server is switched
-    off.
-    """
+    """Move the basket over a lossy link, and then switch the old server off."""
     cluster.link("old", "new", loss=0.3)
     cluster.run(1.5)
     cluster.crash("old")
@@ -62,11 +68,8 @@ one_owner = Rule("Single owner", "Once a server has handed off the basket, it ad
 @one_owner.on_change("basket")
 def _still_adds(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
-    if (
-        step.node == "old"
-        and past.sent("old", "Basket")
-        and len(basket) > len(step.before["basket"] or [])
-    ):
+    has_grown = len(basket) > len(step.before["basket"] or [])
+    if step.node == "old" and has_grown and past.sent("old", "Basket"):
         text = f"old had sent the basket to new, and then added item {basket[-1]} to its own copy"
         return Finding(
             text, ["old"], "Once old has sent the basket, it no longer owns it: self.basket = None"
@@ -80,24 +83,25 @@ nothing_missing = Rule("Durability", "Nothing that was put into the basket is lo
 @nothing_missing.on_change("basket")
 def _lost(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
-    if step.node == "new" and (lost := sorted(set(past.memory.get("basket", ())) - set(basket))):
-        hint = (
-            "Did the basket arrive a second time? Ann has added to it since"
-            if basket
-            else "Why did new discard it?"
-        )
+    lost = sorted(set(past.memory.get("basket", ())) - set(basket))
+    if step.node == "new" and lost:
+        if basket:
+            hint = "Did the basket arrive a second time? Ann has added to it since"
+        else:
+            hint = "Why did new discard it?"
         return Finding(f"item {lost[0]} was in the basket, but has been lost", ["new"], hint)
     if basket and step.node in ("old", "new"):
         past.memory["basket"] = basket
     return None
 
 
-all_there = Rule("Progress", "The handover completes, and new has every item.", "liveness")
+handover_completes = Rule("Progress", "The handover completes, and new has every item.", "liveness")
 
 
-@all_there.on_send("Basket")
+@handover_completes.on_send("Basket")
 def _endless(past: Past, message: Envelope) -> Finding | None:
-    if (sent := len(past.sent("old", "Basket"))) > TRIES:
+    sent = len(past.sent("old", "Basket"))
+    if sent > MAX_ATTEMPTS:
         hint = (
             "How does old find out that the basket has arrived? To reply, return a message from "
             "the handler"
@@ -105,24 +109,22 @@ def _endless(past: Past, message: Envelope) -> Finding | None:
         return Finding(
             f"old has sent the basket {sent} times, and is still retrying",
             ["old", "new"],
-            hint,
-            "endless",
+            hint=hint,
+            diagnosis="endless",
         )
     return None
 
 
-@all_there.on_end
+@handover_completes.on_end
 def _incomplete(past: Past) -> Finding | None:
     things = len(past.state["new"]["basket"] or ())
+    if things == THINGS:
+        return None
     hint = "Three in ten messages get lost. How does old find out that the basket has arrived?"
-    return (
-        None
-        if things == THINGS
-        else Finding(f"at the end, new has {things} of Ann's {THINGS} items", ["new"], hint)
-    )
+    return Finding(f"at the end, new has {things} of Ann's {THINGS} items", ["new"], hint)
 
 
-def moved(trace: Trace) -> str:
+def report_handover(trace: Trace) -> str:
     sent = len(Past.of(trace).sent(kind="Basket"))
     times = "twice" if sent == 2 else f"{sent} times"
     again = f" It was sent {times} before old learned that it had arrived." if sent > 1 else ""
@@ -130,19 +132,19 @@ def moved(trace: Trace) -> str:
 
 
 STEPS = (
-    StepCheck("stay where you are", ("place",), stays),
+    StepCheck("stay where you are", ("place",), check_placement),
     StepCheck(
         "one owner",
         ("Mover",),
         Part(
             "one owner",
             "A basket moves, and nothing is lost",
-            1,
-            moving_day,
-            (one_owner, nothing_missing, all_there),
+            points=1,
+            drive=moving_day,
+            properties=(one_owner, nothing_missing, handover_completes),
             roles={"old": "Mover", "new": "Mover", "ann": "Ann", "boss": "Boss"},
         ),
-        moved,
+        report_handover,
         seeds=range(2, 14),
     ),
 )

@@ -1,4 +1,7 @@
-"""The animations of the unit "All or nothing". Each is named after the cell that shows it."""
+"""The animations of the unit "All or nothing".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,10 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Label, Step
 
+CAPACITY = 80  # of the airline, and of the hotel
+# The colours of a participant's states in three-phase commit. Any other state is amber.
+STATE_COLOURS = {"committed": "green", "aborted": "red", "uncertain": None, "waiting": None}
+
 
 def half_trips(cluster: Cluster) -> Replay:
     """The last seats and the last rooms go to different trips."""
@@ -17,27 +24,21 @@ def half_trips(cluster: Cluster) -> Replay:
     examples = sorted(flights - rooms)[:1] + sorted(rooms - flights)[:1]
 
     def book(step: Step) -> str | None:
-        if (trip := step.message["trip"]) not in examples:
+        trip = step.message["trip"]
+        if trip not in examples:
             return None
-        return (
-            f"The {step.node} books trip {trip}."
-            if "booked" in step.changed
-            else f"The {step.node} is full when trip {trip} arrives."
-        )
+        if "booked" in step.changed:
+            return f"The {step.node} books trip {trip}."
+        return f"The {step.node} is full when trip {trip} arrives."
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return (
-            None
-            if "booked" not in state
-            else (
-                f"{len(state['booked'])} booked",
-                "red" if len(state["booked"]) >= 80 else "green",
-            )
-        )
+        if "booked" not in state:
+            return None
+        booked = len(state["booked"])
+        return f"{booked} booked", "red" if booked >= CAPACITY else "green"
 
-    start = next(
-        (one.time for one in cluster.trace.select("send") if one.data.trip in examples), 0.0
-    )
+    sends = cluster.trace.select("send")
+    start = min((event.time for event in sends if event.data.trip in examples), default=0.0)
     outcome = (
         f"{len(flights ^ rooms)} people have half a trip.",
         f"Flight only: {len(flights - rooms)}. Room only: {len(rooms - flights)}.",
@@ -56,11 +57,9 @@ def blocked(cluster: Cluster) -> Replay:
     """Participants that have voted yes wait for a crashed coordinator."""
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return (
-            (f"{len(state['held'])} on hold", "amber" if state["held"] else None)
-            if "held" in state
-            else None
-        )
+        if "held" not in state:
+            return None
+        return f"{len(state['held'])} on hold", "amber" if state["held"] else None
 
     says = {
         "held": "The {node} votes yes and puts places on hold.",
@@ -68,8 +67,10 @@ def blocked(cluster: Cluster) -> Replay:
         "drop": "The remaining votes cannot reach the agency.",
     }
     outcome = (
-        f"After {cluster.now / 60:.0f} minutes, the airline still holds "
-        f"{len(cluster.nodes['airline'].held)} seats.",
+        (
+            f"After {cluster.now / 60:.0f} minutes, the airline still holds "
+            f"{len(cluster.nodes['airline'].held)} seats."
+        ),
         "Only the agency can tell it to book or release them.",
     )
     return Replay(
@@ -83,17 +84,10 @@ def search(finding: Any) -> Replay | None:
         return None
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        now = state.get("state")
-        return (
-            None
-            if node == "agency" or not now
-            else (
-                now,
-                {"committed": "green", "aborted": "red", "uncertain": None, "waiting": None}.get(
-                    now, "amber"
-                ),
-            )
-        )
+        phase = state.get("state")
+        if node == "agency" or not phase:
+            return None
+        return phase, STATE_COLOURS.get(phase, "amber")
 
     def changed(step: Step) -> str | None:
         if step.node == "agency" or step.changed["state"] == "uncertain":

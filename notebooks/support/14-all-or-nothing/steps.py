@@ -1,5 +1,6 @@
-"""The tasks of the unit "All or nothing": a coordinator, a counterexample, and a termination
-protocol.
+"""Checks for the tasks of the unit "All or nothing".
+
+The tasks: a coordinator, a counterexample, and a termination protocol.
 """
 
 from __future__ import annotations
@@ -13,8 +14,11 @@ from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck, request
 
 COMPANIES = {"airline": "seat", "hotel": "room"}
 TRIPS = range(1, 101)
+UNDECIDED = ("uncertain", "ready")  # the states of a participant that has voted yes
 DECISIONS = ("committed", "aborted")
-SENDS = 6  # by the coordinator of three-phase commit: three phases, two participants
+COORDINATOR_SENDS = 6  # in three-phase commit: three phases, two participants
+# There is room for 75 trips, but some are refused a place that is only on hold.
+MIN_BOOKINGS = 60
 
 
 def summer(cluster: Cluster) -> None:
@@ -23,15 +27,14 @@ def summer(cluster: Cluster) -> None:
     A wedding party holds five rooms, so the hotel fills up before the airline.
     """
     for number in range(5):
-        cluster.client(f"guest{number + 1}").invoke(
-            "hotel", request(cluster, "CanYou", trip=TRIPS.stop + number)
-        )
+        booking = request(cluster, "CanYou", trip=TRIPS.stop + number)
+        cluster.client(f"guest{number + 1}").invoke("hotel", booking)
     cluster.run(1.0)
 
 
-def trips(past: Past, company: str, name: str) -> set[int]:
-    """The trips that a company has "booked" or "held"."""
-    return set(TRIPS).intersection(past.state[company][name] or ())
+def trips(past: Past, company: str, status: str) -> set[int]:
+    """Return the agency's trips that a company has "booked" or "held"."""
+    return set(TRIPS).intersection(past.state[company][status] or ())
 
 
 both_or_none = Rule(
@@ -42,8 +45,8 @@ both_or_none = Rule(
 @both_or_none.on_end
 def _half_a_trip(past: Past) -> Finding | None:
     for company, other in permutations(COMPANIES):
-        if alone := trips(past, company, "booked") - trips(past, other, "booked"):
-            text = f"client {min(alone)} has a {COMPANIES[company]}, but no {COMPANIES[other]}"
+        if half_trips := trips(past, company, "booked") - trips(past, other, "booked"):
+            text = f"client {min(half_trips)} has a {COMPANIES[company]}, but no {COMPANIES[other]}"
             hint = (
                 "How did the two companies vote before the agency decided? Did both receive the "
                 "same decision?"
@@ -66,10 +69,11 @@ def _undecided(past: Past) -> Finding | None:
             return Finding(
                 f"the {company} still holds a {place} for client {min(held)}",
                 [company],
-                hint,
-                "held",
+                hint=hint,
+                diagnosis="held",
             )
-    if (booked := len(trips(past, "airline", "booked"))) < 60:
+    booked = len(trips(past, "airline", "booked"))
+    if booked < MIN_BOOKINGS:
         text = f"only {booked} of 100 clients have a trip, though there is room for 75"
         return Finding(
             text, ["agency"], "If both companies say Yes(), send both Decided(trip=trip, go=True)"
@@ -77,55 +81,62 @@ def _undecided(past: Past) -> Finding | None:
     return None
 
 
-def travelled(trace: Trace) -> str:
+def report_bookings(trace: Trace) -> str:
     booked = len(trips(Past.of(trace), "airline", "booked"))
     return f"{booked} people go to Lisbon, and nobody has half a trip."
 
 
-def bad_luck(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Check that the learner's faults violate atomicity with an impatient hotel, but not with a
-    patient one.
-    """
+def check_counterexample(find: Callable[[str], Any]) -> tuple[str, Trace]:
+    """Check that the learner's faults break atomicity only if the hotel is impatient."""
     agency = find("Careful")
-    luck = find("bad_luck")
-    trace, betrayed = _after(luck, agency, find("Impatient"))
-    if not betrayed:
+    inject_faults = find("bad_luck")
+    trace = _run(inject_faults, agency, find("Impatient"))
+    stranded = _stranded_clients(trace)
+    if not stranded:
         raise AssertionError(
             "No client has a flight without a room. Which message must reach the airline, but "
             "not the hotel?"
         )
-    if _after(luck, agency, find("Holding"))[1]:
+    if _stranded_clients(_run(inject_faults, agency, find("Holding"))):
         raise AssertionError(
             "That would have happened to a patient hotel too: one that crashes forgets what it "
             "holds. Keep the companies running, and partition the network instead."
         )
     return (
-        f"Client {betrayed[0]} has a flight, and the hotel has given the room away. A patient "
-        "hotel would still be holding it.",
+        (
+            f"Client {stranded[0]} has a flight, and the hotel has given the room away. A patient "
+            "hotel would still be holding it."
+        ),
         trace,
     )
 
 
-def _after(luck: Callable[[Cluster], Any], agency: Any, company: Any) -> tuple[Trace, list[int]]:
-    """The run, and the clients with a flight for which the hotel neither has a room nor holds one."""
+def _run(inject_faults: Callable[[Cluster], Any], agency: Any, company: Any) -> Trace:
     cluster = Cluster(nodes={"agency": agency, "airline": company, "hotel": company}, seed=1)
-    luck(cluster)
+    inject_faults(cluster)
     cluster.run(0.1)
-    past = Past.of(cluster.trace)
+    return cluster.trace
+
+
+def _stranded_clients(trace: Trace) -> list[int]:
+    """Return the clients with a flight for whom the hotel has neither booked nor held a room."""
+    past = Past.of(trace)
     rooms = trips(past, "hotel", "booked") | trips(past, "hotel", "held")
-    return cluster.trace, sorted(trips(past, "airline", "booked") - rooms)
+    return sorted(trips(past, "airline", "booked") - rooms)
 
 
-def crashes(cluster: Cluster) -> None:
+def crash_coordinator(cluster: Cluster) -> None:
     """The coordinator crashes after one of its sends.
 
     The seed selects that send, and which participant, if any, crashes before the termination
     protocol starts.
     """
-    variant, send = divmod(cluster.seed, SENDS)
+    variant, send = divmod(cluster.seed, COORDINATOR_SENDS)
     cluster.do(Fault(cluster.now, "crash", "agency", when=("send", "agency", send + 1)))
     cluster.run(0.3)
-    if victim := (None, *COMPANIES)[variant % 3]:
+    victims = [None, "airline", "hotel"]
+    victim = victims[variant % len(victims)]
+    if victim is not None:
         cluster.crash(victim)
     cluster.run(1.0)
 
@@ -143,14 +154,18 @@ def _wrong_decision(past: Past, step: Step) -> Finding | None:
     if node not in COMPANIES:
         return None
     (other,) = COMPANIES.keys() - {node}
-    if step.before["state"] in ("uncertain", "ready") and state not in ("ready", *DECISIONS):
+    if step.before["state"] in UNDECIDED and state not in ("ready", *DECISIONS):
         return Finding(
             f"`decide` returned {state!r}", [node], 'It must return "committed" or "aborted"'
         )
     if state == "committed" and not past.sent(other, "Yes"):
         text = f"the {node} committed, although the {other} never voted yes"
         return Finding(text, [node, other], "Which states prove that both participants voted yes?")
-    if state in DECISIONS and (earlier := past.memory.setdefault("decision", state)) != state:
+    if state not in DECISIONS:
+        return None
+
+    earlier = past.memory.setdefault("decision", state)
+    if earlier != state:
         then = " and crashed" if other in past.crashed else ""
         text = (
             f"the {other} {earlier}{then}. Then the {node}, which was {step.before['state']}, "
@@ -170,17 +185,15 @@ all_decide = Rule(
 @all_decide.on_end
 def _blocked(past: Past) -> Finding | None:
     for company in COMPANIES:
-        if company not in past.crashed and (state := past.state[company]["state"]) in (
-            "uncertain",
-            "ready",
-        ):
+        state = past.state[company]["state"]
+        if company not in past.crashed and state in UNDECIDED:
             return Finding(
                 f"the {company} is still {state}", [company], 'Return "committed" or "aborted"'
             )
     return None
 
 
-def terminated(trace: Trace) -> str:
+def report_termination(trace: Trace) -> str:
     return (
         "No matter when the coordinator crashes, the participants reach the same decision, and "
         "neither is blocked."
@@ -194,27 +207,27 @@ STEPS = (
         Part(
             "both or none",
             "Nobody has half a trip",
-            1,
-            summer,
-            (both_or_none, decided),
+            points=1,
+            drive=summer,
+            properties=(both_or_none, decided),
             roles={"agency": "Careful", "airline": "Holding", "hotel": "Holding"},
         ),
-        travelled,
+        report_bookings,
     ),
-    StepCheck("bad luck", ("bad_luck",), bad_luck),
+    StepCheck("bad luck", ("bad_luck",), check_counterexample),
     StepCheck(
         "three phases",
         ("Cooperative",),
         Part(
             "three phases",
             "The participants agree without the coordinator",
-            1,
-            crashes,
-            (one_decision, all_decide),
+            points=1,
+            drive=crash_coordinator,
+            properties=(one_decision, all_decide),
             roles={"agency": "ThreePhaseAgency", "airline": "Cooperative", "hotel": "Cooperative"},
         ),
-        terminated,
-        seeds=range(6 * SENDS),
+        report_termination,
+        seeds=range(6 * COORDINATOR_SENDS),
         shrinking=0,
     ),
 )

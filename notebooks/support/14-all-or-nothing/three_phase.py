@@ -1,5 +1,6 @@
-"""Three-phase commit for the unit "All or nothing". It is a module so that a saved test can import
-it.
+"""Three-phase commit for the unit "All or nothing".
+
+It is a module so that a saved test can import it.
 """
 
 from __future__ import annotations
@@ -18,9 +19,7 @@ COURSE = Path(__file__).parents[3]
 
 
 class Alone(Participant):
-    """A participant with an incorrect termination protocol: it ignores the other participant's
-    state.
-    """
+    """A participant whose termination protocol wrongly ignores the other participant's state."""
 
     def decide(self, theirs: str) -> str:
         return "committed" if self.state == "ready" else "aborted"
@@ -29,7 +28,7 @@ class Alone(Participant):
 def three(
     seed: int = 1, faults: Faults | None = None, participant: type[Participant] = Participant
 ) -> Cluster:
-    """The agency, the airline and the hotel, running one transaction with three-phase commit."""
+    """Make a cluster of agency, airline and hotel, for one transaction with three-phase commit."""
     return Cluster(
         nodes={"agency": Coordinator, "airline": participant, "hotel": participant},
         seed=seed,
@@ -38,13 +37,14 @@ def three(
 
 
 def deciding_alone(seed: int = 1, faults: Faults | None = None) -> Cluster:
-    """The same cluster, with `Alone` as both participants."""
+    """Make the same cluster, with `Alone` as both participants."""
     return three(seed, faults, Alone)
 
 
 def crash_agency(seed: int) -> Faults:
-    """A crash of the coordinator at a random moment during the transaction."""
-    return Faults([Fault(round(random.Random(seed).uniform(0, 0.15), 3), "crash", "agency")])
+    """Return a crash of the coordinator at a random moment during the transaction."""
+    time = round(random.Random(seed).uniform(0, 0.15), 3)
+    return Faults([Fault(time, "crash", "agency")])
 
 
 def two_seconds(cluster: Cluster) -> None:
@@ -53,27 +53,19 @@ def two_seconds(cluster: Cluster) -> None:
 
 
 def run_pytest(test: str) -> None:
-    """Save the source of a test in a temporary folder, run pytest on it, and print pytest's report."""
-    command = [
-        sys.executable,
-        "-m",
-        "pytest",
-        "-qq",
-        "-rN",
-        "--tb=short",
-        "--assert=plain",
-        "--color=no",
-    ]
+    """Save the source of a test in a temporary folder, run pytest on it, and print the report."""
+    options = ["-qq", "-rN", "--tb=short", "--assert=plain", "--color=no"]
+    command = [sys.executable, "-m", "pytest", *options]
     settings = {
         "LABKIT_COURSE": str(COURSE),
         "COLUMNS": "80",
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
         "PYTHONUTF8": "1",
+        "PYTEST_ADDOPTS": "",  # the user's own options would change the report
     }
-    settings["PYTEST_ADDOPTS"] = ""  # the user's own options would change the report
     with TemporaryDirectory() as folder:
         Path(folder, "test_counterexample.py").write_text(test, encoding="utf-8")
-        done = subprocess.run(
+        process = subprocess.run(
             command, cwd=folder, env=os.environ | settings, capture_output=True, encoding="utf-8"
         )
-    print(done.stdout + done.stderr, end="")
+    print(process.stdout + process.stderr, end="")

@@ -1,4 +1,7 @@
-"""The animations of the unit "Isolation". Each is named after the cell that shows it."""
+"""The animations of the unit "Isolation".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -12,34 +15,29 @@ from labkit.view.director import Label, Step, join_names, plain
 
 def lost_update(cluster: Cluster) -> Replay:
     """Two transactions read the same balance and write the same new one."""
-    sends = [(one, plain(one.data)) for one in cluster.trace.select("send")]
-    writes = [
-        message["amount"] for one, message in sends if one.peer == "bank" and "amount" in message
+    sends = [(event, plain(event.data)) for event in cluster.trace.select("send")]
+    writes = [msg["amount"] for event, msg in sends if event.peer == "bank" and "amount" in msg]
+    # The animation follows the first balance that is written twice.
+    new_balance = next((amount for amount in writes if writes.count(amount) > 1), 1)
+    old_balance = new_balance - 1
+    read_times = [
+        event.time
+        for event, msg in sends
+        if event.node == "bank" and msg.get("amount") == old_balance
     ]
-    amount = next((amount for amount in writes if writes.count(amount) > 1), 1)
-    start = next(
-        (
-            one.time
-            for one, message in sends
-            if one.node == "bank" and message.get("amount") == amount - 1
-        ),
-        0.0,
-    )
+    start = min(read_times, default=0.0)
 
     def read(step: Step) -> str | None:
-        return (
-            f"{step.sender.title()} reads a balance of {amount - 1}."
-            if step.sent[0].message["amount"] == amount - 1
-            else None
-        )
+        if step.sent[0].message["amount"] != old_balance:
+            return None
+        return f"{step.sender.title()} reads a balance of {old_balance}."
 
     def write(step: Step) -> str | None:
-        if step.node != "bank" or step.message["amount"] != amount:
+        if step.node != "bank" or step.message["amount"] != new_balance:
             return None
-        return (
-            f"{step.sender.title()} writes "
-            f"{amount}{'' if step.changed else ' too: one euro is lost'}."
-        )
+        if step.changed:
+            return f"{step.sender.title()} writes {new_balance}."
+        return f"{step.sender.title()} writes {new_balance} too: one euro is lost."
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return (f"{state['euros']} €", "green") if "euros" in state else None
@@ -72,10 +70,10 @@ def two_banks(cluster: Cluster) -> Replay:
         return f"{step.sender.title()} waits for the lock on the {step.node} fund."
 
     moved = cluster.nodes["ann"].moved + cluster.nodes["bob"].moved
-    last = max(one.time for one in cluster.trace.select("send"))
+    last_send = max(event.time for event in cluster.trace.select("send"))
     outcome = (
         f"Ann and Bob move {moved} euros in {cluster.now:.0f} seconds.",
-        f"The last message was sent at {last:.2f} s.",
+        f"The last message was sent at {last_send:.2f} s.",
     )
     return Replay(
         cluster,
@@ -95,17 +93,18 @@ def doctors(cluster: Cluster) -> Replay:
         return f"{step.sender.title()}'s snapshot shows {seen}."
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        left = 2 - len(state.get("at_home", ()))
-        return (f"{left} on call", ("red", "amber", "green")[left]) if node == "roster" else None
+        on_call = 2 - len(state.get("at_home", ()))
+        if node != "roster":
+            return None
+        colours = {0: "red", 1: "amber", 2: "green"}
+        return f"{on_call} on call", colours[on_call]
 
     says = {
         "Begin": begin,
         "at_home": lambda step: f"{step.sender.title()} goes home. The roster finds no conflict.",
     }
-    outcome = (
-        f"{('Both doctors are', 'One doctor is', 'No doctor is')[len(cluster.nodes['roster'].at_home)]} "
-        "on call."
-    )
+    subjects = {0: "Both doctors are", 1: "One doctor is", 2: "No doctor is"}  # by number at home
+    outcome = f"{subjects[len(cluster.nodes['roster'].at_home)]} on call."
     return Replay(
         cluster, title="Does one doctor stay on call?", watch=watch, says=says, outcome=outcome
     )

@@ -1,4 +1,7 @@
-"""The tasks of the unit "Isolation": a lock, and a transaction that avoids write skew."""
+"""Checks for the tasks of the unit "Isolation".
+
+The tasks: a lock, and a transaction that avoids write skew.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ FRIDAYS = range(1, 101)
 
 
 def save(cluster: Cluster) -> None:
-    """Both have time to put in all their euros."""
+    """Run long enough for Ann and Bob to deposit all their euros."""
     cluster.run(20.0)
 
 
@@ -28,7 +31,8 @@ def _released(past: Past, step: Step) -> None:
 
 @one_holder.on_send("Done")
 def _granted(past: Past, done: Envelope) -> Finding | None:
-    if [request.kind for request in past.sent(done.receiver)[-1:]] != ["Lock"]:
+    requests = past.sent(done.receiver)
+    if not requests or requests[-1].kind != "Lock":
         return None
     if holder := past.memory.get("holder"):
         hint = "While self.holder isn't None, the next request has to wait for its reply"
@@ -45,41 +49,41 @@ nothing_lost = Rule("Progress", "In the end, every euro is in the piggy bank.", 
 @nothing_lost.on_end
 def _missing(past: Past) -> Finding | None:
     euros = past.state["bank"]["euros"] or 0
+    if euros == EUROS:
+        return None
     hint = "Does every client that requests the lock eventually get it? Does Unlock release it?"
+    return Finding(f"the piggy bank has {euros} of the {EUROS} euros", ["bank"], hint)
+
+
+def report_savings(trace: Trace) -> str:
+    duration = max(event.time for event in trace.select("deliver"))
     return (
-        None
-        if euros == EUROS
-        else Finding(f"the piggy bank has {euros} of the {EUROS} euros", ["bank"], hint)
+        f"All {EUROS} euros are there. It took them {duration:.1f} seconds, because one client "
+        "always had to wait."
     )
 
 
-def saved(trace: Trace) -> str:
-    last = max(event.time for event in trace.select("deliver"))
-    return (
-        f"All {EUROS} euros are there. It took them {last:.1f} seconds, because one client always "
-        "had to wait."
-    )
-
-
-def collide(find: Callable[[str], Any]) -> str:
+def check_write_skew(find: Callable[[str], Any]) -> str:
     """Check that exactly one doctor goes home in every run, and not always the same one."""
     friday = find("friday")
     rule = find("careful")
-    lucky = set[str]()
+    ever_at_home: set[str] = set()
     for seed in FRIDAYS:
-        gone = [who for who in ("ann", "bob") if who in friday(rule, seed).nodes["roster"].at_home]
-        if len(gone) == 2:
+        roster = friday(rule, seed).nodes["roster"]
+        at_home = [doctor for doctor in ("ann", "bob") if doctor in roster.at_home]
+        if len(at_home) == 2:
             raise AssertionError(
                 "Both went home, so nobody is in the hospital. Did they write the same row?"
             )
-        if not gone:
+        if not at_home:
             raise AssertionError(
                 "Neither doctor goes home, although one could. To go home, return {me: ...}."
             )
-        lucky.update(gone)
-    if len(lucky) == 1:
+        ever_at_home.update(at_home)
+    if len(ever_at_home) == 1:
         raise AssertionError(
-            f"It's always {lucky.pop()} who goes home. Let the first one go, whoever that is."
+            f"It's always {ever_at_home.pop()} who goes home. "
+            "Let the first one go, whoever that is."
         )
     return (
         f"On each of {len(FRIDAYS)} Fridays, one doctor went home and the other stayed. Forcing "
@@ -94,13 +98,13 @@ STEPS = (
         Part(
             "lock",
             "All the euros are there",
-            1,
-            save,
-            (one_holder, nothing_lost),
+            points=1,
+            drive=save,
+            properties=(one_holder, nothing_lost),
             roles={"bank": "LockedBank", "ann": "Polite", "bob": "Polite"},
         ),
-        saved,
+        report_savings,
         seeds=(1, 2),
     ),
-    StepCheck("make them collide", ("careful",), collide),
+    StepCheck("make them collide", ("careful",), check_write_skew),
 )

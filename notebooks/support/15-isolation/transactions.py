@@ -9,32 +9,37 @@ from labkit.check import History, Past
 
 
 def transactions(trace: Trace) -> History:
-    """One transaction for each committed Change: the reads from the node's last snapshot, and its
-    writes.
+    """Build a history with one transaction for each committed Change.
+
+    A transaction reads every doctor's row from its client's last snapshot, and writes its changes.
+    The lines are in Jepsen's format.
     """
-    # node: when it had its snapshot, and what was in it
-    seen: dict[str, tuple[float, dict[str, str]]] = {}
-    asked: dict[str, dict[str, str]] = {}
     past = Past.of(trace)
-    names = sorted({snapshot.receiver for snapshot in past.received(kind="Snapshot")})
-    lines: list[tuple[float, dict[str, Any]]] = []
+    doctors = sorted({snapshot.receiver for snapshot in past.received(kind="Snapshot")})
+    snapshots: dict[str, tuple[float, dict[str, str]]] = {}  # client -> (time of arrival, rows)
+    pending_changes: dict[str, dict[str, str]] = {}  # by client
+    timed_lines: list[tuple[float, dict[str, Any]]] = []
+
     for step in past.steps():
-        node = step.node
         message = step.message
         if message is None:
             continue
         if message.kind == "Snapshot":
-            seen[node] = step.time, message["at_home"]
+            snapshots[step.node] = (step.time, message["at_home"])
         elif message.kind == "Change":
-            asked[message.sender] = message["changes"]
-        elif message.kind == "Done" and node in asked:
-            began, found = seen[node]
-            writes = [["w", name, value] for name, value in asked.pop(node).items()]
-            reads = {
-                "asked": [["r", name, None] for name in names],
-                "found": [["r", n, found.get(n)] for n in names],
-            }
-            line = {"process": node, "f": "txn"}
-            lines.append((began, line | {"type": "invoke", "value": reads["asked"] + writes}))
-            lines.append((step.time, line | {"type": "ok", "value": reads["found"] + writes}))
-    return History([line for _, line in sorted(lines, key=lambda each: each[0])])
+            pending_changes[message.sender] = message["changes"]
+        elif message.kind == "Done" and step.node in pending_changes:
+            began, rows = snapshots[step.node]
+            writes = [["w", name, value] for name, value in pending_changes.pop(step.node).items()]
+            requested_reads = [["r", name, None] for name in doctors]
+            completed_reads = [["r", name, rows.get(name)] for name in doctors]
+            line = {"process": step.node, "f": "txn"}
+            timed_lines.append(
+                (began, line | {"type": "invoke", "value": requested_reads + writes})
+            )
+            timed_lines.append(
+                (step.time, line | {"type": "ok", "value": completed_reads + writes})
+            )
+
+    timed_lines.sort(key=lambda timed_line: timed_line[0])
+    return History([line for _, line in timed_lines])

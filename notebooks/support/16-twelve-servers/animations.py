@@ -1,5 +1,6 @@
-"""The animations of the unit "A theatre on twelve servers". Each is named after the cell that shows
-it.
+"""The animations of the unit "A theatre on twelve servers".
+
+Each is named after the cell that shows it.
 """
 
 from __future__ import annotations
@@ -15,30 +16,29 @@ from .steps import COUPLES, sold
 
 
 def one_by_one(cluster: Cluster) -> Replay:
-    """Follows a couple whose second seat is sold to somebody else."""
+    """A couple's second seat is sold to somebody else."""
     seats = sold(cluster.trace)
-    asked = {
-        (one.node, one.id): one.data.commands[0].key
-        for one in cluster.trace.select("invoke")
-        if one.node in COUPLES
+    requested = {  # (couple, request id) -> seat
+        (event.node, event.id): event.data.commands[0].key
+        for event in cluster.trace.select("invoke")
+        if event.node in COUPLES
     }
-    single = next((couple for couple in COUPLES if len(seats[couple]) == 1), None)
-    wanted = {seat for (couple, _), seat in asked.items() if couple == single}
+    unlucky = next((couple for couple in COUPLES if len(seats[couple]) == 1), None)
+    wanted = {seat for (couple, _), seat in requested.items() if couple == unlucky}
 
     def reply(step: Step) -> str | None:
         if step.message["$"] != "Outcome" or step.node not in COUPLES:
             return None
-        answer = min(
-            cluster.trace.select("ok", node=step.node), key=lambda one: abs(one.time - step.time)
-        )
-        seat = asked[step.node, answer.id]
+        # A step has no request id, so the reply is identified by its time.
+        replies = cluster.trace.select("ok", node=step.node)
+        this_reply = min(replies, key=lambda event: abs(event.time - step.time))
+        seat = requested[step.node, this_reply.id]
+        seat_name = seat.replace("seat", "seat ")
         if seat in wanted and step.message["committed"]:
-            return f"{step.node.title()} buys {seat.replace('seat', 'seat ')}."
-        return (
-            f"{step.node.title()} is refused {seat.replace('seat', 'seat ')}."
-            if step.node == single
-            else None
-        )
+            return f"{step.node.title()} buys {seat_name}."
+        if step.node == unlucky:
+            return f"{step.node.title()} is refused {seat_name}."
+        return None
 
     return _evening(cluster, "Does every couple get two seats or none?", {"ok": reply})
 
@@ -49,18 +49,17 @@ def worst(cluster: Cluster) -> Replay:
     def reply(step: Step) -> str | None:
         if step.message["$"] != "Outcome" or step.node not in COUPLES:
             return None
-        return (
-            "A couple gets both seats."
-            if step.message["committed"]
-            else "A couple gets neither seat."
-        )
+        if step.message["committed"]:
+            return "A couple gets both seats."
+        return "A couple gets neither seat."
+
+    def elected(step: Step) -> str | None:
+        return "The groups elect new leaders." if step.changed["role"] == "leader" else None
 
     says = {
         "ok": reply,
         "crash": "The leaders crash in the middle of the sale.",
-        "role": lambda step: (
-            "The groups elect new leaders." if step.changed["role"] == "leader" else None
-        ),
+        "role": elected,
         "start": "The crashed servers restart.",
     }
     return _evening(cluster, "Do transactions survive a crash of all leaders?", says)
@@ -75,16 +74,20 @@ def _evening(cluster: Cluster, title: str, says: dict[str, Any]) -> Replay:
         ]
         if node not in COUPLES or not outcomes:
             return None
-        count = sum(outcomes) * len(state["requests"][0]["commands"])
-        return [("no seat", None), ("1 seat", "amber"), ("2 seats", "green")][min(count, 2)]
+        seats_per_transaction = len(state["requests"][0]["commands"])
+        count = sum(outcomes) * seats_per_transaction
+        if count == 0:
+            return "no seat", None
+        if count == 1:
+            return "1 seat", "amber"
+        return "2 seats", "green"
 
-    counts = [len(found) for found in seats.values()]
-    single = [couple.title() for couple in COUPLES if len(seats[couple]) == 1]
-    headline = (
-        f"Left with a single seat: {join_names(single)}."
-        if single
-        else "No couple is left with a single seat."
-    )
+    counts = [len(bought) for bought in seats.values()]
+    unlucky = [couple.title() for couple in COUPLES if len(seats[couple]) == 1]
+    if unlucky:
+        headline = f"Left with a single seat: {join_names(unlucky)}."
+    else:
+        headline = "No couple is left with a single seat."
     outcome = headline, f"Couples with two seats: {counts.count(2)}. With none: {counts.count(0)}."
     start = next(event.time for event in cluster.trace.select("invoke") if event.node in COUPLES)
     return Replay(

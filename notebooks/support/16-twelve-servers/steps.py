@@ -1,5 +1,6 @@
-"""The tasks of the unit "A theatre on twelve servers": an atomic booking, and an outage caused by
-two crashes.
+"""Checks for the tasks of the unit "A theatre on twelve servers".
+
+The tasks: an atomic booking, and an outage caused by two crashes.
 """
 
 from __future__ import annotations
@@ -23,10 +24,10 @@ from labkit.protocols.sharded_store import (
 
 SERVERS = [f"{group}{number}" for group in "abc" for number in (1, 2, 3)]
 CONTROLLERS = ("ctl1", "ctl2", "ctl3")
-# one name for both is enough
+# Each couple goes by the name of one of the two.
 COUPLES = ["ann", "bob", "cho", "dora", "eve", "finn", "gil", "hana", "ida", "joe"]
 SEATS = [f"seat{number}" for number in range(1, 13)]
-PATIENCE = 2.0  # seconds, after which a client gives up
+CLIENT_TIMEOUT = 2.0  # seconds
 
 Order = Callable[[str, list[str]], list[list[Command]]]
 
@@ -39,31 +40,26 @@ def ask(
     leader = None
     for request in requests:
         while True:
-            asked = yield s.cluster.client(client).invoke(
-                leader or rng.choice(servers), request, timeout=timeout
-            )
-            if asked.outcome == "ok" and not refused(asked.reply):
+            server = leader or rng.choice(servers)
+            operation = yield s.cluster.client(client).invoke(server, request, timeout=timeout)
+            if operation.outcome == "ok" and not refused(operation.reply):
                 break
-            leader = getattr(asked.reply, "leader", None)
+            leader = getattr(operation.reply, "leader", None)
             yield 0.01
 
 
 def theatre(seed: int = 1) -> Cluster:
-    """Three groups of three servers that share ten shards, and the three servers of the shard
-    controller.
-    """
-    s = Scenario(
-        Cluster(
-            nodes=dict.fromkeys(SERVERS, Server) | dict.fromkeys(CONTROLLERS, Controller), seed=seed
-        ),
-        "open",
-    )
+    """Start three controllers and three groups of three servers, and distribute the shards."""
+    nodes = dict.fromkeys(SERVERS, Server) | dict.fromkeys(CONTROLLERS, Controller)
+    s = Scenario(Cluster(nodes=nodes, seed=seed), "open")
 
     def settled() -> bool:
         owned = [s.state(f"{group}1")["owns"] for group in "abc"]
-        return all(owned) and sum(map(len, owned)) == len(SHARDS)
+        return all(owned) and sum(len(shards) for shards in owned) == len(SHARDS)
 
-    s.join(s.spawn(ask(s, "boss", CONTROLLERS, [Join(group=group) for group in "abc"], 0.3)), 5.0)
+    joins = [Join(group=group) for group in "abc"]
+    boss = s.spawn(ask(s, "boss", CONTROLLERS, joins, timeout=0.3))
+    s.join(boss, 5.0)
     s.wait_until(settled, 5.0)
     return s.cluster
 
@@ -80,15 +76,14 @@ def evening(
 
     def couple(name: str) -> Process:
         first = random.Random(f"{seed}/{name}").randrange(len(SEATS) - 1)
-        wishes = enumerate(order(name, SEATS[first : first + 2]), 1)
-        return ask(
-            s,
-            name,
-            SERVERS,
-            [Transact(commands=commands, serial=serial) for serial, commands in wishes],
-        )
+        orders = order(name, SEATS[first : first + 2])
+        requests = [
+            Transact(commands=commands, serial=serial)
+            for serial, commands in enumerate(orders, start=1)
+        ]
+        return ask(s, name, SERVERS, requests)
 
-    couples = s.spawn(*map(couple, COUPLES))
+    couples = s.spawn(*(couple(name) for name in COUPLES))
     s.wait(0.05)
     trouble(s.cluster)
     s.join(couples, 5.0)
@@ -96,58 +91,58 @@ def evening(
 
 
 def sold(trace: Trace) -> dict[str, list[str]]:
-    """The seats that each couple has."""
-    asked = {(event.node, event.id): event.data for event in trace.select("invoke")}
+    """Return the seats that each couple has."""
+    requests = {(event.node, event.id): event.data for event in trace.select("invoke")}
     seats: dict[str, list[str]] = {couple: [] for couple in COUPLES}
     for event in trace.select("ok"):
         if event.node in seats and isinstance(event.data, Outcome) and event.data.committed:
-            seats[event.node] += [command.key for command in asked[event.node, event.id].commands]
+            commands = requests[event.node, event.id].commands
+            seats[event.node] += [command.key for command in commands]
     return seats
 
 
 def alone(trace: Trace) -> int:
-    """How many couples got only one seat."""
+    """Count the couples that got only one seat."""
     return sum(len(seats) == 1 for seats in sold(trace).values())
 
 
-def together(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Nobody sits alone, and no seat is sold twice."""
+def check_atomic_booking(find: Callable[[str], Any]) -> tuple[str, Trace]:
+    """Check that nobody sits alone, and that no seat is sold twice."""
     for seed in (1, 2):
         trace = evening(find("together"), seed).trace
         seats = sold(trace)
-        if single := [couple for couple in COUPLES if len(seats[couple]) == 1]:
-            raise AssertionError(
-                f"{single[0]} has {seats[single[0]][0]}, but another couple has the seat beside "
-                "it. Only the commands within one transaction are applied atomically"
-            )
-        taken = [seat for found in seats.values() for seat in found]
-        if double := [seat for seat in taken if taken.count(seat) > 1]:
-            raise AssertionError(
-                f"{double[0]} was sold twice. Claim a seat only if it is free: old=None"
-            )
+        for couple, bought in seats.items():
+            if len(bought) == 1:
+                raise AssertionError(
+                    f"{couple} has {bought[0]}, but another couple has the seat beside it. Only "
+                    "the commands within one transaction are applied atomically"
+                )
+        taken = [seat for bought in seats.values() for seat in bought]
+        for seat in taken:
+            if taken.count(seat) > 1:
+                raise AssertionError(
+                    f"{seat} was sold twice. Claim a seat only if it is free: old=None"
+                )
         if not taken:
             raise AssertionError("No seat was sold. Each couple should ask for its two seats")
-    happy = sum(len(found) == 2 for found in seats.values())
+
+    happy = sum(len(bought) == 2 for bought in seats.values())
     return (
         f"{happy} couples sit side by side, and nobody sits alone. The other transactions aborted.",
         trace,
     )
 
 
-def buys(cluster: Cluster, user: str, seat: str) -> bool:
-    """Whether a client that orders this seat gets a reply in time."""
-    commands: list[Command] = [Cas(key=seat, old=None, new=user)]
+def _is_available(cluster: Cluster, user: str, seat: str) -> bool:
+    """Order a seat, and return whether the client gets a reply in time."""
     s = Scenario(cluster, "buys")
-    return s.join(
-        s.spawn(ask(s, user, s.running("Server"), [Transact(commands=commands, serial=1)])),
-        PATIENCE,
-    )
+    order = Transact(commands=[Cas(key=seat, old=None, new=user)], serial=1)
+    client = s.spawn(ask(s, user, s.running("Server"), [order]))
+    return s.join(client, CLIENT_TIMEOUT)
 
 
-def closed(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Check that two crashes make this seat unavailable, while seats in other groups are still
-    sold.
-    """
+def check_outage(find: Callable[[str], Any]) -> tuple[str, Trace]:
+    """Check that two crashes make a seat unavailable, while other groups still sell theirs."""
     for seat in ("seat1", "seat7"):
         cluster = theatre()
         victims = find("victims")(cluster, seat)
@@ -161,22 +156,26 @@ def closed(find: Callable[[str], Any]) -> tuple[str, Trace]:
         for id in set(victims):
             cluster.crash(id)
         cluster.run(0.5)
-        if buys(cluster, "ann", seat):
+        if _is_available(cluster, "ann", seat):
             raise AssertionError(
                 f"{' and '.join(sorted(victims))} are down, but Ann still gets {seat}. Which "
                 "group owns it?"
             )
         owners = cluster.nodes["ctl1"].configurations[-1].owners  # type: ignore[attr-defined]
-        other = next(each for each in SEATS if owners[shard_of(each)] != owners[shard_of(seat)])
-        if not buys(cluster, "bob", other):
+        other_seat = next(
+            candidate
+            for candidate in SEATS
+            if owners[shard_of(candidate)] != owners[shard_of(seat)]
+        )
+        if not _is_available(cluster, "bob", other_seat):
             raise AssertionError("Now the seats of another group are unavailable too")
     return (
-        f"Ten of twelve servers are up, but Ann cannot buy {seat}. Bob can still buy {other}.",
+        f"Ten of twelve servers are up, but Ann cannot buy {seat}. Bob can still buy {other_seat}.",
         cluster.trace,
     )
 
 
 STEPS = (
-    StepCheck("together", ("together",), together),
-    StepCheck("close a seat", ("victims",), closed),
+    StepCheck("together", ("together",), check_atomic_booking),
+    StepCheck("close a seat", ("victims",), check_outage),
 )

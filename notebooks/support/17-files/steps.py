@@ -1,4 +1,7 @@
-"""The tasks of the unit "Files larger than any disk": replica placement, and a MapReduce job."""
+"""Checks for the tasks of the unit "Files larger than any disk".
+
+The tasks: replica placement, and a MapReduce job.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +22,16 @@ SERVERS = ["n1", "n2", "n3", "n4", "n5"]
 PAGES = [(book, page) for book in range(10) for page in range(10)]
 
 
-def three_copies(find: Callable[[str], Any]) -> str:
-    """Check that every page survives the loss of any two disks, and that the disks are evenly
-    loaded.
-    """
+def check_placement(find: Callable[[str], Any]) -> str:
+    """Check that every page survives the loss of any two disks, and that the load is even."""
     place = find("place")
     places = {(book, page): list(place(book, page)) for book, page in PAGES}
     for (book, page), servers in places.items():
-        if strange := [server for server in servers if server not in SERVERS]:
-            raise AssertionError(
-                f"place({book}, {page}) returned {strange[0]!r}, which is not one of the servers"
-            )
+        for server in servers:
+            if server not in SERVERS:
+                raise AssertionError(
+                    f"place({book}, {page}) returned {server!r}, which is not one of the servers"
+                )
         if len(servers) > 3:
             raise AssertionError(
                 f"Page {page} of book {book} is on {len(servers)} servers. Three replicas are "
@@ -41,19 +43,20 @@ def three_copies(find: Callable[[str], Any]) -> str:
                     f"Page {page} of book {book} is on {' and '.join(servers)}. "
                     f"If {' and '.join(dead)} fail, it is lost"
                 )
+
     load = Counter(server for servers in places.values() for server in servers)
-    full = max(SERVERS, key=lambda server: load[server])
-    empty = min(SERVERS, key=lambda server: load[server])
-    if load[full] > 2 * load[empty]:
+    fullest = max(SERVERS, key=lambda server: load[server])
+    emptiest = min(SERVERS, key=lambda server: load[server])
+    if load[fullest] > 2 * load[emptiest]:
         raise AssertionError(
-            f"{full} holds {load[full]} pages, but {empty} only {load[empty]}. Distribute them "
-            "evenly"
+            f"{fullest} holds {load[fullest]} pages, but {emptiest} only {load[emptiest]}. "
+            "Distribute them evenly"
         )
     return "Every book survives the failure of any two disks."
 
 
-def count(cluster: Cluster) -> None:
-    """The poem is written, and then its words are counted."""
+def count_words(cluster: Cluster) -> None:
+    """Write the poem, and count its words."""
     files = Files(cluster)
     cluster.run(0.2)
     files.write("jabberwocky.txt", POEM)
@@ -66,39 +69,51 @@ words_counted = Rule(
 )
 
 
-def result(past: Past) -> dict[str, Any] | None:
-    """The counts that the job has returned, if it has ended."""
-    return next(
-        (call.reply["found"] for call in past.calls if call.reply and call.reply["$"] == "Result"),
-        None,
-    )
+def _job_result(past: Past) -> dict[str, Any] | None:
+    """Return the counts that the job has found, or None if it has not ended."""
+    for call in past.calls:
+        if call.reply and call.reply["$"] == "Result":
+            counts: dict[str, Any] = call.reply["found"]
+            return counts
+    return None
 
 
 @words_counted.on_end
 def _miscounted(past: Past) -> Finding | None:
-    if (found := result(past)) is None:
+    counts = _job_result(past)
+    if counts is None:
         hint = "reduce gets a word and the list of its values, and returns a number"
         return Finding("after five seconds there is still no result", hint=hint)
-    truth = Counter(re.findall(r"[\w'-]+", POEM.lower()))
-    for word, number in truth.most_common():
-        if found.get(word) != number:
-            says = f"your count is {found[word]}" if word in found else "your result omits it"
+
+    expected = Counter(re.findall(r"[\w'-]+", POEM.lower()))
+    for word, number in expected.most_common():
+        if counts.get(word) != number:
+            actual = f"your count is {counts[word]}" if word in counts else "your result omits it"
             hint = "map gets a piece of the text, and yields a pair for each word: yield word, 1"
-            return Finding(f"“{word}” occurs {number} times in the poem, but {says}", hint=hint)
-    if more := sorted(set(found) - set(truth)):
-        text = f"you counted {show(more[0])}, which is not a word in the poem"
+            return Finding(f"“{word}” occurs {number} times in the poem, but {actual}", hint=hint)
+
+    extra_words = set(counts) - set(expected)
+    if extra_words:
+        text = f"you counted {show(min(extra_words))}, which is not a word in the poem"
         return Finding(text, hint="words(text) gives you the words")
     return None
 
 
-def counted(trace: Trace) -> str:
-    words = len(result(Past.of(trace)) or ())
+def report_words(trace: Trace) -> str:
+    words = len(_job_result(Past.of(trace)) or ())
     return f"Five servers have counted {words} different words, each in its own part of the poem."
 
 
-WORKERS = {"master": "Master", "coordinator": "Coordinator"} | dict.fromkeys(SERVERS, "Counting")
-COUNT = Part("count the words", "Every word is counted", 1, count, (words_counted,), roles=WORKERS)
+ROLES = {"master": "Master", "coordinator": "Coordinator"} | dict.fromkeys(SERVERS, "Counting")
+COUNT = Part(
+    "count the words",
+    "Every word is counted",
+    points=1,
+    drive=count_words,
+    properties=(words_counted,),
+    roles=ROLES,
+)
 STEPS = (
-    StepCheck("three copies", ("place",), three_copies),
-    StepCheck("count the words", ("Counting",), COUNT, counted, seeds=(1,), shrinking=0),
+    StepCheck("three copies", ("place",), check_placement),
+    StepCheck("count the words", ("Counting",), COUNT, report_words, seeds=(1,), shrinking=0),
 )

@@ -1,4 +1,7 @@
-"""The animations of the unit "Ask a majority". Each is named after the cell that shows it."""
+"""The animations of the unit "Ask a majority".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -29,11 +32,9 @@ def repair(cluster: Cluster) -> Replay:
 
 def _gate(cluster: Cluster, title: str) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return (
-            (f"gate {state['gate']}", "amber" if state["gate"] == 12 else "green")
-            if "gate" in state
-            else None
-        )
+        if "gate" not in state:
+            return None
+        return f"gate {state['gate']}", "amber" if state["gate"] == 12 else "green"
 
     def gate(step: Step) -> str | None:
         if step.node not in OWNERS:
@@ -50,9 +51,9 @@ def _gate(cluster: Cluster, title: str) -> Replay:
         return caption
 
     reads = [
-        f"{one.node} sees gate {one.data.number}"
-        for one in cluster.trace.select("ok")
-        if one.node != "Dora"
+        f"{event.node} sees gate {event.data.number}"
+        for event in cluster.trace.select("ok")
+        if event.node != "Dora"
     ]
     outcome = f"{', and then '.join(reads)}.", "Dora had changed the gate to 40."
     return Replay(cluster, title=title, watch=watch, says={"gate": gate}, outcome=outcome)

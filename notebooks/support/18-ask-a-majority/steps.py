@@ -1,4 +1,7 @@
-"""The tasks of the unit "Ask a majority": a read quorum, and the write-back of the ABD algorithm."""
+"""Checks for the tasks of the unit "Ask a majority".
+
+The tasks: a read quorum, and the write-back of the ABD algorithm.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,9 @@ REPLY_TIMEOUT = 10.0  # seconds that a client waits for its phone
 SLOW = 1.0  # seconds that a message takes on a slow link
 
 
-def ask(s: Scenario, who: str, kind: str, to: str | None = None, **fields: int) -> None:
+def ask(s: Scenario, client: str, kind: str, to: str | None = None, **fields: int) -> None:
     """Send a client's request to its phone, or to the node `to`, and wait for the reply."""
-    s.call(who, to or PHONES[who], kind, timeout=REPLY_TIMEOUT, **fields)
+    s.call(client, to or PHONES[client], kind, timeout=REPLY_TIMEOUT, **fields)
 
 
 def _gate(version: int) -> int:
@@ -22,10 +25,10 @@ def _gate(version: int) -> int:
     return 10 + 30 * version % 47
 
 
-def _set_slow_links(s: Scenario, who: str, slow_servers: list[str]) -> None:
+def _set_slow_links(s: Scenario, client: str, slow_servers: list[str]) -> None:
     """Make the links between a client's phone and `slow_servers` slow, and the others normal."""
     for server in SERVERS:
-        s.cluster.link(PHONES[who], server, latency=SLOW if server in slow_servers else None)
+        s.cluster.link(PHONES[client], server, latency=SLOW if server in slow_servers else None)
 
 
 def _crash_two_servers(s: Scenario) -> None:
@@ -72,12 +75,14 @@ says_a_gate = Rule("Progress", "A phone answers every request with a gate.", "li
 
 
 @says_a_gate.on_request()
-def _asked(past: Past, call: Call) -> None:
+def _await_reply(past: Past, call: Call) -> None:
     hint = "`newest` must return a Gate. Is it waiting for a reply that never arrives?"
     if past.crashed:
         hint = "Two of the five servers have crashed. How many replies can a phone wait for?"
-    silent = Finding(f"{call.client}'s phone does not reply", [call.client], hint, "no-reply")
-    past.after(REPLY_TIMEOUT, lambda: None if call.reply else silent)
+    no_reply = Finding(
+        f"{call.client}'s phone does not reply", [call.client], hint=hint, diagnosis="no-reply"
+    )
+    past.after(REPLY_TIMEOUT, lambda: None if call.reply else no_reply)
 
 
 @says_a_gate.on_reply()
@@ -108,12 +113,13 @@ def _versions_heard(past: Past, call: Call) -> dict[str, int]:
 def _stale(past: Past, call: Call) -> Finding | None:
     if call.reply is None or call.node in SERVERS:
         return None
-    who, newest = past.memory.get("newest", (call.client, call.reply))
+    # past.memory holds the newest gate that any client has been told, and who that client was.
+    witness, newest = past.memory.get("newest", (call.client, call.reply))
     if call.reply["version"] >= newest["version"]:
         if not past.memory or call.reply["version"] > newest["version"]:
             past.memory["newest"] = call.client, call.reply
         return None
-    news = "Dora has announced" if who == "Dora" else f"{who}'s phone has shown"
+    news = "Dora has announced" if witness == "Dora" else f"{witness}'s phone has shown"
     text = (
         f"{news} gate {newest['number']}, and then {call.client}'s phone shows gate "
         f"{call.reply['number']}"
@@ -124,28 +130,28 @@ def _stale(past: Past, call: Call) -> Finding | None:
             "Your phone also received the newer gate. Every `Gate` has a `version`: which reply "
             "is the newest?"
         )
-        return Finding(text, [call.client, who], hint, "not-newest")
+        return Finding(text, [call.client, witness], hint=hint, diagnosis="not-newest")
     if len(heard) < 3:
         hint = (
             f"Your phone heard from {len(heard)} of 5 servers. If any three have the newer gate, "
             "how many replies must it wait for?"
         )
-        return Finding(text, [call.client, who], hint, "small-quorum")
+        return Finding(text, [call.client, witness], hint=hint, diagnosis="small-quorum")
     hint = (
-        f"When {who} saw the new gate, fewer than three servers had it. What must be true before "
-        "a phone replies?"
+        f"When {witness} saw the new gate, fewer than three servers had it. What must be true "
+        "before a phone replies?"
     )
-    return Finding(text, [call.client, who], hint, "no-write-back")
+    return Finding(text, [call.client, witness], hint=hint, diagnosis="no-write-back")
 
 
-def asked_enough(trace: Trace) -> str:
+def report_read_quorum(trace: Trace) -> str:
     return (
         f"Bob's phone saw all {CHANGES} changes, because any three of the five servers include one "
         "that has Dora's write. It also kept working when two servers crashed."
     )
 
 
-def written_back(trace: Trace) -> str:
+def report_write_back(trace: Trace) -> str:
     waits = [
         call.ended - call.time
         for call in Past.of(trace).calls
@@ -159,7 +165,7 @@ def written_back(trace: Trace) -> str:
     )
 
 
-def _evening(phone: str) -> dict[str, str]:
+def _roles(phone: str) -> dict[str, str]:
     return dict.fromkeys(SERVERS, "Server") | dict.fromkeys(PHONES.values(), phone)
 
 
@@ -170,12 +176,12 @@ STEPS = (
         Part(
             "ask enough",
             "Bob's phone knows every gate that was announced",
-            1,
-            announced,
-            (says_a_gate, never_goes_back),
-            roles=_evening("Sure"),
+            points=1,
+            drive=announced,
+            properties=(says_a_gate, never_goes_back),
+            roles=_roles("Sure"),
         ),
-        asked_enough,
+        report_read_quorum,
         seeds=range(1, 9),
     ),
     StepCheck(
@@ -184,12 +190,12 @@ STEPS = (
         Part(
             "write back",
             "No read returns an older gate than an earlier read",
-            1,
-            half_told,
-            (says_a_gate, never_goes_back),
-            roles=_evening("Honest"),
+            points=1,
+            drive=half_told,
+            properties=(says_a_gate, never_goes_back),
+            roles=_roles("Honest"),
         ),
-        written_back,
+        report_write_back,
         seeds=range(1, 9),
     ),
 )

@@ -1,4 +1,7 @@
-"""The animations of the unit "Who is in charge?". Each is named after the cell that shows it."""
+"""The animations of the unit "Who is in charge?".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +17,11 @@ def election(cluster: Cluster) -> Replay:
     """One server notices the crash, and every higher one holds an election of its own."""
 
     def role(step: Step) -> str | None:
-        if step.changed["role"] == "candidate":
-            return (
-                "Each higher server answers, and asks those above it."
-                if step.sender
-                else "n1 starts an election."
-            )
-        return _elected(step)
+        if step.changed["role"] != "candidate":
+            return _elected(step)
+        if step.sender:
+            return "Each higher server answers, and asks those above it."
+        return "n1 starts an election."
 
     start = next(cluster.trace.select("crash")).time
     return Replay(
@@ -29,21 +30,22 @@ def election(cluster: Cluster) -> Replay:
         watch=_follows,
         says={"role": role},
         start=start,
-        outcome=_leaders,
+        outcome=_describe_leaders,
     )
 
 
 def cut(cluster: Cluster) -> Replay:
     """A partition produces a second leader, which outlasts it."""
-    start, healed = (next(cluster.trace.select(kind)).time for kind in ("partition", "heal"))
+    start = next(cluster.trace.select("partition")).time
+    heal_time = next(cluster.trace.select("heal")).time
     return Replay(
         cluster,
         title="Who leads after the repair?",
         watch=_follows,
         says={"role": _elected, "drop": ""},
         start=start,
-        end=healed + 0.01,
-        outcome=_leaders,
+        end=heal_time + 0.01,
+        outcome=_describe_leaders,
     )
 
 
@@ -58,11 +60,9 @@ def pause(cluster: Cluster) -> Replay:
         return (f"lease {state['token']}", "green") if state.get("holding") else None
 
     def holder(step: Step) -> str | None:
-        return (
-            "w1's lease has expired, so w2 gets the next one."
-            if step.changed["holder"] == "w2"
-            else None
-        )
+        if step.changed["holder"] != "w2":
+            return None
+        return "w1's lease has expired, so w2 gets the next one."
 
     def stored(step: Step) -> str:
         return f"{step.sender} stores the list: {join_names(step.changed['value'])}."
@@ -84,7 +84,8 @@ def pause(cluster: Cluster) -> Replay:
 def ring(cluster: Cluster) -> Replay:
     """Numbers travel around a ring until they meet a higher one."""
     (leader,) = (node for node in cluster.nodes.values() if node.role == "leader")
-    outcome = f"{leader.id} is elected, after {len(list(cluster.trace.select('send')))} messages."
+    messages = len(list(cluster.trace.select("send")))
+    outcome = f"{leader.id} is elected, after {messages} messages."
     return Replay(
         cluster,
         title="How far does each number travel?",
@@ -97,24 +98,18 @@ def _follows(node: str, state: Mapping[str, Any]) -> Label:
     leader = state["leader"]
     if leader is None:
         return "electing", "amber"
-    return (
-        "leader" if leader == node else f"follows {leader}",
-        "green" if leader == "n5" else "pink",
-    )
+    text = "leader" if leader == node else f"follows {leader}"
+    return text, "green" if leader == "n5" else "pink"
 
 
 def _elected(step: Step) -> str | None:
-    return (
-        f"{step.node} gets no answer, and becomes the leader."
-        if step.changed["role"] == "leader"
-        else None
-    )
+    if step.changed["role"] != "leader":
+        return None
+    return f"{step.node} gets no answer, and becomes the leader."
 
 
-def _leaders(cluster: Cluster) -> str:
+def _describe_leaders(cluster: Cluster) -> str:
     leaders = [id for id, node in cluster.nodes.items() if cluster.up(id) and node.role == "leader"]
-    return (
-        f"{join_names(leaders)} are both leaders."
-        if len(leaders) > 1
-        else f"{leaders[0]} is the only leader."
-    )
+    if len(leaders) > 1:
+        return f"{join_names(leaders)} are both leaders."
+    return f"{leaders[0]} is the only leader."

@@ -1,5 +1,6 @@
-"""The tasks of the unit "Who is in charge?": two leaders from one slow link, and fencing of reads
-and writes.
+"""Checks for the tasks of the unit "Who is in charge?".
+
+The tasks: two leaders from one slow link, and fencing of reads and writes.
 """
 
 from __future__ import annotations
@@ -14,14 +15,7 @@ from labkit.protocols.bully import Bully
 SETTLED = 0.5  # seconds after which the first election is over
 
 
-def rush_hour(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Check that slowing down one link gave the bully algorithm a second leader, for a while."""
-    cluster = Cluster(Bully, size=5, seed=1)
-    cluster.run(SETTLED)
-    find("rush_hour")(cluster)
-    ended = cluster.now
-    cluster.run(2.0)
-    past = Past.of(cluster.trace)
+def _check_only_one_link_was_slowed(past: Past) -> None:
     only_delays = all(
         fault.kind == "link" and set(fault.data) <= {"latency", "one_way"} for fault in past.faults
     )
@@ -31,21 +25,34 @@ def rush_hour(find: Callable[[str], Any]) -> tuple[str, Trace]:
     )
     links = {frozenset((fault.node, fault.peer)) for fault in past.faults}
     assert links, "No link was changed. Call `cluster.link` with two servers and a latency."
-    assert len(links) == 1 and None not in min(links), (
+    names_both_ends = all(None not in link for link in links)
+    assert len(links) == 1 and names_both_ends, (
         "Change only one link, and name both of its servers."
     )
-    roles = [
+
+
+def check_slow_link(find: Callable[[str], Any]) -> tuple[str, Trace]:
+    """Check that slowing down one link gave the bully algorithm a second leader, for a while."""
+    cluster = Cluster(Bully, size=5, seed=1)
+    cluster.run(SETTLED)
+    find("rush_hour")(cluster)
+    ended = cluster.now
+    cluster.run(2.0)
+    past = Past.of(cluster.trace)
+    _check_only_one_link_was_slowed(past)
+
+    role_changes = [
         step for step in past.steps(since=SETTLED) if step.before["role"] != step.after["role"]
     ]
-    rivals = [step for step in roles if step.after["role"] == "leader" and step.node != "n5"]
-    assert roles, (
+    rivals = [step for step in role_changes if step.after["role"] == "leader" and step.node != "n5"]
+    assert role_changes, (
         "No server started an election. A ping to the leader must go unanswered for 60 ms, and "
         "the servers ping every 100 ms. Is it the right link, is it slow enough, and does it "
         "stay slow for long enough?"
     )
     assert rivals, (
-        f"{roles[0].node} started an election, but a higher server answered it in time, so it did "
-        "not become a leader."
+        f"{role_changes[0].node} started an election, but a higher server answered it in time, "
+        "so it did not become a leader."
     )
     recovered = rivals[-1].time < ended + 1.0 and past.state[rivals[-1].node]["role"] != "leader"
     assert recovered, (
@@ -53,20 +60,23 @@ def rush_hour(find: Callable[[str], Any]) -> tuple[str, Trace]:
         "link, and use a latency of well under a second: messages that are already in flight "
         "stay slow."
     )
-    first = rivals[0]
-    cluster.trace.mark(first.seq, f"{first.node} and n5 are both leaders")
+
+    first_rival = rivals[0]
+    cluster.trace.mark(first_rival.seq, f"{first_rival.node} and n5 are both leaders")
     return (
-        f"{first.node} became a leader while n5 was still one, although nothing crashed and no "
-        "message was lost. The shop recovered because their messages to each other did arrive in "
-        "the end.",
+        (
+            f"{first_rival.node} became a leader while n5 was still one, although nothing crashed "
+            "and no message was lost. The shop recovered because their messages to each other "
+            "did arrive in the end."
+        ),
         cluster.trace,
     )
 
 
-# The workers whose requests reach the storage server, in order: a worker's first is its Fetch, its
-# second its Store.
+# For each seed, the order in which the workers' requests reach the storage server. A digit names a
+# worker, whose first request is its Fetch and whose second is its Store.
 ARRIVALS = ("1122", "1221", "1212", "2112", "2121", "2211", "122")
-HOP = 0.01  # seconds that a message takes
+LATENCY = 0.01  # seconds
 
 
 def late_requests(cluster: Cluster) -> None:
@@ -75,17 +85,18 @@ def late_requests(cluster: Cluster) -> None:
     Their clocks are so slow that both keep working, and the network delivers their requests in the
     order that the seed selects.
     """
-    cluster.link(latency=HOP)
+    cluster.link(latency=LATENCY)
     for client, worker in (("Ann", "w1"), ("Bob", "w2")):
         cluster.clock(worker, rate=0.02)
         cluster.link(worker, "storage", one_way=True, clog=True)
         cluster.client(client).invoke(worker, request(cluster, "Add", value=client), timeout=None)
         cluster.run(0.45)
     for number in ARRIVALS[cluster.seed]:
+        # Open the link for long enough to let exactly one request through.
         cluster.link(f"w{number}", "storage", one_way=True, clog=False)
-        cluster.run(1.5 * HOP)
+        cluster.run(1.5 * LATENCY)
         cluster.link(f"w{number}", "storage", one_way=True, clog=True)
-        cluster.run(3 * HOP)
+        cluster.run(3 * LATENCY)
 
 
 no_lost_order = Rule(
@@ -98,20 +109,21 @@ def _overwritten(past: Past, step: Step) -> Finding | None:
     write = step.message
     if write is None or write.kind != "Store":
         return None
-    earlier = past.memory.get("token", 0)
+    previous_token = past.memory.get("token", 0)
     past.memory["token"] = write["token"]
     lost = [name for name in step.before["value"] if name not in step.after["value"]]
-    if write["token"] < earlier:
+    if write["token"] < previous_token:
         text = (
             f"{write.sender}'s write with token {write['token']} is accepted after a write with "
-            f"token {earlier}"
+            f"token {previous_token}"
         )
-        text += f", and erases {lost[0]}'s order" if lost else ""
+        if lost:
+            text += f", and erases {lost[0]}'s order"
         return Finding(
             text,
             [write.sender, step.node],
-            "Compare `msg.token` with the highest token so far",
-            "stale",
+            hint="Compare `msg.token` with the highest token so far",
+            diagnosis="stale",
         )
     if lost:
         text = (
@@ -122,7 +134,7 @@ def _overwritten(past: Past, step: Step) -> Finding | None:
             "A `Fetch` has a token too. What must `self.highest` be after it, and may it ever "
             "decrease?"
         )
-        return Finding(text, [write.sender, step.node], hint, "unfenced-read")
+        return Finding(text, [write.sender, step.node], hint=hint, diagnosis="unfenced-read")
     return None
 
 
@@ -142,8 +154,8 @@ def _turned_away(past: Past) -> Finding | None:
             return Finding(
                 f"w2 has the newest token, but its {kind} gets no reply",
                 ["w2", "storage"],
-                hint,
-                kind,
+                hint=hint,
+                diagnosis=kind,
             )
     if "Bob" not in past.state["storage"]["value"]:
         return Finding(
@@ -153,16 +165,16 @@ def _turned_away(past: Past) -> Finding | None:
 
 
 STEPS = (
-    StepCheck("rush hour", ("rush_hour",), rush_hour),
+    StepCheck("rush hour", ("rush_hour",), check_slow_link),
     StepCheck(
         "fence off",
         ("Fenced",),
         Part(
             "fence off",
             "No order disappears",
-            1,
-            late_requests,
-            (no_lost_order, newest_gets_through),
+            points=1,
+            drive=late_requests,
+            properties=(no_lost_order, newest_gets_through),
             roles={"lock": "LockServer", "storage": "Fenced", "w1": "Worker", "w2": "Worker"},
         ),
         lambda trace: "No order disappeared, in whichever order the two workers' requests arrived.",

@@ -1,4 +1,7 @@
-"""The animations of the unit "Global snapshots". Each is named after the cell that shows it."""
+"""The animations of the unit "Global snapshots".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -24,11 +27,11 @@ def audits(cluster: Cluster) -> Replay:
         return f"{step.node} reports {step.sent[0].message['money']} coins."
 
     def missed(step: Step) -> str | None:
-        if (
-            step.flight
-            and step.flight.time < replies[step.sender].time
-            and replies[step.node].time < step.time
-        ):
+        if step.flight is None:
+            return None
+        sent_before_report = step.flight.time < replies[step.sender].time
+        received_after_report = step.time > replies[step.node].time
+        if sent_before_report and received_after_report:
             return f"10 coins from {step.sender} reach {step.node} too late to be reported."
         return None
 
@@ -46,10 +49,13 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
     """The Chandy-Lamport algorithm records the balances, and the transfers in flight."""
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        for name, money in state["recorded"].items():
-            coins = sum(map(sum, state["channels"][name].values()))
-            return f"recorded {money}" + f" + {coins}" * bool(coins), "green"
-        return f"{state['money']} coins", None
+        if not state["recorded"]:
+            return f"{state['money']} coins", None
+        name, money = next(iter(state["recorded"].items()))  # there is only one snapshot
+        in_channels = sum(sum(amounts) for amounts in state["channels"][name].values())
+        if in_channels:
+            return f"recorded {money} + {in_channels}", "green"
+        return f"recorded {money}", "green"
 
     def recorded(step: Step) -> str:
         cause = "gets its first marker" if step.sender else "starts"
@@ -57,10 +63,9 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
 
     def channel(step: Step) -> str | None:
         amount = step.message.get("amount")
-        return (
-            amount
-            and f"{amount} coins arrive before {step.sender}'s marker, so {step.node} records them."
-        )
+        if not amount:
+            return None
+        return f"{amount} coins arrive before {step.sender}'s marker, so {step.node} records them."
 
     held = sum(report.money for report in reports.values())
     moving = sum(

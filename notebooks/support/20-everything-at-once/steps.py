@@ -1,11 +1,14 @@
-"""The tasks of the unit "Global snapshots": the channel states of a cut, and termination detection
-by counting.
+"""Checks for the tasks of the unit "Global snapshots".
+
+The tasks: the channel states of a cut, and termination detection by counting.
 """
 
 from __future__ import annotations
 
+import math
 import random
 from collections.abc import Callable, Iterator
+from itertools import combinations
 from typing import Any, NamedTuple
 
 from labkit import Cluster, Trace
@@ -14,7 +17,7 @@ from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 BRANCHES = ("n1", "n2", "n3", "n4")
 CUTS = 200
 EVENINGS = range(1, 61)
-SOON = 3.0  # seconds after the last cheque within which the auditor must have closed
+CLOSING_DEADLINE = 3.0  # seconds after the last cheque within which the auditor must have closed
 
 
 class Transfer(NamedTuple):
@@ -26,9 +29,9 @@ class Transfer(NamedTuple):
 
 
 def _cuts() -> Iterator[tuple[dict[str, float], list[Transfer]]]:
-    """Random cuts through runs with one transfer, and then with several.
+    """Yield random cuts through runs with one transfer, and then through runs with several.
 
-    No event lies exactly on a cut.
+    Events are at odd hundredths of a second and cuts at even ones, so no event lies on a cut.
     """
     rng = random.Random(1)
     for number in range(CUTS):
@@ -42,34 +45,44 @@ def _cuts() -> Iterator[tuple[dict[str, float], list[Transfer]]]:
         yield {branch: rng.randrange(2, 20, 2) / 100 for branch in BRANCHES}, transfers
 
 
-def read_a_cut(find: Callable[[str], Any]) -> str:
+def _describe_transfer(cut: dict[str, float], transfer: Transfer) -> str:
+    return (
+        f"{transfer.sender} records at {cut[transfer.sender]} s and sends {transfer.amount} coins "
+        f"at {transfer.sent} s. {transfer.receiver} records at {cut[transfer.receiver]} s and "
+        f"receives them at {transfer.received} s"
+    )
+
+
+def check_in_flight(find: Callable[[str], Any]) -> str:
     """Compare the learner's function with the definitions."""
     inconsistent = 0
     for cut, transfers in _cuts():
-        sides = [
-            (one.sent < cut[one.sender], one.received < cut[one.receiver]) for one in transfers
-        ]
-        flying = [
-            one.amount for one, side in zip(transfers, sides, strict=True) if side == (True, False)
-        ]
-        expected = None if (False, True) in sides else sum(flying)
-        inconsistent += expected is None
-        got = find("in_flight")(dict(cut), list(transfers))
-        if got == expected:
+        forwards = []  # the amounts that are sent before the cut and received after it
+        backwards = []  # the amounts that are received before the cut and sent after it
+        for transfer in transfers:
+            was_sent = transfer.sent < cut[transfer.sender]
+            was_received = transfer.received < cut[transfer.receiver]
+            if was_sent and not was_received:
+                forwards.append(transfer.amount)
+            elif was_received and not was_sent:
+                backwards.append(transfer.amount)
+
+        if backwards:
+            inconsistent += 1
+        expected = None if backwards else sum(forwards)
+        actual = find("in_flight")(dict(cut), list(transfers))
+        if actual == expected:
             continue
-        truth = "The cut is inconsistent" if expected is None else f"{expected} coins are in flight"
-        crossing = (
-            f"{len(flying)} cross the cut forwards, and {sides.count((False, True))} backwards"
-        )
-        case = f"Of {len(transfers)} transfers, {crossing}"
+
         if len(transfers) == 1:
-            (one,) = transfers
+            case = _describe_transfer(cut, transfers[0])
+        else:
             case = (
-                f"{one.sender} records at {cut[one.sender]} s and sends {one.amount} coins at "
-                f"{one.sent} s. {one.receiver} records at {cut[one.receiver]} s and receives them "
-                f"at {one.received} s"
+                f"Of {len(transfers)} transfers, {len(forwards)} cross the cut forwards, and "
+                f"{len(backwards)} backwards"
             )
-        raise AssertionError(f"{case}. {truth}, but your function returns {got!r}.")
+        truth = "The cut is inconsistent" if backwards else f"{expected} coins are in flight"
+        raise AssertionError(f"{case}. {truth}, but your function returns {actual!r}.")
     return (
         f"Your function is right about all {CUTS} cuts, of which {inconsistent} are inconsistent."
     )
@@ -83,12 +96,11 @@ def evening(cluster: Cluster) -> None:
     cluster.link("auditor", latency=(0.001, 0.06))
     if cluster.seed % 3 == 0:
         cluster.run(0.2)
-        for index, one in enumerate(BRANCHES):
-            for other in BRANCHES[:index]:
-                cluster.link(one, other, clog=True)
-        cluster.run(SOON + 1.0)
+        for branch, other in combinations(BRANCHES, 2):
+            cluster.link(other, branch, clog=True)
+        cluster.run(CLOSING_DEADLINE + 1.0)
         cluster.link(clog=False)
-    cluster.run(2.0 + SOON)
+    cluster.run(2.0 + CLOSING_DEADLINE)
 
 
 not_early = Rule("Safety", "The auditor does not close while a cheque is in flight.")
@@ -96,82 +108,87 @@ not_early = Rule("Safety", "The auditor does not close while a cheque is in flig
 
 @not_early.on_change("closed")
 def _early(past: Past, step: Step) -> Finding | None:
-    flying = len(past.sent(kind="Cheque")) - len(past.received(kind="Cheque"))
-    if not step.after["closed"] or not flying:
+    in_flight = len(past.sent(kind="Cheque")) - len(past.received(kind="Cheque"))
+    if not step.after["closed"] or not in_flight:
         return None
-    text = f"The auditor closes while {flying} cheque{'s are' if flying > 1 else ' is'} in flight"
-    last = {reply.sender: reply for reply in past.received(step.node, "Counts")}
-    if len(last) < len(BRANCHES):
+    cheques = "1 cheque is" if in_flight == 1 else f"{in_flight} cheques are"
+    text = f"The auditor closes while {cheques} in flight"
+    last_counts = {reply.sender: reply for reply in past.received(step.node, "Counts")}
+    if len(last_counts) < len(BRANCHES):
         return Finding(
             text,
             [step.node],
-            "She has not heard from every branch. Call `await self.ask_all()`",
-            "blind",
+            hint="She has not heard from every branch. Call `await self.ask_all()`",
+            diagnosis="blind",
         )
-    sent, received = (
-        sum(reply[field] for reply in last.values()) for field in ("sent", "received")
-    )
+
+    sent = sum(reply["sent"] for reply in last_counts.values())
+    received = sum(reply["received"] for reply in last_counts.values())
     text += f". Her last round counted {sent} sent and {received} received"
     if sent != received:
         return Finding(
             text,
             [step.node],
-            "A cheque can be slow. What do the totals say about the channels?",
-            "unequal",
+            hint="A cheque can be slow. What do the totals say about the channels?",
+            diagnosis="unequal",
         )
     hint = (
         "The totals match by accident, because that cut was inconsistent. What would another "
         "round have shown?"
     )
-    return Finding(text, [step.node], hint, "inconsistent-cut")
+    return Finding(text, [step.node], hint=hint, diagnosis="inconsistent-cut")
 
 
 not_late = Rule(
-    "Progress", f"The auditor closes within {SOON:g} s after the last cheque.", "liveness"
+    "Progress",
+    f"The auditor closes within {CLOSING_DEADLINE:g} s after the last cheque.",
+    "liveness",
 )
 
 
 @not_late.on_end
 def _late(past: Past) -> Finding | None:
-    if _delay(past) <= SOON:
+    if _closing_delay(past) <= CLOSING_DEADLINE:
         return None
-    text = f"{SOON:g} s after the last cheque has arrived, the auditor has not closed"
+    text = f"{CLOSING_DEADLINE:g} s after the last cheque has arrived, the auditor has not closed"
     return Finding(
         text, ["auditor"], "Keep asking, and return as soon as the counts prove that it is over"
     )
 
 
-def _delay(past: Past) -> float:
-    """Seconds from the arrival of the last cheque until the auditor closes."""
-    last = max(step.time for step in past.steps() if step.message and step.message.kind == "Cheque")
-    return (
-        next((step.time for step in past.steps("auditor") if step.after["closed"]), float("inf"))
-        - last
-    )
+def _closing_delay(past: Past) -> float:
+    """Return the seconds from the arrival of the last cheque until the auditor closes."""
+    arrivals = [
+        step.time for step in past.steps() if step.message and step.message.kind == "Cheque"
+    ]
+    for step in past.steps("auditor"):
+        if step.after["closed"]:
+            return step.time - max(arrivals)
+    return math.inf
 
 
-def closed(trace: Trace) -> str:
+def report_closing(trace: Trace) -> str:
     return (
         f"On {len(EVENINGS)} evenings she never closed early. On the first, she closed "
-        f"{_delay(Past.of(trace)):.2f} s after the last cheque had arrived. This is called "
+        f"{_closing_delay(Past.of(trace)):.2f} s after the last cheque had arrived. This is called "
         "termination detection."
     )
 
 
 STEPS = (
-    StepCheck("read a cut", ("in_flight",), read_a_cut),
+    StepCheck("read a cut", ("in_flight",), check_in_flight),
     StepCheck(
         "closing time",
         ("Closing",),
         Part(
             "closing time",
             "The auditor detects termination",
-            1,
-            evening,
-            (not_early, not_late),
+            points=1,
+            drive=evening,
+            properties=(not_early, not_late),
             roles=dict.fromkeys(BRANCHES, "Clearing") | {"auditor": "Closing"},
         ),
-        closed,
+        report_closing,
         seeds=EVENINGS,
         shrinking=0,
     ),

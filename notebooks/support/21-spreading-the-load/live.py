@@ -10,8 +10,8 @@ from labkit import Cluster, Message, on
 from labkit.protocols.load_balancing import Crowd, by, shop
 
 CAPACITY = 8.0  # orders a second: four servers, and half a second for each order
-LOWEST = 0.05
-HIGHEST = 2.0
+MIN_LOAD = 0.05
+MAX_LOAD = 2.0
 
 
 class Load(Message):
@@ -19,6 +19,8 @@ class Load(Message):
 
 
 class Adjustable(Crowd):
+    """A crowd whose rate of orders is set by a message."""
+
     RATE = CAPACITY / 2
 
     @on(Load)
@@ -28,19 +30,17 @@ class Adjustable(Crowd):
 
 
 def live_shop(policy: Any) -> tuple[Cluster, Callable[[float], None]]:
-    """A shop at 50% load, and its function `set_load`.
+    """Return a shop at 50% load, and a function that sets its load.
 
     The change is a message, so that a rewound run repeats it.
     """
     cluster = Cluster(nodes=shop(by(policy), crowd=Adjustable), seed=1, latency=0.001, title="Shop")
-    you = cluster.client("you")
+    client = cluster.client("you")
     loop = asyncio.get_running_loop()
 
     def set_load(load: float) -> None:
-        # A kernel may call a widget's observers on another thread than the one that runs the
-        # cluster.
-        loop.call_soon_threadsafe(
-            you.call, "crowd", Load(load=min(max(float(load), LOWEST), HIGHEST))
-        )
+        message = Load(load=min(max(float(load), MIN_LOAD), MAX_LOAD))
+        # A kernel may call a widget's observers on another thread than the cluster's.
+        loop.call_soon_threadsafe(client.call, "crowd", message)
 
     return cluster, set_load

@@ -1,6 +1,4 @@
-"""A fast simulation of queues, without messages, for the figures and tasks of the unit "Load
-balancing".
-"""
+"""A fast simulation of queues, without messages, for the unit "Load balancing"."""
 
 from __future__ import annotations
 
@@ -10,14 +8,17 @@ from random import Random
 from typing import NamedTuple
 
 WORK = 0.5  # the mean service time, in seconds
-# servers, length(server), random: the choice
+# A policy gets the servers, a function that gives a server's queue length, and a random generator.
+# It returns the server for the next order.
 Policy = Callable[[Sequence[int], Callable[[int], int], Random], int]
 
 
 class Day(NamedTuple):
-    """times: each order's response time, in seconds.
+    """The measurements of one simulation.
 
-    lengths: each order's sample of one server's queue length.
+    Attributes:
+        times: Each order's response time, in seconds.
+        lengths: The length of one server's queue at each arrival. The servers take turns.
     """
 
     times: list[float]
@@ -25,38 +26,49 @@ class Day(NamedTuple):
 
 
 def simulate(choose: Policy, servers: int, load: float, orders: int, refresh: float = 0.0) -> Day:
-    """Poisson arrivals with exponential service times, at servers that have a queue each.
+    """Simulate Poisson arrivals and exponential service times, with a queue for each server.
 
-    The first fifth is discarded.
-
-    load: the utilisation. refresh: the seconds between two updates of the lengths that `choose`
-    sees; 0 for no delay.
+    Args:
+        choose: The policy.
+        servers: The number of servers.
+        load: Their utilisation, such as 0.9.
+        orders: The number of orders. The first fifth is not measured, because the queues start
+            empty.
+        refresh: The seconds between two updates of the lengths that the policy sees. With 0, it
+            sees the current lengths.
     """
     workload = Random(1)
     random = Random(2)
     ids = list(range(servers))
-    departures = [deque[float]() for _ in ids]
+    departures: list[deque[float]] = [deque() for _ in ids]  # when each queued order will finish
     now = 0.0
-    updated = 0.0
-    board = [0] * servers
-    day = Day([], [])
+    reported_at = 0.0
+    reported_lengths = [0] * servers
+    day = Day(times=[], lengths=[])
 
     def length(server: int) -> int:
         while departures[server] and departures[server][0] <= now:
             departures[server].popleft()
         return len(departures[server])
 
+    def reported_length(server: int) -> int:
+        return reported_lengths[server]
+
     for number in range(orders):
         now += workload.expovariate(load * servers / WORK)
-        if refresh and now >= updated + refresh:
-            updated = now
-            board = [length(server) for server in ids]
+        if refresh and now >= reported_at + refresh:
+            reported_at = now
+            reported_lengths = [length(server) for server in ids]
         day.lengths.append(length(number % servers))
-        server = choose(ids, board.__getitem__ if refresh else length, random)
+
+        server = choose(ids, reported_length if refresh else length, random)
         begin = departures[server][-1] if length(server) else now
-        departures[server].append(begin + workload.expovariate(1 / WORK))
-        day.times.append(departures[server][-1] - now)
-    return Day(day.times[orders // 5 :], day.lengths[orders // 5 :])
+        end = begin + workload.expovariate(1 / WORK)
+        departures[server].append(end)
+        day.times.append(end - now)
+
+    warm_up = orders // 5
+    return Day(day.times[warm_up:], day.lengths[warm_up:])
 
 
 def at_random(servers: Sequence[int], length: Callable[[int], int], random: Random) -> int:
@@ -64,4 +76,5 @@ def at_random(servers: Sequence[int], length: Callable[[int], int], random: Rand
 
 
 def shortest(servers: Sequence[int], length: Callable[[int], int], random: Random) -> int:
+    """Choose the shortest queue, and break ties at random."""
     return min(servers, key=lambda server: length(server) + random.random())

@@ -1,4 +1,7 @@
-"""The tasks of the unit "Load balancing": a control for the load, and the power of two choices."""
+"""Checks for the tasks of the unit "Load balancing".
+
+The tasks: a control for the load, and the power of two choices.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +17,13 @@ from .queueing import at_random, simulate
 SERVERS = 100
 LOAD = 0.9
 ORDERS = 20_000
-GOOD = 1.6  # seconds: two choices give a mean of about 1.3, and one choice gives 5 in the long run
+# The mean response time to beat, in seconds. Two choices give about 1.3, and one choice gives 5 in
+# the long run.
+TARGET = 1.6
 
 
 def _controls(widget: Any) -> Iterator[tuple[Any, str, list[Any]]]:
-    """The sliders and menus in a widget: each with the attribute that a browser sets, and the
-    values to try.
-    """
+    """Yield each slider or menu in a widget, the attribute that moves it, and values to try."""
     if hasattr(widget, "options"):
         yield widget, "index", list(range(len(widget.options)))
     elif hasattr(widget, "step") and hasattr(widget, "min"):
@@ -29,7 +32,7 @@ def _controls(widget: Any) -> Iterator[tuple[Any, str, list[Any]]]:
         yield from _controls(child)
 
 
-def control(find: Callable[[str], Any]) -> str:
+def check_control(find: Callable[[str], Any]) -> str:
     """Move the learner's control as a browser does, and look at what `set_load` gets."""
     loads: list[Any] = []
     widget = find("load_control")(lambda load: loads.append(load))
@@ -38,17 +41,20 @@ def control(find: Callable[[str], Any]) -> str:
         f"load_control returned {widget!r:.60}. Return the slider, so that the next cell can "
         "display it."
     )
-    slider, name, positions = controls[0]
+    slider, attribute, positions = controls[0]
     loads.clear()
-    for position in [*positions, positions[0]]:  # it may have started at the first
-        slider.set_state({name: position})
+    # Setting the position that it already has notifies nobody, so the first one is tried again.
+    for position in [*positions, positions[0]]:
+        slider.set_state({attribute: position})
     assert loads, (
         "We moved your slider, but set_load was not called. Does the slider have an observer?"
     )
     for load in loads:
         assert isinstance(load, int | float), (
-            f'set_load got {load!r:.60}, which is not a number. Observe only names="value", and pass on change["new"].'
+            f"set_load got {load!r:.60}, which is not a number. "
+            'Observe only names="value", and pass on change["new"].'
         )
+
     low = min(loads)
     high = max(loads)
     assert low < high, (
@@ -60,57 +66,60 @@ def control(find: Callable[[str], Any]) -> str:
     assert low <= 0.5 and high >= 1.1, (
         f"Your control goes from {low:g} to {high:g}. It must reach 0.5 and 1.1."
     )
-    step = (high - low) * slider.step / (slider.max - slider.min) if name == "value" else 0.0
+    step = (high - low) * slider.step / (slider.max - slider.min) if attribute == "value" else 0.0
     assert step < 0.11, (
         f"Your slider moves the load in steps of {step:g}. Use steps of at most 0.1."
     )
     return f"Your control sets the load from {low:.0%} to {high:.0%}. Try it in the next cell."
 
 
-def two_looks(find: Callable[[str], Any]) -> str:
+def check_two_choices(find: Callable[[str], Any]) -> str:
     """Simulate the learner's policy, and count the servers that it asks."""
     choose = find("choose")
-    looks: list[tuple[dict[int, int], int]] = []
+    decisions: list[tuple[dict[int, int], int]] = []  # the lengths that it saw, and its choice
 
-    def counted(servers: Sequence[int], length: Callable[[int], int], random: Random) -> int:
+    def recording(servers: Sequence[int], length: Callable[[int], int], random: Random) -> int:
         seen: dict[int, int] = {}
-        chosen = choose(
-            list(servers), lambda server: seen.setdefault(server, length(server)), random
-        )
+
+        def recording_length(server: int) -> int:
+            seen[server] = length(server)
+            return seen[server]
+
+        chosen = choose(list(servers), recording_length, random)
         assert isinstance(chosen, int) and 0 <= chosen < SERVERS, (
             f"choose returned {chosen!r:.60}, not a server."
         )
         assert len(seen) <= 2, (
             f"For one order, you asked {len(seen)} servers for their lengths. You may ask two."
         )
-        looks.append((seen, chosen))
+        decisions.append((seen, chosen))
         return chosen
 
-    mean, blind = (
-        fmean(simulate(policy, SERVERS, LOAD, ORDERS).times) for policy in (counted, at_random)
+    mean = fmean(simulate(recording, SERVERS, LOAD, ORDERS).times)
+    random_mean = fmean(simulate(at_random, SERVERS, LOAD, ORDERS).times)
+    summary = (
+        f"In the first two minutes, an order takes {mean:.1f} s with your policy, and "
+        f"{random_mean:.1f} s at random."
     )
-    said = (
-        f"In the first two minutes, an order takes {mean:.1f} s with your policy, and {blind:.1f} "
-        "s at random."
-    )
-    if mean > GOOD:
-        used = len({chosen for _, chosen in looks})
-        assert used > SERVERS / 2, f"{said} Only {used} of the {SERVERS} servers get any orders."
-        for seen, chosen in looks:
-            assert chosen in seen, (
-                f"{said} You returned server {chosen}, without asking for its length."
-            )
-            least = min(seen.values())
-            assert seen[chosen] == least, (
-                f"{said} You chose a queue of {seen[chosen]}, and had seen one of {least}."
-            )
-        raise AssertionError(
-            f"{said} Less than {GOOD} s is possible. Do you compare two different random servers?"
-        )
-    return said
+    if mean > TARGET:
+        raise AssertionError(f"{summary} {_explain_slowness(decisions)}")
+    return summary
+
+
+def _explain_slowness(decisions: list[tuple[dict[int, int], int]]) -> str:
+    used = len({chosen for _, chosen in decisions})
+    if used <= SERVERS / 2:
+        return f"Only {used} of the {SERVERS} servers get any orders."
+    for seen, chosen in decisions:
+        if chosen not in seen:
+            return f"You returned server {chosen}, without asking for its length."
+        shortest = min(seen.values())
+        if seen[chosen] != shortest:
+            return f"You chose a queue of {seen[chosen]}, and had seen one of {shortest}."
+    return f"Less than {TARGET} s is possible. Do you compare two different random servers?"
 
 
 STEPS = (
-    StepCheck("load control", ("load_control",), control),
-    StepCheck("two looks", ("choose",), two_looks),
+    StepCheck("load control", ("load_control",), check_control),
+    StepCheck("two looks", ("choose",), check_two_choices),
 )

@@ -10,14 +10,15 @@ from labkit.view import Replay
 from labkit.view.director import Label, Step
 from labkit.view.figures.style import LINES, axes, use_style
 
-# requests a second, and so the longest queue that is served within a client's timeout of 1 s
+# Requests a second. It is also the longest queue that is served within a client's timeout of 1 s.
 CAPACITY = 10
 BIN = 4  # seconds over which the timeline averages
 
 
 def outage(cluster: Cluster, title: str) -> Replay:
     """The server's queue, from just before its pause to the end of the run."""
-    paused, resumed = (next(cluster.trace.select(kind)).time for kind in ("pause", "resume"))
+    paused = next(cluster.trace.select("pause")).time
+    resumed = next(cluster.trace.select("resume")).time
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "queue" not in state:
@@ -27,17 +28,15 @@ def outage(cluster: Cluster, title: str) -> Replay:
     def queue(step: Step) -> str | None:
         if step.time > resumed + 1.5 and step.changed["queue"] >= 3 * CAPACITY:
             return "The server is healthy, but its queue is far longer than a client will wait."
-        return (
-            "The queue is empty again."
-            if step.time > resumed and not step.changed["queue"]
-            else None
-        )
+        if step.time > resumed and step.changed["queue"] == 0:
+            return "The queue is empty again."
+        return None
 
     waiting = cluster.nodes["server"].queue
+    backlog = cluster.trace.at(resumed + 0.001).state["server"]["queue"]
     outcome = (
         f"{cluster.now - resumed:.0f} s after the pause, the queue length is {waiting}.",
-        "When the pause ended, it was "
-        f"{cluster.trace.at(resumed + 0.001).state['server']['queue']}.",
+        f"When the pause ended, it was {backlog}.",
     )
     views = ["cluster", "load"]
     says = {"queue": queue}
@@ -53,9 +52,11 @@ def outage(cluster: Cluster, title: str) -> Replay:
 
 
 def timeline(counts: Mapping[str, list[int]], pause: tuple[float, float]) -> Any:
-    """A figure of rates over time.
+    """Draw rates over time.
 
-    counts: for each curve, a running total after each second, from 0 on.
+    Args:
+        counts: For each curve, a running total after each second, from 0 on.
+        pause: The start and the end of the server's pause, in seconds.
     """
     use_style()
     ax = axes(None, 7.0, 3.2)

@@ -1,4 +1,7 @@
-"""The tasks of the unit "Retry storms": backoff with jitter, and load shedding by deadline."""
+"""Checks for the tasks of the unit "Retry storms".
+
+The tasks: backoff with jitter, and load shedding by deadline.
+"""
 
 from __future__ import annotations
 
@@ -12,40 +15,47 @@ from typing import Any, NamedTuple
 
 from labkit.authoring import StepCheck
 
-# in each SLOT seconds, the server accepts ROOM phones
 PHONES = 100
-SLOT = 0.1
-ROOM = 10
-# the targets of the task: seconds, seconds, attempts, seconds
-SOON = 4.0
-OUTAGE = 60.0
-MOST = 25
-AFTERWARDS = 20.0
-# seconds that a client waits; requests in one simulation
-PATIENCE = 1.0
-REQUESTS = 2000
-ENDLESS = 200  # attempts after which a phone is no longer simulated
+SLOT = 0.1  # seconds
+ACCEPTED_PER_SLOT = 10
+LONG_OUTAGE = 60.0  # seconds
+MAX_RETRIES = 200  # after these, the simulation gives up
+
+# The targets that the task on jitter sets.
+TARGET_AFTER_RESTART = 4.0  # seconds until every phone is connected
+TARGET_AFTER_OUTAGE = 20.0  # the same, counted from the end of the long outage
+TARGET_ATTEMPTS = 25  # for each phone, during the long outage
+
+CLIENT_TIMEOUT = 1.0  # seconds
+REQUESTS = 2000  # in one simulation of load shedding
 
 
 def reconnect(
     pause: Callable[[int, Random], float], outage: float = 0.0, seed: int = 1
 ) -> tuple[float, float]:
-    """All phones try to connect at time 0, and the server is down for `outage` seconds.
+    """Simulate phones that all try to connect at time 0, to a server that is down at first.
 
-    Returns when the last phone is connected (math.inf if one needs over ENDLESS attempts), and the
-    mean attempts.
+    Args:
+        pause: Returns the seconds to wait before a retry, given its number (from 0).
+        outage: The seconds for which the server is down.
+        seed: The seed of the generator that `pause` gets.
+
+    Returns:
+        The time at which the last phone connects, and the mean number of attempts. The time is
+        infinite if a phone needs more than `MAX_RETRIES` retries.
     """
     random = Random(seed)
-    accepted = Counter[int]()
+    accepted: Counter[int] = Counter()  # by slot
     attempts = 0
     now = 0.0
     due = [(0.0, phone, 0) for phone in range(PHONES)]
     while due:
         now, phone, retry = heappop(due)
         attempts += 1
-        if now >= outage and accepted[slot := int(now / SLOT + 1e-9)] < ROOM:
+        slot = int(now / SLOT + 1e-9)  # rounding must not put 0.3 into the slot before it
+        if now >= outage and accepted[slot] < ACCEPTED_PER_SLOT:
             accepted[slot] += 1
-        elif retry == ENDLESS:
+        elif retry == MAX_RETRIES:
             return math.inf, attempts / PHONES
         else:
             seconds = pause(retry, random)
@@ -57,41 +67,45 @@ def reconnect(
     return now, attempts / PHONES
 
 
-def jitter(find: Callable[[str], Any]) -> str:
+def check_jitter(find: Callable[[str], Any]) -> str:
+    """Check the learner's pauses after a restart, and in a long outage."""
     pause = find("pause")
-    # one unlucky phone must not decide
-    quick = median(reconnect(pause, seed=seed)[0] for seed in range(15))
-    back, attempts = reconnect(pause, OUTAGE)
-    assert max(quick, back) < math.inf, (
-        f"A phone makes over {ENDLESS} attempts. Do the pauses grow?"
+    # The median keeps one unlucky phone from deciding the verdict.
+    restarts = [reconnect(pause, seed=seed) for seed in range(15)]
+    after_restart = median(seconds for seconds, _ in restarts)
+    last_connection, attempts = reconnect(pause, outage=LONG_OUTAGE)
+    after_outage = last_connection - LONG_OUTAGE
+
+    assert max(after_restart, after_outage) < math.inf, (
+        f"A phone makes over {MAX_RETRIES} attempts. Do the pauses grow?"
     )
-    same = len({pause(1, Random(seed)) for seed in range(5)}) == 1
-    assert not same, (
+    distinct_pauses = {pause(1, Random(seed)) for seed in range(5)}
+    assert len(distinct_pauses) > 1, (
         "Every phone waits equally long, so they all retry at the same instant. Use `random`."
     )
-    assert quick <= SOON, (
-        f"After a restart, the last phone connects after {quick:.1f} s. Are the first pauses "
-        "short, and widely spread?"
+    assert after_restart <= TARGET_AFTER_RESTART, (
+        f"After a restart, the last phone connects after {after_restart:.1f} s. Are the first "
+        "pauses short, and widely spread?"
     )
-    assert attempts <= MOST, (
+    assert attempts <= TARGET_ATTEMPTS, (
         f"In the long outage, a phone makes {attempts:.0f} attempts. Do the pauses grow enough?"
     )
-    assert back - OUTAGE <= AFTERWARDS, (
-        f"The last phone connects {back - OUTAGE:.0f} s after the long outage has ended. How long "
+    assert after_outage <= TARGET_AFTER_OUTAGE, (
+        f"The last phone connects {after_outage:.0f} s after the long outage has ended. How long "
         "can a pause get?"
     )
     return (
-        f"After a restart, all phones typically connect within {quick:.1f} s. In the long outage, "
-        f"each makes about {attempts:.0f} attempts, and all are back {back - OUTAGE:.0f} s after "
-        "it ends."
+        f"After a restart, all phones typically connect within {after_restart:.1f} s. In the long "
+        f"outage, each makes about {attempts:.0f} attempts, and all are back {after_outage:.0f} s "
+        "after it ends."
     )
 
 
 class Request(NamedTuple):
-    """work: the seconds that it takes. deadline: when its client gives up."""
+    """A request in the server's queue."""
 
-    work: float
-    deadline: float
+    work: float  # the seconds that it takes
+    deadline: float  # the time at which its client gives up
 
 
 def serve(
@@ -105,12 +119,13 @@ def serve(
     arrival = 0.0
     now = 0.0
     waiting: list[Request] = []
-    outcomes = Counter[str]()
+    outcomes: Counter[str] = Counter()
     for _ in range(REQUESTS):
         arrival += random.expovariate(10 * load)
         while waiting and now <= arrival:
             offered = list(waiting)
-            if (chosen := next_request(waiting, now)) is None:
+            chosen = next_request(waiting, now)
+            if chosen is None:
                 break
             assert chosen in offered, (
                 f"next_request returned {chosen!r:.60}. Return a waiting request, or None."
@@ -122,29 +137,35 @@ def serve(
             now += chosen.work
             outcomes["in time" if now <= chosen.deadline else "late"] += 1
         now = max(now, arrival)
-        waiting.append(Request(0.1, arrival + PATIENCE))
+        waiting.append(Request(work=0.1, deadline=arrival + CLIENT_TIMEOUT))
     return outcomes, now
 
 
-def shedding(find: Callable[[str], Any]) -> str:
-    (calm, _), (surge, seconds) = (serve(find("next_request"), load) for load in (0.6, 2.0))
+def check_shedding(find: Callable[[str], Any]) -> str:
+    """Check that the learner's server serves everybody at 60% load, and stays useful at 200%."""
+    calm, _ = serve(find("next_request"), load=0.6)
+    surge, seconds = serve(find("next_request"), load=2.0)
+
     share = calm["in time"] / REQUESTS
-    goodput = surge["in time"] / (10 * seconds)
     assert share >= 0.97, (
         f"At 60% load there is time for everybody, but only {share:.0%} are served in time."
     )
-    said = f"At twice the server's capacity, the goodput is {goodput * 10:.1f} requests a second"
-    assert goodput >= 0.9 or surge["late"] < surge.total() / 10, (
-        f"{said}: {surge['late'] / surge.total():.0%} of those that you serve finish after their "
-        "deadlines. Will the client still be waiting when the work is done?"
+
+    goodput = surge["in time"] / seconds
+    summary = f"At twice the server's capacity, the goodput is {goodput:.1f} requests a second"
+    if goodput >= 9:
+        return f"{summary}. At 60% load, {share:.0%} of the requests are served in time."
+    if surge["late"] >= surge.total() / 10:
+        raise AssertionError(
+            f"{summary}: {surge['late'] / surge.total():.0%} of those that you serve finish after "
+            "their deadlines. Will the client still be waiting when the work is done?"
+        )
+    raise AssertionError(
+        f"{summary}, and the target is 9. Do you return None while a request could still finish?"
     )
-    assert goodput >= 0.9, (
-        f"{said}, and the target is 9. Do you return None while a request could still finish?"
-    )
-    return f"{said}. At 60% load, {share:.0%} of the requests are served in time."
 
 
 STEPS = (
-    StepCheck("jitter", ("pause",), jitter),
-    StepCheck("shed load", ("next_request",), shedding),
+    StepCheck("jitter", ("pause",), check_jitter),
+    StepCheck("shed load", ("next_request",), check_shedding),
 )

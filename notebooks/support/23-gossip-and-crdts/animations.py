@@ -31,9 +31,9 @@ def morning(door: type[Node], visitor: Message) -> Cluster:
 
 
 def counts(museum: Cluster) -> str:
-    """What the doors say, as an option of the prediction."""
-    said = {door.visitors for door in museum.nodes.values()}
-    return f"all say {said.pop()}" if len(said) == 1 else "they disagree"
+    """Return what the doors say, as an option of the prediction."""
+    totals = {door.visitors for door in museum.nodes.values()}
+    return f"all say {totals.pop()}" if len(totals) == 1 else "they disagree"
 
 
 def doors(museum: Cluster) -> Replay:
@@ -41,9 +41,8 @@ def doors(museum: Cluster) -> Replay:
     entered = sum(VISITORS.values())
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return f"{state.get('visitors')} visitors", "green" if state.get(
-            "visitors"
-        ) == entered else "amber"
+        visitors = state.get("visitors")
+        return f"{visitors} visitors", "green" if visitors == entered else "amber"
 
     def merged(step: Step) -> str:
         before = step.before["visitors"]
@@ -105,7 +104,8 @@ def shopping(phone: type[Node], *updates: tuple[str, str, str]) -> Cluster:
     phones = Cluster(nodes={"ann": phone, "bob": phone}, seed=1, latency=(0.005, 0.01))
 
     def update(name: str, verb: str, item: str) -> None:
-        phones.nodes[name].send(name, (Add if verb == "add" else Remove)(item))
+        request = Add(item) if verb == "add" else Remove(item)
+        phones.nodes[name].send(name, request)
         phones.run(0.015)
 
     phones.run(0.01)
@@ -113,8 +113,8 @@ def shopping(phone: type[Node], *updates: tuple[str, str, str]) -> Cluster:
     update("ann", "add", "eggs")
     phones.run(0.09)
     phones.partition({"ann"}, {"bob"})
-    for one in updates:
-        update(*one)
+    for name, verb, item in updates:
+        update(name, verb, item)
     phones.heal()
     phones.run(0.11)
     return phones
@@ -135,24 +135,28 @@ def lists(phones: Cluster, title: str) -> Replay:
     def changed(step: Step) -> str:
         name = step.node.title()
         item = step.message.get("element")
-        tagged = "payload" in step.changed
         if item is None:
             return f"{name}'s phone merges {step.sender.title()}'s list."
-        old = step.before.get("payload", {})
-        new = step.changed.get("payload", {})
-        if step.message["$"] == "Add":
-            tags = [tag for tag in new.get("added", ()) if tag not in old["added"]]
-            return f"{name} adds {item}" + f", with the new tag {join_names(tags)}" * tagged + "."
-        tags = [tag for tag in new.get("removed", ()) if tag not in old["removed"]]
-        return f"{name} removes {item}" + f": a tombstone for {join_names(tags)}" * tagged + "."
+        is_add = step.message["$"] == "Add"
+        if "payload" not in step.changed:  # a plain set has no tags
+            return f"{name} adds {item}." if is_add else f"{name} removes {item}."
 
-    ends = [
+        field = "added" if is_add else "removed"
+        old_tags = step.before["payload"][field]
+        tags = join_names([tag for tag in step.changed["payload"][field] if tag not in old_tags])
+        if is_add:
+            return f"{name} adds {item}, with the new tag {tags}."
+        return f"{name} removes {item}: a tombstone for {tags}."
+
+    final_lists = [
         f"{name.title()}'s list: {', '.join(phone.value) or 'nothing'}."
         for name, phone in phones.nodes.items()
     ]
     says = {"payload": changed, "value": changed}
     start = next(phones.trace.select("partition")).time + 0.001
-    return Replay(phones, title=title, watch=watch, says=says, start=start, outcome=" ".join(ends))
+    return Replay(
+        phones, title=title, watch=watch, says=says, start=start, outcome=" ".join(final_lists)
+    )
 
 
 def spread(guide: type[Node], rumour: Message, size: int) -> Replay:

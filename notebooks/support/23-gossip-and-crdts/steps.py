@@ -1,11 +1,15 @@
-"""The tasks of the unit "Gossip and CRDTs": a grow-only counter, and pull gossip."""
+"""Checks for the tasks of the unit "Gossip and CRDTs".
+
+The tasks: a grow-only counter, and pull gossip.
+"""
 
 from __future__ import annotations
 
 import random
 from collections import Counter
 from collections.abc import Callable, Iterable
-from typing import Any
+from itertools import permutations
+from typing import Any, NamedTuple
 
 from labkit import Trace
 from labkit.authoring import (
@@ -21,72 +25,118 @@ from labkit.authoring import (
     scenario,
 )
 
-DOORS = {"N": "north", "E": "east", "S": "south"}
-# "N": a visitor enters by the north door. "NE": east receives north's state. "NE1": it receives
-# north's state as it was after its first change. Each story comes with a question, for a program
-# that has passed the earlier ones.
-STORIES = (
-    ("N N", "Does `increment` count the visitor, and does `total` find that count?"),
-    ("N NE", "Does `merge` include the entries that only `theirs` has?"),
-    ("N EN", "Does `merge` keep the entries that only `ours` has?"),
-    ("N E NE", "Can the state tell the visitors of one door from those of another?"),
-    ("N NE NE", "Merging the same state again must change nothing."),
-    ("N NE N NE", "Both states have heard from the same door. Which of them is newer?"),
-    ("N N NE NE1", "An old state must not undo a newer one."),
-    ("N NE E ES NS EN", "A visitor must count once, by whichever route the news arrives."),
-)
+DOORS = ("north", "east", "south")
 GUIDES = 16
 ROUNDS = 30
 
 
-def _checked(name: str, state: Any) -> dict[str, int]:
+class Enter(NamedTuple):
+    """A visitor enters by a door."""
+
+    door: str
+
+
+class Merge(NamedTuple):
+    """A door receives the state of another."""
+
+    sender: str
+    receiver: str
+    after_changes: int | None = None  # for an old state: how many changes the sender had made
+
+
+NORTH = Enter("north")
+EAST = Enter("east")
+NORTH_TO_EAST = Merge("north", "east")
+
+# Each story comes with a question for a program that fails it, but has passed the earlier ones.
+STORIES: list[tuple[list[Enter | Merge], str]] = [
+    ([NORTH, NORTH], "Does `increment` count the visitor, and does `total` find that count?"),
+    ([NORTH, NORTH_TO_EAST], "Does `merge` include the entries that only `theirs` has?"),
+    ([NORTH, Merge("east", "north")], "Does `merge` keep the entries that only `ours` has?"),
+    (
+        [NORTH, EAST, NORTH_TO_EAST],
+        "Can the state tell the visitors of one door from those of another?",
+    ),
+    ([NORTH, NORTH_TO_EAST, NORTH_TO_EAST], "Merging the same state again must change nothing."),
+    (
+        [NORTH, NORTH_TO_EAST, NORTH, NORTH_TO_EAST],
+        "Both states have heard from the same door. Which of them is newer?",
+    ),
+    (
+        [NORTH, NORTH, NORTH_TO_EAST, Merge("north", "east", after_changes=1)],
+        "An old state must not undo a newer one.",
+    ),
+    (
+        [
+            NORTH,
+            NORTH_TO_EAST,
+            EAST,
+            Merge("east", "south"),
+            Merge("north", "south"),
+            Merge("east", "north"),
+        ],
+        "A visitor must count once, by whichever route the news arrives.",
+    ),
+]
+MAX_NARRATED_EVENTS = 7  # a longer story is only summarized
+
+
+def _validated(function: str, state: Any) -> dict[str, int]:
+    """Check the state that one of the learner's functions has returned, and return a copy."""
     valid = isinstance(state, dict) and all(
-        isinstance(key, str) and type(one) is int for key, one in state.items()
+        isinstance(key, str) and type(value) is int for key, value in state.items()
     )
     assert valid, (
-        f"`{name}` returns {brief(repr(state))}. It must return a dict from strings to integers"
+        f"`{function}` returns {brief(repr(state))}. It must return a dict from strings to integers"
     )
     return dict(state)
 
 
-def _play(find: Callable[[str], Any], story: Iterable[str], question: str) -> None:
-    """Follow a story, and compare each total with the number of visitors that the door can know of."""
-    versions = {door: [(dict[str, int](), set[int]())] for door in DOORS.values()}
-    told = []
+def _play(find: Callable[[str], Any], story: Iterable[Enter | Merge], question: str) -> None:
+    """Follow a story, and compare each total with the visitors that the door can know of."""
+    # Every state that a door has had, each with the set of visitors that it should count.
+    versions: dict[str, list[tuple[dict[str, int], set[int]]]] = {
+        door: [({}, set())] for door in DOORS
+    }
+    narration = []
     for number, event in enumerate(story):
-        door = DOORS[event[:2][-1]]
+        door = event.door if isinstance(event, Enter) else event.receiver
         state, visitors = versions[door][-1]
-        if len(event) == 1:
-            state = _checked("increment", find("increment")(dict(state), door))
+        if isinstance(event, Enter):
+            state = _validated("increment", find("increment")(dict(state), door))
             visitors = visitors | {number}
-            told.append(f"a visitor enters at {door}")
+            narration.append(f"a visitor enters at {door}")
         else:
-            theirs, others = versions[DOORS[event[0]]][int(event[2:] or -1)]
-            state = _checked("merge", find("merge")(dict(state), dict(theirs)))
-            visitors = visitors | others
-            told.append(
-                f"{door} receives {'an old' if event[2:] else 'the'} state of {DOORS[event[0]]}"
-            )
+            their_state, their_visitors = versions[event.sender][event.after_changes or -1]
+            state = _validated("merge", find("merge")(dict(state), dict(their_state)))
+            visitors = visitors | their_visitors
+            which = "an old" if event.after_changes else "the"
+            narration.append(f"{door} receives {which} state of {event.sender}")
         versions[door].append((state, visitors))
-        said = find("total")(dict(state))
-        events = (
-            ", then ".join(told).capitalize()
-            if len(told) < 8
-            else f"There are {len(told)} visitors and merges"
-        )
-        assert said == len(visitors), (
+
+        total = find("total")(dict(state))
+        if len(narration) <= MAX_NARRATED_EVENTS:
+            events = ", then ".join(narration).capitalize()
+        else:
+            events = f"There are {len(narration)} visitors and merges"
+        assert total == len(visitors), (
             f"{events}. Now {door} should count {len(visitors)}, but `total({state})` is "
-            f"{said!r}. {question}"
+            f"{total!r}. {question}"
         )
 
 
-def counter(find: Callable[[str], Any]) -> str:
+def check_counter(find: Callable[[str], Any]) -> str:
+    """Play the stories above, and then random ones of growing length."""
     for story, question in STORIES:
-        _play(find, story.split(), question)
+        _play(find, story, question)
+
+    # Each entry is listed twice, so that visitors are as likely as merges.
+    events: list[Enter | Merge] = [Enter(door) for door in DOORS * 2]
+    events += [Merge(sender, receiver) for sender, receiver in permutations(DOORS, 2)]
     rng = random.Random(1)
-    events = [*DOORS, *DOORS, *(one + other for one in DOORS for other in DOORS if one != other)]
-    for length in range(1, 101):
-        _play(find, rng.choices(events, k=length // 2 + 2), "Does each visitor count exactly once?")
+    for number in range(1, 101):
+        story = rng.choices(events, k=number // 2 + 2)
+        _play(find, story, "Does each visitor count exactly once?")
     return (
         "Every visitor counts exactly once, whether a state arrives twice, late, or by way of a "
         "third door."
@@ -97,12 +147,8 @@ def counter(find: Callable[[str], Any]) -> str:
 def closing(s: Scenario) -> None:
     """Nobody knows in the first rounds. Then one guide is told."""
     s.wait(2.5)
-    s.invoke(
-        "desk",
-        s.random.choice(s.nodes()[2:]),
-        "Rumour",
-        text=f"closing at {s.random.randint(2, 5)}",
-    )
+    guide = s.random.choice(s.nodes()[2:])
+    s.invoke("desk", guide, "Rumour", text=f"closing at {s.random.randint(2, 5)}")
     s.wait(ROUNDS)
 
 
@@ -115,6 +161,7 @@ only_pulls = Rule(
 def _sends(past: Past, message: Envelope) -> Finding | None:
     node = message.sender
     other = message.receiver
+    # Counts the unanswered Asks by (guide, peer), and all Asks by (guide, round).
     asked = past.memory
     if message.kind == "Ask":
         asked[node, other] += 1
@@ -137,9 +184,8 @@ def _sends(past: Past, message: Envelope) -> Finding | None:
 
 @only_pulls.on_change("news")
 def _invents(past: Past, step: Step) -> Finding | None:
-    if step.after["news"] and step.after["news"] not in (
-        call.request["text"] for call in past.calls
-    ):
+    announced = [call.request["text"] for call in past.calls]
+    if step.after["news"] and step.after["news"] not in announced:
         text = (
             f"{step.node}'s news is {brief(repr(step.after['news']))}, which the desk has not "
             "announced"
@@ -155,7 +201,9 @@ all_know = Rule("Everybody learns", f"After {ROUNDS} rounds, every guide knows."
 
 @all_know.on_end
 def _uninformed(past: Past) -> Finding | None:
-    for node in (node for node in past.nodes if not past.state[node]["news"]):
+    for node in past.nodes:
+        if past.state[node]["news"]:
+            continue
         asked = {message.receiver for message in past.sent(node, "Ask", since=past.now - ROUNDS)}
         if not asked:
             hint = f"{node} does not ask anybody. Which guides should send `Ask()` in every round?"
@@ -170,26 +218,29 @@ def _uninformed(past: Past) -> Finding | None:
     return None
 
 
-def pulled(trace: Trace) -> str:
+def report_rounds(trace: Trace) -> str:
     past = Past.of(trace)
-    last = max(step.time for step in past.steps() if step.changed.get("news"))
-    return f"All {GUIDES} guides know after {int(last) - int(past.calls[0].time)} rounds of pull."
+    last_heard = max(step.time for step in past.steps() if step.changed.get("news"))
+    return (
+        f"All {GUIDES} guides know after {int(last_heard) - int(past.calls[0].time)} rounds of "
+        "pull."
+    )
 
 
 STEPS = (
-    StepCheck("count every visitor", ("increment", "merge", "total"), counter),
+    StepCheck("count every visitor", ("increment", "merge", "total"), check_counter),
     StepCheck(
         "pull the news",
         ("Puller",),
         Part(
             "pull the news",
             "Every guide learns the news by asking",
-            1,
-            closing,
-            (only_pulls, all_know),
-            GUIDES,
+            points=1,
+            drive=closing,
+            properties=(only_pulls, all_know),
+            size=GUIDES,
         ),
-        pulled,
+        report_rounds,
         shrinking=0,
     ),
 )

@@ -1,5 +1,6 @@
-"""The animations of the unit "Locks from reads and writes". Each is named after the cell that shows
-it.
+"""The animations of the unit "Locks from reads and writes".
+
+Each is named after the cell that shows it.
 """
 
 from __future__ import annotations
@@ -50,15 +51,13 @@ def fair(run: Execution) -> Replay:
 
     def tried(step: Step) -> str:
         attempt = sum(event.peer == step.node and event.time <= step.time for event in replies)
-        what = "finds the lock taken" if step.message["value"] else "takes the lock"
-        return f"{step.node} {what} (attempt {attempt})."
+        result = "finds the lock taken" if step.message["value"] else "takes the lock"
+        return f"{step.node} {result} (attempt {attempt})."
 
     def released(step: Step) -> str | None:
-        return (
-            f"{step.node} releases the lock, and wants it again."
-            if step.changed["phase"] == REMAINDER
-            else None
-        )
+        if step.changed["phase"] != REMAINDER:
+            return None
+        return f"{step.node} releases the lock, and wants it again."
 
     return Replay(
         cluster,

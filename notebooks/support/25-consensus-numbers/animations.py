@@ -1,4 +1,7 @@
-"""The animations of the unit "Consensus numbers". Each is named after the cell that shows it."""
+"""The animations of the unit "Consensus numbers".
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +20,9 @@ def crash(cluster: Cluster) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if node == "memory":
             return None
-        return (
-            ("wants the lock", "amber")
-            if "test_and_set" in state["next"]
-            else ("has the lock", "green")
-        )
+        if "test_and_set" in state["next"]:
+            return "wants the lock", "amber"
+        return "has the lock", "green"
 
     def tried(step: Step) -> str | None:
         return f"{step.node} finds the lock taken." if step.message["value"] is True else None
@@ -44,14 +45,14 @@ def disagree(run: Execution) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "result" in state:
             return f"decides {state['result']}", "pink" if state["result"] else "green"
-        return None if node == "memory" else (f"proposes {run.inputs[int(node[1:])]}", None)
+        if node == "memory":
+            return None
+        process = int(node.removeprefix("p"))
+        return f"proposes {run.inputs[process]}", None
 
     def decided(step: Step) -> str:
-        seen = (
-            "no other proposal"
-            if step.message["value"] is None
-            else f"the proposal {step.message['value']}"
-        )
+        value = step.message["value"]
+        seen = "no other proposal" if value is None else f"the proposal {value}"
         return f"{step.node} sees {seen}, and decides {step.changed['result']}."
 
     says: dict[str, Any] = {"result": decided, "Done": "{node} has announced its proposal."}

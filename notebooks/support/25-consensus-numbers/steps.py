@@ -1,5 +1,6 @@
-"""The tasks of the unit "Consensus numbers": consensus from fetch-and-add, and a wait-free log from
-consensus.
+"""Checks for the tasks of the unit "Consensus numbers".
+
+The tasks: consensus from fetch-and-add, and a wait-free log from consensus.
 """
 
 from __future__ import annotations
@@ -11,37 +12,38 @@ from labkit import LabkitError
 from labkit.authoring import StepCheck
 from labkit.shared_memory import WAIT_FREEDOM, SearchResult, always, play, search
 
-LIMIT = 5_000  # states
+MAX_STATES = 5_000
 TRAINS = ("Paris", "Bern", "Vienna")
 
 
-def _searched(program: Any, n: int, **options: Any) -> SearchResult:
+def _model_check(program: Any, n: int, **options: Any) -> SearchResult:
     """Model-check a program.
 
     Raises AssertionError, with the inputs and the steps, unless all its properties hold.
     """
     try:
-        result = search(program, n, limit=LIMIT, **options)
+        result = search(program, n, limit=MAX_STATES, **options)
     except LabkitError as error:
         raise AssertionError(str(error)) from None
-    if (found := result.finding) is not None:
-        inputs = ", ".join(f"p{me} proposes {value!r}" for me, value in enumerate(found.run.inputs))
-        order = ", ".join(f"p{me}" for me in found.run.schedule)
-        said = found.message.replace("they disagree", "The processes disagree")
-        if "decides True" in said or "decides False" in said:
-            said += ". Return the number 0 or 1, not a bool"
-        raise AssertionError(
-            f"{said}. In this run {inputs}" + f", and the steps are by {order}" * bool(order)
-        )
+    if result.finding is not None:
+        run = result.finding.run
+        problem = result.finding.message.replace("they disagree", "The processes disagree")
+        if "decides True" in problem or "decides False" in problem:
+            problem += ". Return the number 0 or 1, not a bool"
+        details = ", ".join(f"p{me} proposes {value!r}" for me, value in enumerate(run.inputs))
+        if run.schedule:
+            details += ", and the steps are by " + ", ".join(f"p{me}" for me in run.schedule)
+        raise AssertionError(f"{problem}. In this run {details}")
     assert result.complete, (
-        f"The search gave up after {LIMIT:,} states. Can a process loop without ever finishing?"
+        f"The search gave up after {MAX_STATES:,} states. Can a process loop without ever "
+        "finishing?"
     )
     return result
 
 
-def who_was_first(find: Callable[[str], Any]) -> str:
+def check_consensus(find: Callable[[str], Any]) -> str:
     """Model-check wait-free consensus for two processes that share one counter."""
-    result = _searched(find("Adding"), 2)
+    result = _model_check(find("Adding"), 2)
     assert list(play(find("Adding"), 2, []).memory) == ["counter"], (
         "Use only `counter`, and no other shared object."
     )
@@ -49,24 +51,25 @@ def who_was_first(find: Callable[[str], Any]) -> str:
 
 
 def _one_log(state: Any) -> str | None:
-    """What is wrong with the logs that the processes have returned so far."""
+    """Say what is wrong with the logs that the processes have returned so far, if anything."""
     for me, log in state.results.items():
         returns = f"p{me} returns {list(log)}"
         if not log or log[-1] != TRAINS[me]:
             return f"{returns}, which does not end with its own train"
         if len(set(log)) < len(log) or not set(log) <= set(TRAINS):
             return f"{returns}, but a log may contain only trains, and each only once"
-        for other, its in state.results.items():
-            if len(log) <= len(its) and its[: len(log)] != log:
+        for other, other_log in state.results.items():
+            if len(log) <= len(other_log) and other_log[: len(log)] != log:
                 return (
-                    f"{returns} and p{other} returns {list(its)}, so they disagree about the order"
+                    f"{returns} and p{other} returns {list(other_log)}, so they disagree about "
+                    "the order"
                 )
     return None
 
 
-def log_without_locks(find: Callable[[str], Any]) -> str:
-    """Model-check that three processes return prefixes of one log, without waiting for each other."""
-    result = _searched(
+def check_log(find: Callable[[str], Any]) -> str:
+    """Model-check that three processes return prefixes of one log, and that none has to wait."""
+    result = _model_check(
         find("Log"),
         len(TRAINS),
         inputs=TRAINS,
@@ -79,6 +82,6 @@ def log_without_locks(find: Callable[[str], Any]) -> str:
 
 
 STEPS = (
-    StepCheck("who was first", ("Adding",), who_was_first),
-    StepCheck("a log without locks", ("Log",), log_without_locks),
+    StepCheck("who was first", ("Adding",), check_consensus),
+    StepCheck("a log without locks", ("Log",), check_log),
 )

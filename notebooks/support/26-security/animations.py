@@ -1,4 +1,7 @@
-"""The animations of the unit on security. Each is named after the cell that shows it."""
+"""The animations of the unit on security.
+
+Each is named after the cell that shows it.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +12,12 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Label, Step
 
+# How to describe the execution of a packet that is already in the ledger, by its count.
+REPETITIONS = {2: " a second time", 3: " a third time"}
+
 
 def total(ledger: Iterable[str]) -> int:
-    """The sum of the payments in a ledger."""
+    """Return the sum of the payments in a ledger."""
     return sum(int(entry.split()[0]) for entry in ledger)
 
 
@@ -28,9 +34,8 @@ def replay(cluster: Cluster) -> Replay:
     """Copies of an authentic packet are executed again."""
 
     def label(state: Mapping[str, Any]) -> Label:
-        return f"paid {total(state['ledger'])}", (None, "green", "red")[
-            min(len(state["ledger"]), 2)
-        ]
+        colours = {0: None, 1: "green"}  # by the number of payments; any more are red
+        return f"paid {total(state['ledger'])}", colours.get(len(state["ledger"]), "red")
 
     return _bank(cluster, "Does a valid tag mean that a packet is new?", label)
 
@@ -40,7 +45,9 @@ def insider(cluster: Cluster) -> Replay:
 
     def label(state: Mapping[str, Any]) -> Label:
         entries = ", ".join(state["ledger"])
-        return (entries, "red" if "Mallory" in entries else "green") if entries else None
+        if not entries:
+            return None
+        return entries, "red" if "Mallory" in entries else "green"
 
     return _bank(cluster, "Does authentication stop a member that lies?", label)
 
@@ -53,24 +60,28 @@ def _bank(
             return None if cluster.programs[node].__name__ == "Router" else ("Mallory", "violet")
         return label(state) if "ledger" in state else None
 
+    # The second follower is described only if it ends up differently from the first.
+    described = ["n2"]
+    if cluster.nodes["n3"].ledger != cluster.nodes["n2"].ledger:
+        described.append("n3")
+
     def received(step: Step) -> str | None:
-        if step.node != "n2" and (
-            step.node != "n3" or cluster.nodes["n2"].ledger == cluster.nodes["n3"].ledger
-        ):
-            return None  # the second follower is described only if it ends up differently
+        if step.node not in described:
+            return None
         assert step.flight is not None
         packet = step.flight.data
         if "rejected" in step.changed:
             return f"{step.node} rejects “{packet['payload']}” from {packet['sender']}."
         count = step.changed.get("ledger", []).count(packet["payload"])
-        again = ("", "", " a second time", " a third time")[min(count, 3)]
+        again = REPETITIONS.get(min(count, 3), "")
         return (
             f"{step.node} executes “{packet['payload']}”{again}, in the name of {packet['sender']}."
         )
 
     ledgers = {id: ", ".join(cluster.nodes[id].ledger) or "nothing" for id in ("n1", "n2", "n3")}
-    wrong = max(("n2", "n3"), key=lambda id: ledgers[id] != ledgers["n1"])
-    outcome = f"{wrong} has recorded: {ledgers[wrong]}.", f"Ann's order was: {ledgers['n1']}."
+    only_n3_differs = ledgers["n2"] == ledgers["n1"] and ledgers["n3"] != ledgers["n1"]
+    victim = "n3" if only_n3_differs else "n2"
+    outcome = f"{victim} has recorded: {ledgers[victim]}.", f"Ann's order was: {ledgers['n1']}."
     return Replay(
         cluster, title=title, watch=watch, says={"Packet": received}, start=start, outcome=outcome
     )

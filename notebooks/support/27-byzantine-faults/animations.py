@@ -13,32 +13,37 @@ COLOURS = {"attack": "green", "retreat": "amber", "Ann": "green", "Mallory": "am
 TRAITOR = ("traitor", "red")
 
 
+def _payee(state: Mapping[str, Any]) -> str | None:
+    """Return whom the first command in a server's log pays."""
+    for entry in state.get("log", ()):
+        if entry["command"]:
+            return str(entry["command"]["value"])
+    return None
+
+
 def raft(cluster: Cluster, start: float) -> Replay:
     """A leader replicates different commands at the same index."""
 
-    def payee(state: Mapping[str, Any]) -> str | None:
-        return next(
-            (entry["command"]["value"] for entry in state.get("log", ()) if entry["command"]), None
-        )
-
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        value = payee(state)
-        return TRAITOR if node == "n1" else (f"pay {value}", COLOURS.get(value)) if value else None
+        if node == "n1":
+            return TRAITOR
+        value = _payee(state)
+        return (f"pay {value}", COLOURS.get(value)) if value else None
 
     def told(step: Step) -> str | None:
-        value = payee(step.changed)
+        value = _payee(step.changed)
         return f"n1 tells {step.node}: pay {value}." if value and step.node != "n1" else None
 
     def applied(step: Step) -> str | None:
-        return (
-            "The leader reports a majority, and the followers apply their entries."
-            if step.node != "n1"
-            else None
-        )
+        if step.node == "n1":
+            return None
+        return "The leader reports a majority, and the followers apply their entries."
 
-    stored = {id: node.store.get("pay") for id, node in cluster.nodes.items() if id != "n1"}
-    sides = {value: [id for id in stored if stored[id] == value] for value in stored.values()}
-    outcome = "; ".join(f"{join_names(ids)} pay {value}" for value, ids in sides.items()) + "."
+    payers: dict[str, list[str]] = {}  # the followers, by whom they pay
+    for id, node in cluster.nodes.items():
+        if id != "n1":
+            payers.setdefault(node.store.get("pay"), []).append(id)
+    outcome = "; ".join(f"{join_names(ids)} pay {value}" for value, ids in payers.items()) + "."
     says = {"log": told, "store": applied}
     return Replay(
         cluster,
@@ -54,19 +59,22 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
     """Orders reach the lieutenants, who then decide."""
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if node == traitor or node == "general":
-            return TRAITOR if node == traitor else ("loyal", None)
+        if node == traitor:
+            return TRAITOR
+        if node == "general":
+            return "loyal", None
         if decision := state.get("decision"):
             return f"{decision}s", COLOURS.get(decision)
-        told = state.get("orders") or [
-            state[name] for name in ("order", "hearsay") if state.get(name)
-        ]
-        return ("told: " + ", ".join(told), None) if told else None
+        # A lieutenant has `orders` if they are signed, and otherwise `order` and `hearsay`.
+        orders = state.get("orders") or [state.get("order"), state.get("hearsay")]
+        heard = ", ".join(order for order in orders if order)
+        return (f"told: {heard}", None) if heard else None
 
     def hears(step: Step) -> str | None:
-        who = step.sender.title().replace("General", "The general")
-        value = step.message["value"]
-        return None if step.node == traitor else f"{who} tells {step.node.title()}: “{value}”."
+        if step.node == traitor:
+            return None
+        sender = "The general" if step.sender == "general" else step.sender.title()
+        return f"{sender} tells {step.node.title()}: “{step.message['value']}”."
 
     loyal = [id for id in ("ann", "bob") if id != traitor]
     outcome = " and ".join(f"{id.title()} {cluster.nodes[id].decision}s" for id in loyal) + "."
@@ -82,26 +90,29 @@ def tendermint(cluster: Cluster) -> Replay:
         vote = state.get("prevoted")
         if node.startswith("n1"):
             return f"traitor: {vote}", "red"
-        return (
-            (f"decides {decision}", COLOURS[decision])
-            if decision
-            else vote and (f"told {vote}", COLOURS[vote])
-        )
+        if decision:
+            return f"decides {decision}", COLOURS[decision]
+        return (f"told {vote}", COLOURS[vote]) if vote else None
 
-    def says(attribute: str, sentence: str, *nodes: str) -> Any:
-        def caption(step: Step) -> str | None:
-            value = step.changed[attribute]
-            return sentence.format(step.node, value) if value and step.node in nodes else None
+    def decided(step: Step) -> str | None:
+        value = step.changed["decision"]
+        if value and step.node == "n4":
+            return f"n4 has three precommits for “{value}”, and decides."
+        return None
 
-        return caption
+    def locked(step: Step) -> str | None:
+        value = step.changed["locked_value"]
+        if value and step.node == "n4":
+            return f"n4 sees three prevotes for “{value}”, and precommits it."
+        return None
 
-    captions = {
-        "decision": says("decision", "{} has three precommits for “{}”, and decides.", "n4"),
-        "locked_value": says(
-            "locked_value", "{} sees three prevotes for “{}”, and precommits it.", "n4"
-        ),
-        "prevoted": says("prevoted", "{} is told “{}”, and prevotes for it.", "n2", "n3", "n4"),
-    }
+    def prevoted(step: Step) -> str | None:
+        value = step.changed["prevoted"]
+        if value and step.node in ("n2", "n3", "n4"):
+            return f"{step.node} is told “{value}”, and prevotes for it."
+        return None
+
+    captions = {"decision": decided, "locked_value": locked, "prevoted": prevoted}
     decisions = sorted({f"“{cluster.nodes[id].decision}”" for id in ("n2", "n3", "n4")})
     outcome = f"The correct nodes decide {join_names(decisions)}."
     return Replay(

@@ -1,10 +1,11 @@
-"""The tasks of the unit "Byzantine faults": a traitor, a lieutenant who checks signatures, and the
-size of a quorum.
+"""Checks for the tasks of the unit "Byzantine faults".
+
+The tasks: a traitor, a lieutenant who checks signatures, and the size of a quorum.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from itertools import product
 from typing import Any
 
@@ -16,7 +17,7 @@ LIEUTENANTS = ("ann", "bob")
 
 
 def decisions(**nodes: type[Node]) -> dict[str, Any]:
-    """What the lieutenants decide in a siege with these nodes."""
+    """Run a siege with these nodes, and return what the lieutenants decide."""
     cluster = Cluster(nodes=nodes, seed=1)
     cluster.limit(steps=2_000, seconds=0.5, still=500)
     cluster.advance(0.3)
@@ -25,7 +26,8 @@ def decisions(**nodes: type[Node]) -> dict[str, Any]:
     return {id: getattr(cluster.nodes[id], "decision", None) for id in LIEUTENANTS}
 
 
-def betray(find: Find) -> str:
+def check_traitor(find: Find) -> str:
+    """Check that the learner's traitor wins as the general, and also as Bob."""
     traitor = find("Traitor")
     obedient = find("Obedient")
     ann, bob = decisions(general=traitor, ann=obedient, bob=obedient).values()
@@ -46,13 +48,13 @@ def betray(find: Find) -> str:
     )
 
 
-def sends(make: Callable[[Node], dict[str, Message]], delay: float = 0.0) -> type[Node]:
-    """A node that sends each receiver its message, once."""
+def _sender(make_messages: Callable[[Node], dict[str, Message]]) -> type[Node]:
+    """Make a node that sends one message to each receiver in `make_messages(node)`."""
 
     class Sender(Node):
         async def start(self) -> None:
-            await self.sleep(delay)
-            for receiver, message in make(self).items():
+            await self.sleep(0.0)
+            for receiver, message in make_messages(self).items():
                 self.send(receiver, message)
 
         @on(Message)
@@ -62,55 +64,62 @@ def sends(make: Callable[[Node], dict[str, Message]], delay: float = 0.0) -> typ
     return Sender
 
 
-def forgeries(order: Any) -> Iterator[tuple[str, type[Node]]]:
-    """What a treacherous Bob can send to Ann, each with a description."""
-    yield "he has signed himself", sends(lambda bob: {"ann": bob.sign(order("retreat"))})
-    forged = order("retreat", signer="general", signature="0123456789abcdef")
-    yield (
-        "names the general as its signer, but has a false signature",
-        sends(lambda bob: {"ann": forged}),
-    )
-
-
 def check_signatures(find: Find) -> str:
+    """Check the learner's lieutenant without a traitor, with a false Bob, and a false general."""
     careful = find("Careful")
-    order = find("SignedOrder")
+    signed_order = find("SignedOrder")
+
+    def signer(orders: dict[str, str]) -> type[Node]:
+        """Make a node that signs these orders with its own key, and sends them."""
+        return _sender(
+            lambda node: {id: node.sign(signed_order(value)) for id, value in orders.items()}
+        )
+
     for value in ("retreat", "attack"):
-        loyal = sends(lambda node, value=value: dict.fromkeys(LIEUTENANTS, node.sign(order(value))))  # type: ignore[misc]
-        for id, decision in decisions(general=loyal, ann=careful, bob=careful).items():
+        general = signer({"ann": value, "bob": value})
+        for id, decision in decisions(general=general, ann=careful, bob=careful).items():
             assert decision == value, (
                 f"Everyone is loyal and the order is “{value}”, but {id.title()} decides to "
                 f"{decision}. Does `self.orders` hold the order's value, and only once?"
             )
-    for what, bob in forgeries(order):
-        ann = decisions(general=loyal, ann=careful, bob=bob)["ann"]
+
+    loyal_general = signer({"ann": "attack", "bob": "attack"})
+    forged = signed_order("retreat", signer="general", signature="0123456789abcdef")
+    forger = _sender(lambda node: {"ann": forged})
+    false_bobs = {
+        "he has signed himself": signer({"ann": "retreat"}),
+        "names the general as its signer, but has a false signature": forger,
+    }
+    for description, bob in false_bobs.items():
+        ann = decisions(general=loyal_general, ann=careful, bob=bob)["ann"]
         assert ann == "attack", (
             "The loyal general orders an attack, but Ann retreats: Bob sent her an order that "
-            f"{what}"
+            f"{description}"
         )
+
     plots = {
         "tells Ann to attack and Bob to retreat": {"ann": "attack", "bob": "retreat"},
         "tells Bob to attack and Ann to retreat": {"ann": "retreat", "bob": "attack"},
         "tells only Ann to attack": {"ann": "attack"},
     }
-    for what, plot in plots.items():
-        general = sends(
-            lambda node, plot=plot: {id: node.sign(order(value)) for id, value in plot.items()}
-        )  # type: ignore[misc]
-        ann, bob = decisions(general=general, ann=careful, bob=careful).values()
+    for description, orders in plots.items():
+        ann, bob = decisions(general=signer(orders), ann=careful, bob=careful).values()
         assert ann == bob, (
-            f"The general {what}. Then Ann {ann}s and Bob {bob}s. Does each get, and keep, the "
-            "other's order with the general's signature still on it?"
+            f"The general {description}. Then Ann {ann}s and Bob {bob}s. Does each get, and keep, "
+            "the other's order with the general's signature still on it?"
         )
     return "Bob can no longer fool Ann, and the general can no longer split the two."
 
 
-def quorum_size(find: Find) -> str:
+def check_quorum_size(find: Find) -> str:
+    """Compare the learner's `quorum` with the smallest size that is safe and can be reached."""
+    # The familiar cases come first, because the first failure is the one that is reported.
     for f, n in product((1, 2, 3, 4, 0), (4, 7, 3, 5, 6, *range(8, 14))):
         if f >= n:
             continue
         size = find("quorum")(n, f)
         call = f"`quorum({n}, {f})`"
+        # Two quorums of size q share at least 2q - n nodes, one of which must be correct.
         safe = [q for q in range(1, n - f + 1) if 2 * q - n > f]
         if size is None:
             assert not safe, (
@@ -132,7 +141,7 @@ def quorum_size(find: Find) -> str:
 
 
 STEPS = (
-    StepCheck("be the traitor", ("Traitor",), betray),
+    StepCheck("be the traitor", ("Traitor",), check_traitor),
     StepCheck("check the signature", ("Careful",), check_signatures),
-    StepCheck("size a quorum", ("quorum",), quorum_size),
+    StepCheck("size a quorum", ("quorum",), check_quorum_size),
 )

@@ -1,8 +1,12 @@
-"""The tasks of the unit "Real systems on trial": a checker for lost writes, and a nemesis."""
+"""Checks for the tasks of the unit "Real systems on trial".
+
+The tasks: a checker for lost writes, and a nemesis.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
@@ -13,13 +17,13 @@ from .experiments import register_test
 from .simulated import LocalReads, Simulated
 from .trials import EXPERIMENTS, recorded
 
-VERBS = ("ids", "run", "partition", "heal", "crash", "restart", "pause", "resume")
+NEMESIS_API = ("ids", "run", "partition", "heal", "crash", "restart", "pause", "resume")
 SEEDS = (1, 2, 3)  # each has another first leader
 
-# The outcome of each addition, the final read, and why a number is not lost if it is not.
+# A small history: the outcome of adding each number, and the result of the final read.
 ADDITIONS = {11: "ok", 12: "ok", 13: "info", 14: "fail", 15: "info", 16: "ok", 17: "ok"}
-FINAL = [11, 15, 16]
-INNOCENT = {
+FINAL_READ = [11, 15, 16]
+WHY_NOT_LOST = {  # by the outcome of the addition
     "ok": "it is in the final read",
     "info": "its outcome was unknown: the store never promised to keep it",
     "fail": "it failed: the store said that it had not added it",
@@ -27,16 +31,14 @@ INNOCENT = {
 
 
 def _example() -> History:
-    calls: list[tuple[str, Any, str, Any]] = [
-        ("add", n, outcome, n) for n, outcome in ADDITIONS.items()
-    ]
-    events = []
-    for f, asked, outcome, answered in [*calls, ("read", None, "ok", FINAL)]:
-        event = {"process": "Ann", "f": f, "key": "numbers"}
-        events += [
-            event | {"type": "invoke", "value": asked},
-            event | {"type": outcome, "value": answered},
-        ]
+    add = {"process": "Ann", "f": "add", "key": "numbers"}
+    read = {"process": "Ann", "f": "read", "key": "numbers"}
+    events: list[dict[str, Any]] = []
+    for number, outcome in ADDITIONS.items():
+        events.append({**add, "type": "invoke", "value": number})
+        events.append({**add, "type": outcome, "value": number})
+    events.append({**read, "type": "invoke", "value": None})
+    events.append({**read, "type": "ok", "value": FINAL_READ})
     return History(events)
 
 
@@ -54,63 +56,71 @@ def finds_lost_writes(find: Callable[[str], Any]) -> str:
     """Check `lost` on a history with every outcome, and then on the two recordings of Valkey."""
     lost = find("lost")
     example = _example()
-    found = _numbers(lost(list(example)))
-    missing = {op.value for op in lost_writes(example)}
-    for number in sorted(found - missing):
-        why = INNOCENT.get(ADDITIONS.get(number, ""), "nobody added it")
+    reported = _numbers(lost(list(example)))
+    expected = {op.value for op in lost_writes(example)}
+    if reported - expected:
+        number = min(reported - expected)
+        why = WHY_NOT_LOST[ADDITIONS[number]] if number in ADDITIONS else "nobody added it"
         raise AssertionError(f"In a small test history, you report {number} as lost, but {why}.")
-    for number in sorted(missing - found):
+    if expected - reported:
         raise AssertionError(
-            f"In a small test history, adding {number} was acknowledged and the final read "
-            f"returned {FINAL}, but you do not report it as lost."
+            f"In a small test history, adding {min(expected - reported)} was acknowledged and the "
+            f"final read returned {FINAL_READ}, but you do not report it as lost."
         )
+
     counts = []
     for experiment in EXPERIMENTS[:2]:
         history = recorded(experiment).history
-        found = _numbers(lost(list(history)))
-        missing = {op.value for op in lost_writes(history)}
-        if found != missing:
+        reported = _numbers(lost(list(history)))
+        expected = {op.value for op in lost_writes(history)}
+        if reported != expected:
+            number = min(reported ^ expected)
             raise AssertionError(
-                f"In a recording of Valkey, you are wrong about the number {min(found ^ missing)}."
+                f"In a recording of Valkey, you are wrong about the number {number}."
             )
-        counts.append(len(found))
+        counts.append(len(reported))
     return (
         f"In a recording of this test, your checker finds the same {counts[0]} lost writes as "
         "labkit's."
     )
 
 
+def _run_restricted(nemesis: Callable[[Any], None], store: Simulated) -> None:
+    """Run the learner's nemesis on a view of the store that does not reveal the leader."""
+    view = SimpleNamespace(**{name: getattr(store, name) for name in NEMESIS_API})
+    try:
+        nemesis(view)
+    except AttributeError as error:
+        if error.obj is view:
+            raise AssertionError(
+                f"A nemesis has no `{error.name}`. It can use {', '.join(NEMESIS_API)}."
+            ) from None
+        raise
+
+
 def exposes_stale_reads(find: Callable[[str], Any]) -> str:
-    """Check that `nemesis` exposes `LocalReads` whichever server leads, and that it repairs its
-    faults.
-    """
-    nemesis = find("nemesis")
+    """Check that `nemesis` exposes `LocalReads` whichever server leads, and repairs its faults."""
+    nemesis = partial(_run_restricted, find("nemesis"))
     stale = 0
     for seed in SEEDS:
         store = Simulated(LocalReads, seed=seed)
         store.run(until=Simulated.leader)
         leader = store.leader()
-        try:
-            register_test(
-                store,
-                lambda store: nemesis(SimpleNamespace(**{v: getattr(store, v) for v in VERBS})),
-            )
-        except AttributeError as error:
-            if isinstance(error.obj, SimpleNamespace):
-                raise AssertionError(
-                    f"A nemesis has no `{error.name}`. It can use {', '.join(VERBS)}."
-                ) from None
-            raise
+        register_test(store, nemesis)
+
         history = store.history()
-        if not (reads := stale_reads(history)):
+        reads = stale_reads(history)
+        if not reads:
             raise AssertionError(
                 f"In a run whose first leader was {leader}, no read was stale. "
-                f"{_why(store, leader)}"
+                f"{_hint(store, leader)}"
             )
-        if left := [fault.label for fault in history.faults if fault.end is None]:
-            raise AssertionError(
-                f"You found the bug, but left a fault in place ({left[0]}). Repair it at the end."
-            )
+        for fault in history.faults:
+            if fault.end is None:
+                raise AssertionError(
+                    f"You found the bug, but left a fault in place ({fault.label}). "
+                    "Repair it at the end."
+                )
         stale += len(reads)
     return (
         f"Whichever server leads, your nemesis exposes the bug: {stale} stale reads in "
@@ -118,7 +128,8 @@ def exposes_stale_reads(find: Callable[[str], Any]) -> str:
     )
 
 
-def _why(store: Simulated, leader: str | None) -> str:
+def _hint(store: Simulated, leader: str | None) -> str:
+    """Suggest why a nemesis has caused no stale read."""
     faults = store.history().faults
     if not faults:
         return "You injected no fault."

@@ -1,5 +1,4 @@
-"""`trial`: runs a test on a real system if it is installed, and otherwise opens a recording of the
-same test.
+"""Runs a test on a real system if it is installed, and otherwise opens a recording of the test.
 
 With the variable LABKIT_RECORDINGS set, it always uses the recordings. `record()` replaces them.
 """
@@ -32,7 +31,12 @@ Test = Callable[[RealCluster], None]
 class Experiment:
     """A test of one configuration.
 
-    anomaly: the one that it is expected to show, or "" if the history should hold.
+    Attributes:
+        name: The stem of its recording's file.
+        setting: The configuration in a few words, for titles and tables.
+        test: The workload and the nemesis.
+        engine: The system under test.
+        anomaly: The anomaly that it should show, or "" if the history should be correct.
     """
 
     name: str
@@ -75,7 +79,11 @@ EXPERIMENTS = (
 class Trial:
     """The history of one experiment.
 
-    source: what ran. surprise: a live run that this recording stands in for.
+    Attributes:
+        setting: The configuration in a few words.
+        source: Whether it is live or recorded, and the version of the system.
+        history: What the clients saw.
+        surprise: A live run with an unexpected result, which is shown before this recording.
     """
 
     setting: str
@@ -90,7 +98,8 @@ class Trial:
         return timeline(self.history, title=f"{self.source}: {self.setting}", consistency=level)
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        bundles = [one.picture._repr_mimebundle_() for one in (self.surprise, self) if one]
+        trials = [self.surprise, self] if self.surprise else [self]
+        bundles = [shown.picture._repr_mimebundle_() for shown in trials]
         return {
             kind: "\n".join(bundle[kind] for bundle in bundles)
             for kind in ("text/plain", "text/html")
@@ -98,22 +107,26 @@ class Trial:
 
 
 def trial(test: Test, engine: Engine) -> Trial:
-    """Run `test` on a new cluster of `engine`, or use its recording, and print which of the two it
-    was.
+    """Run `test` on a new cluster of `engine`, or use its recording, and print which it was.
 
-    Raises LabkitError if the engine cannot run and there is no recording of this test with these
-    settings.
+    Raises:
+        LabkitError: The engine cannot run, and this test has no recording with these settings.
     """
-    known = next((one for one in EXPERIMENTS if (one.test, one.engine) == (test, engine)), None)
+    reason = _why_not_live(engine)
+    known = _find_experiment(test, engine)
     if known is None:
-        if reason := _why_not_live(engine):
+        if reason:
             raise LabkitError(f"There is no recording of this test with {engine}. {reason}")
         return _run(Experiment("", str(engine), test, engine))
+
     recording = recorded(known)
-    if reason := _why_not_live(engine):
-        is_first = known is next(one for one in EXPERIMENTS if one.engine.name == engine.name)
-        print(f"{recording.source}, not a live run.", *[reason] * is_first)
+    if reason:
+        notice = f"{recording.source}, not a live run."
+        # The reason is given only once for each system, with its first experiment.
+        same_system = [other for other in EXPERIMENTS if other.engine.name == engine.name]
+        print(f"{notice} {reason}" if known is same_system[0] else notice)
         return recording
+
     print(f"Testing {engine.version()} on this computer. This takes about ten seconds.")
     try:
         live = run_live(known)
@@ -129,21 +142,25 @@ def trial(test: Test, engine: Engine) -> Trial:
     return replace(recording, surprise=live)
 
 
+def _find_experiment(test: Test, engine: Engine) -> Experiment | None:
+    for experiment in EXPERIMENTS:
+        if experiment.test == test and experiment.engine == engine:
+            return experiment
+    return None
+
+
 def _why_not_live(engine: Engine) -> str:
-    return (
-        "The variable LABKIT_RECORDINGS is set."
-        if os.environ.get("LABKIT_RECORDINGS")
-        else engine.missing()
-    )
+    """Return why the engine cannot be used, or "" if it can."""
+    if os.environ.get("LABKIT_RECORDINGS"):
+        return "The variable LABKIT_RECORDINGS is set."
+    return engine.missing()
 
 
-def is_expected(experiment: Experiment, found: Trial) -> bool:
-    """Whether a run shows what its experiment is meant to show."""
-    return (
-        experiment.anomaly in found.picture.examples
-        if experiment.anomaly
-        else found.picture.outcome == "holds"
-    )
+def is_expected(experiment: Experiment, result: Trial) -> bool:
+    """Return whether a run shows what its experiment is meant to show."""
+    if experiment.anomaly:
+        return experiment.anomaly in result.picture.examples
+    return bool(result.picture.outcome == "holds")
 
 
 def run_live(experiment: Experiment) -> Trial:
@@ -151,18 +168,27 @@ def run_live(experiment: Experiment) -> Trial:
 
     An unexpected violation is never retried.
     """
-    end = time.monotonic() + BUDGET
+    deadline = time.monotonic() + BUDGET
     while True:
         began = time.monotonic()
         try:
-            found = _run(experiment)
+            result = _run(experiment)
         except Undecided:
-            if 2 * time.monotonic() - began > end:
+            if not _can_repeat(began, deadline):
                 raise
             continue
-        is_news = not experiment.anomaly and found.picture.outcome == "violated"
-        if is_expected(experiment, found) or is_news or 2 * time.monotonic() - began > end:
-            return found
+        unexpected_violation = not experiment.anomaly and result.picture.outcome == "violated"
+        if is_expected(experiment, result) or unexpected_violation:
+            return result
+        if not _can_repeat(began, deadline):
+            return result
+
+
+def _can_repeat(began: float, deadline: float) -> bool:
+    """Return whether another run as long as the one since `began` would meet the deadline."""
+    now = time.monotonic()
+    duration = now - began
+    return now + duration <= deadline
 
 
 def _run(experiment: Experiment) -> Trial:
@@ -174,7 +200,7 @@ def _run(experiment: Experiment) -> Trial:
 
 
 def recorded(experiment: Experiment) -> Trial:
-    """The recording of an experiment."""
+    """Open the recording of an experiment."""
     version = json.loads((RECORDINGS / "versions.json").read_bytes())[experiment.name]
     history = History.open(RECORDINGS / f"{experiment.name}.jsonl.gz")
     return Trial(experiment.setting, f"Recording of {version}", history)
@@ -183,16 +209,17 @@ def recorded(experiment: Experiment) -> Trial:
 def record() -> None:
     """Replace all recordings with live runs.
 
-    Raises LabkitError, and writes nothing, after an unexpected result.
+    Raises:
+        LabkitError: A run had an unexpected result. Nothing is written then.
     """
     runs = [run_live(experiment) for experiment in EXPERIMENTS]
-    for experiment, found in zip(EXPERIMENTS, runs, strict=True):
-        if not is_expected(experiment, found):
+    for experiment, result in zip(EXPERIMENTS, runs, strict=True):
+        if not is_expected(experiment, result):
             raise LabkitError(
-                f"{experiment.name} did not show the expected result: {found.picture.sentence}"
+                f"{experiment.name} did not show the expected result: {result.picture.sentence}"
             )
-    for experiment, found in zip(EXPERIMENTS, runs, strict=True):
-        found.history.save(RECORDINGS / f"{experiment.name}.jsonl.gz")
+    for experiment, result in zip(EXPERIMENTS, runs, strict=True):
+        result.history.save(RECORDINGS / f"{experiment.name}.jsonl.gz")
     versions = {experiment.name: experiment.engine.version() for experiment in EXPERIMENTS}
     (RECORDINGS / "versions.json").write_text(
         json.dumps(versions, indent=2) + "\n", encoding="utf-8"
@@ -200,33 +227,30 @@ def record() -> None:
 
 
 def cost(f: str, *trials: Trial) -> str:
-    """A Markdown table: the latency of the operations `f` before the partition, and their success
-    during it.
-    """
+    """Tabulate the latency of the operations `f` before the partition, and their success in it."""
     rows = [
         f"| | median latency of {f}, before the partition | successful during the partition |",
         "|---|---|---|",
     ]
-    for one in trials:
-        fault = next(fault for fault in one.history.faults if fault.kind == "partition")
+    for result in trials:
+        fault = next(fault for fault in result.history.faults if fault.kind == "partition")
         start = fault.start
         end = math.inf if fault.end is None else fault.end
-        operations = [op for op in one.history if op.f == f]
+        operations = [op for op in result.history if op.f == f]
         before = [op for op in operations if op.type == "ok" and (op.completed or 0) < start]
         during = [op for op in operations if start < op.invoked < end]
         successful = sum(op.type == "ok" and (op.completed or 0) < end for op in during)
-        rows.append(f"| {one.setting} | {_latency(before)} | {successful} of {len(during)} |")
+        rows.append(f"| {result.setting} | {_latency(before)} | {successful} of {len(during)} |")
     return "\n".join(rows)
 
 
 def aborts(*trials: Trial) -> str:
-    """A Markdown table: the anomalies at each isolation level, and how many transactions it
-    aborted.
-    """
+    """Tabulate the anomalies at each isolation level, and how many transactions it aborted."""
     rows = ["| isolation level | anomalies found | aborted transactions |", "|---|---|---|"]
-    for one in trials:
-        aborted = f"{one.picture.counts['failed']} of {len(one.history)}"
-        rows.append(f"| {one.setting} | {', '.join(one.picture.examples) or 'none'} | {aborted} |")
+    for result in trials:
+        aborted = f"{result.picture.counts['failed']} of {len(result.history)}"
+        anomalies = ", ".join(result.picture.examples) or "none"
+        rows.append(f"| {result.setting} | {anomalies} | {aborted} |")
     return "\n".join(rows)
 
 

@@ -16,9 +16,9 @@ from .workload import Workload
 def fire(choice: Choice, workload: Workload) -> Replay:
     """A primary acknowledges a write, and is destroyed before its backup has it."""
     cluster, outcome = simulate(choice, workload, "disaster", choice.replicas[0], trace=True)
-    (primary, backup, *_), struck = choice.groups[0], outcome.struck
-    acknowledged = sum(one.start < struck for one in outcome.writes)
-    promoted = next(
+    primary, backup, *_ = choice.groups[0]
+    acknowledged = sum(write.start < outcome.struck for write in outcome.writes)
+    promotion_time = next(
         event.time
         for event in cluster.trace.select("state", node=backup)
         if event.data.get("role") == "primary"
@@ -27,32 +27,28 @@ def fire(choice: Choice, workload: Workload) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "writes" not in state:
             return None
-        return f"{state['role']}: {state['writes']} orders", "green" if state[
-            "role"
-        ] == "primary" else "blue"
+        colour = "green" if state["role"] == "primary" else "blue"
+        return f"{state['role']}: {state['writes']} orders", colour
 
     def stored(step: Step) -> str | None:
-        confirms = step.node == primary and step.changed["writes"] == acknowledged
-        return (
-            f"{primary} stores order {acknowledged}, and confirms it at once." if confirms else None
-        )
+        if step.node == primary and step.changed["writes"] == acknowledged:
+            return f"{primary} stores order {acknowledged}, and confirms it at once."
+        return None
 
     def role(step: Step) -> str | None:
-        return (
-            f"{backup} hears nothing from the primary, and takes over."
-            if step.time == promoted
-            else None
-        )
+        if step.time == promotion_time:
+            return f"{backup} hears nothing from the primary, and takes over."
+        return None
 
-    lost = (
+    summary = (
         f"{backup} has {acknowledged - len(outcome.lost)} of the {acknowledged} orders that "
         f"{primary} had confirmed."
     )
     return Replay(
-        cluster.fork(at=promoted + 0.001),
+        cluster.fork(at=promotion_time + 0.001),
         title="Does the backup have every confirmed order?",
         watch=watch,
         says={"writes": stored, "role": role},
-        start=struck - 0.002,
-        outcome=lost,
+        start=outcome.struck - 0.002,
+        outcome=summary,
     )

@@ -11,13 +11,14 @@ from labkit.protocols.sessions import Append, Done, Get, Refused, Value
 
 from .choice import Choice
 
-HEARTBEATS = 3  # per timeout
+HEARTBEATS_PER_TIMEOUT = 3
 FUTURE = 10**7  # a term, an epoch or a version that no honest server reaches
 
 
 class Server(Node):
-    """A replica. `choice` and `group`, the servers of its shard, are set on a subclass for each
-    run.
+    """A replica of any design.
+
+    For each run, a subclass sets `choice`, and `group` to the servers of the replica's shard.
     """
 
     choice: Choice
@@ -32,12 +33,12 @@ class Server(Node):
             self.send(peer, msg)
 
     def items(self, key: str) -> list[str]:
-        """The items under this key that this server has, whether or not it may show them yet."""
+        """Return this server's items under a key, including those that it may not show yet."""
         raise NotImplementedError
 
     @classmethod
     def forgery(cls, key: str, item: str) -> Message:
-        """A replication message that makes its receiver store an item that no client has written."""
+        """Make a replication message that plants an item which no client has written."""
         raise NotImplementedError
 
 
@@ -62,7 +63,7 @@ class Shipped(Message):
 class PrimaryBackup(Server):
     """Log shipping, with failover by timeout alone.
 
-    The primary of epoch e is replica e modulo their number.
+    The primary of epoch e is replica number e modulo the number of replicas.
 
     The next replica in line takes over after one timeout of silence, the one after it after two,
     and so on. Nobody votes, so two servers are enough, and a partition can leave a primary on each
@@ -75,11 +76,12 @@ class PrimaryBackup(Server):
         self.writes = 0
         self._log = []
         self._lists = {}
-        self._waiting = []
+        self._waiting = []  # for each unacknowledged write: (length of the log, deferred reply)
         self._failover = self.after(self.rank() * self.choice.timeout, self.take_over)
-        self.every(self.choice.timeout / HEARTBEATS, self.heartbeat)
+        self.every(self.choice.timeout / HEARTBEATS_PER_TIMEOUT, self.heartbeat)
 
     def rank(self):
+        """Return this replica's place in line after the current primary."""
         return (self.group.index(self.id) - self.epoch) % len(self.group)
 
     def items(self, key):
@@ -92,8 +94,8 @@ class PrimaryBackup(Server):
     def take_over(self):
         self.epoch = self.epoch + self.rank()
         self.role = "primary"
-        self._has = dict.fromkeys(self.peers, 0)
-        self._busy = set()
+        self._backup_lengths = dict.fromkeys(self.peers, 0)  # the length of each backup's log
+        self._busy = set()  # the backups that have yet to acknowledge a Ship
         self.heartbeat()
 
     def extend(self, entries):
@@ -108,31 +110,38 @@ class PrimaryBackup(Server):
             return Value(value=self.items(msg.key))
         if self.role != "primary":
             return Refused(leader=self.group[self.epoch % len(self.group)])
-        if msg.value not in self.items(msg.key):  # else it is a retry
+        is_retry = msg.value in self.items(msg.key)
+        if not is_retry:
             self.extend([(msg.key, msg.value)])
-        self._waiting.append((len(self._log), later := self.later()))
+        later = self.later()
+        self._waiting.append((len(self._log), later))
         self.replicate()
         return later
 
     def heartbeat(self):
-        for peer in self.peers if self.role == "primary" else ():
-            self.ship(peer)
+        if self.role == "primary":
+            for peer in self.peers:
+                self.ship(peer)
 
     def ship(self, peer):
         self._busy.add(peer)
-        self.send(
-            peer,
-            Ship(epoch=self.epoch, start=self._has[peer], entries=self._log[self._has[peer] :]),
-        )
+        start = self._backup_lengths[peer]
+        self.send(peer, Ship(epoch=self.epoch, start=start, entries=self._log[start:]))
 
     def replicate(self):
-        """Send each idle backup what it lacks, and acknowledge the writes that a write quorum has."""
+        """Send each idle backup what it lacks, and acknowledge what a write quorum has."""
         for peer in self.peers:
-            if peer not in self._busy and self._has[peer] < len(self._log):
+            if peer not in self._busy and self._backup_lengths[peer] < len(self._log):
                 self.ship(peer)
-        safe = sorted([len(self._log), *self._has.values()])[-self.choice.write_quorum]
-        while self._waiting and self._waiting[0][0] <= safe:
-            self.answer(self._waiting.pop(0)[1], Done())
+
+        lengths = sorted([len(self._log), *self._backup_lengths.values()], reverse=True)
+        replicated = lengths[self.choice.write_quorum - 1]
+        while self._waiting:
+            needed, later = self._waiting[0]
+            if needed > replicated:
+                break
+            self._waiting.pop(0)
+            self.answer(later, Done())
 
     @on(Ship)
     def follow(self, msg, sender):
@@ -144,14 +153,15 @@ class PrimaryBackup(Server):
             self._log = []
             self._lists = {}
             self._waiting = []
-        self.extend(msg.entries[len(self._log) - msg.start :])
+        already_stored = len(self._log) - msg.start
+        self.extend(msg.entries[already_stored:])
         self._failover.reset(self.rank() * self.choice.timeout)
         return Shipped(epoch=self.epoch, length=len(self._log))
 
     @on(Shipped)
     def shipped(self, msg, sender):
         if self.role == "primary" and msg.epoch == self.epoch:
-            self._has[sender] = msg.length
+            self._backup_lengths[sender] = msg.length
             self._busy.discard(sender)
             self.replicate()
 
@@ -162,16 +172,17 @@ class RaftServer(Raft, Server):
     def start(self):
         timeout = self.choice.timeout
         self.ELECTION_TIMEOUT = (timeout, 2 * timeout)
-        self.HEARTBEAT = timeout / HEARTBEATS
+        self.HEARTBEAT = timeout / HEARTBEATS_PER_TIMEOUT
         super().start()
         if self.id == self.group[0]:
             self.stand(permitted=True)
 
     def items(self, key):
-        commands = (entry.command for entry in self.log[self.place(self.last_applied + 1) :])
-        return self.store.get(key, []) + [
-            one.value for one in commands if isinstance(one, Append) and one.key == key
-        ]
+        items = list(self.store.get(key, []))
+        for entry in self.log[self.place(self.last_applied + 1) :]:  # not applied yet
+            if isinstance(entry.command, Append) and entry.command.key == key:
+                items.append(entry.command.value)
+        return items
 
     @classmethod
     def forgery(cls, key, item):
@@ -184,6 +195,11 @@ class RaftServer(Raft, Server):
         return super().command(msg, sender)
 
 
+def _split(value: str | None) -> list[str]:
+    """Decode a list from a register, which holds the items separated by spaces."""
+    return (value or "").split()
+
+
 class QuorumServer(Register, Server):
     """The reference ABD register with quorums of any size.
 
@@ -194,7 +210,8 @@ class QuorumServer(Register, Server):
     RESEND = 0  # the clients retry
 
     def items(self, key):
-        return (self.stored(key)[1] or "").split()
+        _, value = self.stored(key)
+        return _split(value)
 
     @classmethod
     def forgery(cls, key, item):
@@ -202,11 +219,9 @@ class QuorumServer(Register, Server):
 
     @on(Get, Append)
     def request(self, msg, sender):
-        return (
-            self.query(msg.key, "read", None)
-            if isinstance(msg, Get)
-            else self.query(msg.key, "write", msg.value)
-        )
+        if isinstance(msg, Get):
+            return self.query(msg.key, "read", None)
+        return self.query(msg.key, "write", msg.value)
 
     def go_on(self, number):
         writing = self.pending[number]["phase"] == "update"
@@ -219,16 +234,17 @@ class QuorumServer(Register, Server):
     def update(self, number, tag, value):
         operation = self.pending[number]
         if operation["kind"] == "write":
-            value = " ".join(dict.fromkeys([*(self.latest(operation)[1] or "").split(), value]))
+            _, latest = self.latest(operation)
+            items = _split(latest)
+            if value not in items:  # a retry must not append it twice
+                items.append(value)
+            value = " ".join(items)
         super().update(number, tag, value)
 
     def complete(self, number):
         operation = self.pending.pop(number)
-        reply = (
-            Value(value=(operation["value"] or "").split())
-            if operation["kind"] == "read"
-            else Done()
-        )
+        is_read = operation["kind"] == "read"
+        reply = Value(value=_split(operation["value"])) if is_read else Done()
         self.answer(self._waiting.pop(number), reply)
 
 
@@ -269,11 +285,8 @@ class CrdtServer(Server):
     @on(Append)
     def add(self, msg, sender):
         before = self._sets.get(msg.key, ORSet())
-        new = {
-            tag: item
-            for tag, item in before.add(self.id, msg.value).added.items()
-            if tag not in before.added
-        }
+        after = before.add(self.id, msg.value)
+        new = {tag: item for tag, item in after.added.items() if tag not in before.added}
         delta = Merge(sets={msg.key: ORSet(added=new)})
         self.merge(delta, self.id)
         self.broadcast(delta)

@@ -1,8 +1,8 @@
-"""The experiments: latency and faults across regions, throughput under a cost model, attacks under
-a threat model.
+"""The experiments of the unit "Choosing a design".
 
-Each runs the servers in simulation, always with the same seed, so a choice always gets the same
-numbers.
+They measure latency and faults across regions, throughput under a cost model, and attacks under a
+threat model. Each runs the servers in simulation, always with the same seed, so a choice always
+gets the same numbers.
 """
 
 from __future__ import annotations
@@ -16,13 +16,22 @@ from typing import Any
 
 from labkit import Cluster, LabkitError, Node
 
-from .choice import Choice, region_of, round_trip
-from .workload import BEGIN, Client, Operation, Workload, across_regions, deploy
+from .choice import Choice, region_of
+from .workload import (
+    BEGIN,
+    Client,
+    Operation,
+    Workload,
+    across_regions,
+    configured,
+    deploy,
+    one_way_delay,
+)
 
-CALM = 3.0  # seconds of a run without faults
-STRIKE = 1.5  # the fault comes after this many seconds
+FAULT_FREE_DURATION = 3.0  # seconds of a run without faults
+FAULT_TIME = 1.5  # the fault comes after this many seconds
 DURATION = 4.0  # seconds for which it is observed
-SETTLE = 1.5  # seconds that the replicas then have to agree
+SETTLE_TIME = 1.5  # seconds that the replicas then have to agree
 FAULTS = {
     "crash": "a server in {} is destroyed",
     "disaster": "all servers in {} are destroyed",
@@ -31,22 +40,26 @@ FAULTS = {
 
 LAG = 0.03  # seconds that a message takes to or from the replicas that lag behind
 
+# The cost model for throughput.
 SERVICE = 0.001  # seconds that a server spends on each message that it receives, and on each timer
-TLS_FACTOR = 1.25  # on that time
+TLS_FACTOR = 1.25  # by which TLS multiplies that time
 BANDWIDTH = 1_000_000  # bytes per second of each link
 CLIENTS = 24  # per shard, each of which sends its next request as soon as it has a reply
-# seconds
-WARM_UP = 0.15
-WINDOW = 0.3
+WARM_UP = 0.15  # seconds before the measurement begins
+WINDOW = 0.3  # seconds that it lasts
 
 
 @dataclass(frozen=True)
 class Outcome:
     """What the clients saw in one run across regions.
 
-    history: their operations. lost: the acknowledged writes that no surviving replica has in the
-    end. fault: a key of `FAULTS`, "lag" or "". region: where it struck; for "lag", the first
-    replica that lags. struck, until: the period that is observed, in virtual seconds.
+    Attributes:
+        history: Their operations.
+        lost: The acknowledged writes that no surviving replica has in the end.
+        fault: A key of `FAULTS`, or "lag", or "" for none.
+        region: Where the fault struck. For "lag", the first replica that lags.
+        struck: The start of the period that is observed, in virtual seconds.
+        until: The end of that period.
     """
 
     history: list[Operation]
@@ -61,49 +74,53 @@ class Outcome:
         """The run in a few words."""
         if self.fault == "lag":
             return f"when replication to {self.region} and any later replicas is slow"
-        return (
-            f"when {FAULTS[self.fault].format(self.region)}" if self.fault else "without any fault"
-        )
+        if self.fault:
+            return f"when {FAULTS[self.fault].format(self.region)}"
+        return "without any fault"
 
     @property
     def writes(self) -> list[Operation]:
         """The acknowledged writes."""
-        return [one for one in self.history if one.item and one.end < inf]
+        return [op for op in self.history if op.is_write and op.has_ended]
 
     @property
     def stale(self) -> list[Operation]:
         """The reads that miss a write which was acknowledged before they began."""
         writes = self.writes
-        reads = [one for one in self.history if not one.item and one.end < inf]
-        return [
-            read
-            for read in reads
-            if any(
-                one.key == read.key and one.end < read.start and one.item not in read.seen
-                for one in writes
-            )
-        ]
+        reads = [op for op in self.history if not op.is_write and op.has_ended]
+        return [read for read in reads if any(_misses(read, write) for write in writes)]
 
     def latency(self, kind: str, region: str) -> float:
-        """The median milliseconds that a "writer" or "reader" in this region waits; infinite if it
-        gets no replies.
+        """Return the median milliseconds that the "writer" or "reader" in a region waits.
+
+        The result is infinite if that client gets no replies.
         """
-        waits = [one.end - one.start for one in self.history if one.client == f"{region}-{kind}"]
-        return round(1000 * median([wait for wait in waits if wait < inf] or [inf]), 1)
+        client = f"{region}-{kind}"
+        waits = [op.end - op.start for op in self.history if op.client == client and op.has_ended]
+        return round(1000 * median(waits), 1) if waits else inf
 
     def waited(self, operation: Operation) -> float:
-        """The seconds that an operation took, within the observed period."""
+        """Return the seconds that an operation took, within the observed period."""
         return round(min(operation.end, self.until) - max(operation.start, self.struck), 2)
 
     def longest(self, everywhere: bool = True) -> Operation:
-        """The operation that waited longest.
+        """Return the operation that waited longest.
 
-        everywhere: whether clients in a region that is cut off count too.
+        Args:
+            everywhere: Whether the clients in a region that is cut off count too.
         """
-        excused = self.region if self.fault == "partition" and not everywhere else ""
-        return max(
-            self.history, key=lambda one: (region_of(one.client) != excused) * self.waited(one)
-        )
+
+        def counted_wait(operation: Operation) -> float:
+            is_cut_off = self.fault == "partition" and region_of(operation.client) == self.region
+            if is_cut_off and not everywhere:
+                return 0.0
+            return self.waited(operation)
+
+        return max(self.history, key=counted_wait)
+
+
+def _misses(read: Operation, write: Operation) -> bool:
+    return write.key == read.key and write.end < read.start and write.item not in read.seen
 
 
 def simulate(
@@ -111,7 +128,8 @@ def simulate(
 ) -> tuple[Cluster, Outcome]:
     """Run the workload, and inject a fault, a key of `FAULTS`, in this region.
 
-    Raises LabkitError for another fault.
+    Raises:
+        LabkitError: The fault is unknown, or the region has neither replicas nor clients.
     """
     if fault and (fault not in FAULTS or region not in (*choice.replicas, *workload.clients)):
         raise LabkitError(
@@ -120,18 +138,26 @@ def simulate(
         )
     cluster, history = across_regions(choice, workload, trace)
     struck = _inject(cluster, choice, workload, fault, region) if fault else BEGIN
-    until = struck + DURATION if fault else CALM
+    until = struck + DURATION if fault else FAULT_FREE_DURATION
     cluster.run(until - cluster.now)
+
+    # Stop the clients, and let the replicas settle before looking at what they have kept.
     for client in cluster.ids[choice.servers :]:
         cluster.crash(client)
     if fault == "partition":
         cluster.heal()
-    cluster.run(SETTLE * bool(fault))
+    cluster.run(SETTLE_TIME if fault else 0.0)
+
+    lost = _lost_writes(cluster, history)
+    return cluster, Outcome(history, lost, fault=fault, region=region, struck=struck, until=until)
+
+
+def _lost_writes(cluster: Cluster, history: list[Operation]) -> list[Operation]:
+    """Return the acknowledged writes that no running server has."""
     survivors: list[Any] = [cluster.nodes[id] for id in cluster.ids if cluster.up(id)]
-    keys = dict.fromkeys(one.key for one in history)
+    keys = {op.key for op in history}
     kept = {item for server, key in product(survivors, keys) for item in server.items(key)}
-    lost = [one for one in history if one.item and one.end < inf and one.item not in kept]
-    return cluster, Outcome(history, lost, fault, region, struck, until)
+    return [op for op in history if op.is_write and op.has_ended and op.item not in kept]
 
 
 def _inject(cluster: Cluster, choice: Choice, workload: Workload, fault: str, region: str) -> float:
@@ -141,14 +167,20 @@ def _inject(cluster: Cluster, choice: Choice, workload: Workload, fault: str, re
     without faults, which is the same up to then, tells when that is.
     """
     if fault == "partition":
-        cluster.run(STRIKE)
+        cluster.run(FAULT_TIME)
         cluster.partition([id for id in cluster.ids if region_of(id) == region])
-        return STRIKE
+        return FAULT_TIME
+
     servers = cluster.ids[: choice.servers]
-    victims = [id for id in servers if region_of(id) == region][: 1 if fault == "crash" else None]
-    writes = [one for one in run(choice, workload).writes if one.server in victims]
-    replies = [one.end - round_trip(region_of(one.client), region) / 2000 for one in writes]
-    cluster.run(min((time for time in replies if time > STRIKE), default=STRIKE) + 1e-4)
+    victims = [id for id in servers if region_of(id) == region]
+    if fault == "crash":
+        victims = victims[:1]
+
+    writes = [write for write in run(choice, workload).writes if write.server in victims]
+    acknowledged_at = [write.end - one_way_delay(write.server, write.client) for write in writes]
+    bad_moment = min((time for time in acknowledged_at if time > FAULT_TIME), default=FAULT_TIME)
+    cluster.run(bad_moment + 1e-4)
+
     for victim in victims:
         cluster.crash(victim)
         for other in servers:
@@ -159,46 +191,53 @@ def _inject(cluster: Cluster, choice: Choice, workload: Workload, fault: str, re
 
 @lru_cache(maxsize=256)
 def run(choice: Choice, workload: Workload, fault: str = "", region: str = "") -> Outcome:
-    """The outcome of `simulate`."""
-    return simulate(choice, workload, fault, region)[1]
+    """Return the outcome of `simulate`, from a cache if possible."""
+    _, outcome = simulate(choice, workload, fault, region)
+    return outcome
 
 
 class Prober(Client):
     """Writes an item at the first replica, and then reads it at the last."""
 
     async def work(self):
-        self._current[0] = self.choice.groups[0][0]
-        await self.perform(0, "list", "item", 1)
+        replicas = self.choice.groups[0]
+        self._current[0] = replicas[0]
+        await self.perform(shard=0, key="list", item="item", serial=1)
         await self.sleep(0.001)
-        self._current[0] = self.choice.groups[0][-1]
-        await self.perform(0, "list")
+        self._current[0] = replicas[-1]
+        await self.perform(shard=0, key="list")
 
 
 def lagging(choice: Choice, behind: str, trace: bool = False) -> tuple[Cluster, Outcome]:
-    """A run of a `Prober` in which the first shard's replicas from `behind` on have slow links to
-    those before them.
+    """Run a `Prober` while the first shard's replicas from `behind` on lag behind the others.
 
-    Distances are left out and nothing times out, so a stale read does not depend on luck.
+    Their links to the earlier replicas are slow. Distances are left out and nothing times out, so a
+    stale read does not depend on luck.
     """
     history: list[Operation] = []
-    choice, group = replace(choice, timeout=1.0), choice.groups[0]
-    prober = type("Prober", (Prober,), {"choice": choice, "history": history})
+    choice = replace(choice, timeout=1.0)
+    prober = configured(Prober, choice=choice, history=history)
     cluster = deploy(choice, {f"{choice.replicas[0]}-client": prober}, latency=0.001, trace=trace)
-    for one, other in product(group[: group.index(behind)], group[group.index(behind) :]):
-        cluster.link(one, other, latency=LAG)
+
+    group = choice.groups[0]
+    split = group.index(behind)
+    for prompt, late in product(group[:split], group[split:]):
+        cluster.link(prompt, late, latency=LAG)
     cluster.run(BEGIN + 10 * LAG)
-    return cluster, Outcome(history, [], "lag", behind, BEGIN, cluster.now)
+    return cluster, Outcome(
+        history, lost=[], fault="lag", region=behind, struck=BEGIN, until=cluster.now
+    )
 
 
 class Hammer(Client):
-    """Writes an item of `size` bytes under a new key and reads it, again and again, without a
-    pause.
-    """
+    """Writes an item of `size` bytes under a new key and reads it, over and over."""
 
     size: int
 
     async def work(self):
-        turn, shard = divmod(int(self.id.partition("-")[2]), self.choice.shards)
+        # The number in its id spreads the clients evenly over the shards and their replicas.
+        number = int(self.id.partition("-")[2])
+        turn, shard = divmod(number, self.choice.shards)
         self._current[shard] = self._servers[shard][turn % len(self.choice.replicas)]
         for serial in count(1):
             await self.perform(shard, f"{self.id}/{serial}", "x" * self.size, serial)
@@ -206,7 +245,7 @@ class Hammer(Client):
 
 
 def throughput(choice: Choice, size: int = 100) -> int:
-    """The operations per second of saturated servers, half of them writes of `size` bytes.
+    """Return the operations a second of saturated servers, half of them writes of `size` bytes.
 
     This is a model: see `SERVICE`, `TLS_FACTOR` and `BANDWIDTH`. Distance does not limit throughput
     if there are enough clients, so all nodes are in one region.
@@ -217,26 +256,28 @@ def throughput(choice: Choice, size: int = 100) -> int:
 @lru_cache(maxsize=256)
 def _saturated(choice: Choice, size: int) -> int:
     history: list[Operation] = []
-    hammer = type("Hammer", (Hammer,), {"choice": choice, "history": history, "size": size})
+    hammer = configured(Hammer, choice=choice, history=history, size=size)
     clients = {f"ohio-{100 + number}": hammer for number in range(CLIENTS * choice.shards)}
     cluster = deploy(choice, clients, latency=0.0005, bandwidth=BANDWIDTH, trace=False)
     for server in cluster.ids[: choice.servers]:
         cluster.slow(server, SERVICE * (TLS_FACTOR if choice.tls else 1))
     cluster.run(BEGIN + WARM_UP + WINDOW)
-    waits = [one.end - one.start for one in history if BEGIN + WARM_UP < one.end < inf]
-    # Little's law: batches would make a count uneven
-    return int(round(len(clients) / mean(waits or [inf]), -1))
+
+    waits = [op.end - op.start for op in history if op.has_ended and op.end > BEGIN + WARM_UP]
+    if not waits:
+        return 0
+    # Little's law gives the rate. Counting replies would be noisier, because they come in batches.
+    return int(round(len(clients) / mean(waits), -1))
 
 
 def forged(choice: Choice, insider: bool) -> float:
-    """The share of the shards in which an attacker can make a server store a forged item.
+    """Return the share of the shards in which an attacker can make a server store a forged item.
 
-    This is a model.
-
-    The attacker sends each server a replication message of its design. With `tls`, a server accepts
-    those only from the replicas of its own shard. An attacker on the network has no certificate; an
-    insider has that of one server.
+    This is a model. The attacker sends each server a replication message of its design. With `tls`,
+    a server accepts those only from the replicas of its own shard. An attacker on the network has
+    no certificate; an insider has that of one server in the first shard.
     """
+    groups = choice.groups
 
     class Attacker(Node):
         def start(self):
@@ -244,12 +285,15 @@ def forged(choice: Choice, insider: bool) -> float:
                 for server in group:
                     self.send(server, cluster.programs[server].forgery("key", "forged"))
 
-    groups = choice.groups
     cluster: Any = deploy(choice, {"attacker": Attacker}, latency=0.001, trace=False)
-    for group in groups[insider:] if choice.tls else ():
-        for server in group:
-            cluster.link("attacker", server, cut=True)
+    if choice.tls:
+        protected_groups = groups[1:] if insider else groups
+        for group in protected_groups:
+            for server in group:
+                cluster.link("attacker", server, cut=True)
     cluster.run(0.01)
-    return sum(
-        any("forged" in cluster.nodes[id].items("key") for id in group) for group in groups
-    ) / len(groups)
+
+    corrupted = [
+        group for group in groups if any("forged" in cluster.nodes[id].items("key") for id in group)
+    ]
+    return len(corrupted) / len(groups)

@@ -1,5 +1,6 @@
-"""The tasks of the unit "Choosing a design": two estimates, each of which is compared with
-simulated runs.
+"""Checks for the tasks of the unit "Choosing a design".
+
+The tasks: two estimates, each of which is compared with simulated runs.
 """
 
 from __future__ import annotations
@@ -33,16 +34,16 @@ PLACEMENTS = (  # the regions of the replicas, and the size of a quorum
 TOLERANCE = 1.5  # milliseconds: an estimate may neglect the round trip within a region
 
 
-def latency(find: Callable[[str], Any]) -> str:
+def check_latency(find: Callable[[str], Any]) -> str:
+    """Compare the learner's estimate of a write's latency with a simulation of Raft."""
     for client, replicas in WRITES:
         estimate = find("write_latency")(client, list(replicas))
         call = f"`write_latency({client!r}, {replicas})`"
         assert type(estimate) in (int, float), (
             f"{call} returned {estimate!r}, but should return milliseconds"
         )
-        measured = run(Choice("raft", replicas, timeout=1.0), Workload((client,))).latency(
-            "writer", client
-        )
+        outcome = run(Choice("raft", replicas, timeout=1.0), Workload((client,)))
+        measured = outcome.latency("writer", client)
         assert abs(estimate - measured) <= TOLERANCE, (
             f"{call} is {estimate:g} ms, but in the simulation such a write takes {measured:g} "
             f"ms. The leader in {replicas[0]} replies once {len(replicas) // 2 + 1} of the "
@@ -52,32 +53,37 @@ def latency(find: Callable[[str], Any]) -> str:
 
 
 def _blocks(replicas: list[str], quorum: int, region: str) -> bool:
+    """Return whether the simulated store stops when this region is destroyed."""
     choice = Choice("quorums", replicas, write_quorum=quorum, read_quorum=quorum)
     outcome = run(choice, Workload(("ohio",)), "disaster", region)
     return outcome.waited(outcome.longest()) > DURATION - 1
 
 
-def survival(find: Callable[[str], Any]) -> str:
+def check_survival(find: Callable[[str], Any]) -> str:
+    """Compare the learner's rule with simulations in which a region is destroyed."""
     for replicas, quorum in PLACEMENTS:
-        said = find("survives")(list(replicas), quorum)
+        survives = find("survives")(list(replicas), quorum)
         call = f"`survives({replicas}, {quorum})`"
-        assert isinstance(said, bool), f"{call} returned {said!r}, but should return True or False"
-        if fatal := next(
-            (region for region in replicas if _blocks(replicas, quorum, region)), None
-        ):
-            left = len(replicas) - replicas.count(fatal)
-            assert not said, (
-                f"{call} is True, but the simulated store stops when {fatal} is destroyed: that "
-                f"leaves {left} of the {quorum} replicas that it needs"
-            )
+        assert isinstance(survives, bool), (
+            f"{call} returned {survives!r}, but should return True or False"
+        )
+
+        for region in replicas:
+            if _blocks(replicas, quorum, region):
+                remaining = len(replicas) - replicas.count(region)
+                assert not survives, (
+                    f"{call} is True, but the simulated store stops when {region} is destroyed: "
+                    f"that leaves {remaining} of the {quorum} replicas that it needs"
+                )
+                break
         else:
-            assert said, (
+            assert survives, (
                 f"{call} is False, but the simulated store goes on whichever region is destroyed"
             )
     return f"Your rule agrees with the simulation in all {len(PLACEMENTS)} placements."
 
 
 STEPS = (
-    StepCheck("estimate the latency", ("write_latency",), latency),
-    StepCheck("lose a region", ("survives",), survival),
+    StepCheck("estimate the latency", ("write_latency",), check_latency),
+    StepCheck("lose a region", ("survives",), check_survival),
 )

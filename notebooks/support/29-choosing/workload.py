@@ -1,6 +1,4 @@
-"""The workload: clients that append items to lists and read them, and the cluster in which they
-run.
-"""
+"""The clients, which append items to lists and read them, and the cluster in which they run."""
 
 from __future__ import annotations
 
@@ -23,12 +21,13 @@ BACKOFF = 0.02  # seconds that a client waits after a refusal that names no lead
 
 @dataclass(frozen=True)
 class Workload:
-    """Each region in `clients` has a writer and a reader.
+    """The clients of a run.
 
-    The writers append at the same moments, four times a second.
-
-    shared: whether they all append to the same lists; otherwise each list has one writer. Readers
-    read any list.
+    Attributes:
+        clients: The regions that have a writer and a reader. The writers append at the same
+            moments, four times a second.
+        shared: Whether they all append to the same lists. Otherwise each list has one writer.
+            Readers read any list.
     """
 
     clients: tuple[str, ...]
@@ -39,10 +38,15 @@ class Workload:
 class Operation:
     """A request with all its retries.
 
-    Times are virtual seconds; `end` is infinite until the reply arrives.
-
-    item: what a write appends; None for a read. seen: what a read returned. server: the last one
-    asked. timeouts: the number of attempts that got no reply in time.
+    Attributes:
+        client: The id of the client.
+        key: The key of the list.
+        item: What a write appends, or None for a read.
+        start: The time of the first attempt, in virtual seconds.
+        end: The time of the reply. It is infinite until the reply arrives.
+        seen: What a read returned.
+        server: The last server that was asked.
+        timeouts: The number of attempts that got no reply in time.
     """
 
     client: str
@@ -53,6 +57,14 @@ class Operation:
     seen: list[str] = field(default_factory=list)
     server: str = ""
     timeouts: int = 0
+
+    @property
+    def is_write(self) -> bool:
+        return bool(self.item)
+
+    @property
+    def has_ended(self) -> bool:
+        return self.end < inf
 
 
 class Client(Node):
@@ -67,6 +79,7 @@ class Client(Node):
     history: list[Operation]  # of all clients of the run
 
     def start(self):
+        # For each shard: its servers from nearest to farthest, and the one to ask next.
         self._servers = [sorted(group, key=self.distance) for group in self.choice.groups]
         self._current = [servers[0] for servers in self._servers]
         self.after(BEGIN, self.work)
@@ -78,6 +91,7 @@ class Client(Node):
         raise NotImplementedError
 
     async def perform(self, shard, key, item=None, serial=None):
+        """Append `item` to the list under `key`, or read that list if there is no item."""
         request = Get(key=key) if item is None else Append(key=key, value=item, serial=serial)
         operation = Operation(self.id, key, item, self.now)
         servers = self._servers[shard]
@@ -87,15 +101,14 @@ class Client(Node):
             try:
                 reply = await self.call(operation.server, request, timeout=self.choice.timeout)
             except TimeoutError:
-                operation.timeouts = operation.timeouts + 1
+                operation.timeouts += 1
                 reply = Refused()
             if not isinstance(reply, Refused):
                 operation.end = self.now
                 operation.seen = getattr(reply, "value", None) or []
                 return
-            self._current[shard] = (
-                reply.leader or servers[(servers.index(operation.server) + 1) % len(servers)]
-            )
+            next_nearest = servers[(servers.index(operation.server) + 1) % len(servers)]
+            self._current[shard] = reply.leader or next_nearest
             if reply.leader is None:
                 await self.sleep(BACKOFF)
 
@@ -117,37 +130,50 @@ class Reader(Client):
         while True:
             await self.sleep(self.random.uniform(0, 2 * PACE))
             shard = self.random.randrange(self.choice.shards)
-            await self.perform(shard, self.key(self.random.choice(self.workload.clients), shard))
+            owner = self.random.choice(self.workload.clients)
+            await self.perform(shard, self.key(owner, shard))
+
+
+def configured(program: type[Node], **attributes: Any) -> type[Node]:
+    """Make a subclass with these class attributes. It keeps the name, which traces show."""
+    return type(program.__name__, (program,), attributes)
+
+
+def one_way_delay(sender: str, receiver: str) -> float:
+    """Return the seconds that a message takes between two nodes."""
+    return round_trip(region_of(sender), region_of(receiver)) / 2000
 
 
 def deploy(choice: Choice, others: Mapping[str, type[Node]], **options: Any) -> Cluster:
-    """A cluster of this choice's servers and these other nodes.
+    """Make a cluster of this choice's servers, followed by these other nodes.
 
     The options are those of `Cluster`.
     """
-    design = DESIGNS[choice.design]
     nodes: dict[str, type[Node]] = {}
     for group in choice.groups:
-        nodes |= dict.fromkeys(
-            group, type(design.__name__, (design,), {"choice": choice, "group": group})
-        )
+        server = configured(DESIGNS[choice.design], choice=choice, group=group)
+        nodes |= dict.fromkeys(group, server)
     return Cluster(nodes=nodes | dict(others), **options)
 
 
 def across_regions(
     choice: Choice, workload: Workload, trace: bool = False
 ) -> tuple[Cluster, list[Operation]]:
-    """A cluster whose links have the regions' delays, and the list in which its clients record
-    their operations.
+    """Make a cluster whose links have the delays between the regions.
+
+    Returns:
+        The cluster, and the list in which its clients record their operations.
     """
     history: list[Operation] = []
-    given = {"choice": choice, "workload": workload, "history": history}
-    kinds = {"writer": type("Writer", (Writer,), given), "reader": type("Reader", (Reader,), given)}
-    clients = {
-        f"{region}-{name}": kind for region in workload.clients for name, kind in kinds.items()
-    }
+    writer = configured(Writer, choice=choice, workload=workload, history=history)
+    reader = configured(Reader, choice=choice, workload=workload, history=history)
+    clients = {}
+    for region in workload.clients:
+        clients[f"{region}-writer"] = writer
+        clients[f"{region}-reader"] = reader
+
     cluster = deploy(choice, clients, trace=trace)
     for group in choice.groups:
-        for one, other in (*combinations(group, 2), *product(group, clients)):
-            cluster.link(one, other, latency=round_trip(region_of(one), region_of(other)) / 2000)
+        for server, other in (*combinations(group, 2), *product(group, clients)):
+            cluster.link(server, other, latency=one_way_delay(server, other))
     return cluster, history
