@@ -25,7 +25,7 @@ class Holder(Node):
         self.after(0.1, setattr, self, "token", True)
 
 
-def played(program: type[Node] = Holder) -> Cluster:
+def run_cluster(program: type[Node] = Holder) -> Cluster:
     cluster = Cluster(program, size=3, seed=1)
     cluster.run(0.5)
     return cluster
@@ -43,9 +43,9 @@ def use_captions(root: Path, monkeypatch: pytest.MonkeyPatch, source: str) -> No
 
 
 def test_a_course_can_define_its_own_narrator(tmp_path, monkeypatch):
-    assert "n1 has the token." not in transcript(played().trace)
+    assert "n1 has the token." not in transcript(run_cluster().trace)
     use_captions(tmp_path, monkeypatch, EXAMPLE)
-    assert "n1 has the token." in transcript(played().trace)
+    assert "n1 has the token." in transcript(run_cluster().trace)
     assert "RpcNarrator" not in [kind.__name__ for kind in narrators()], (
         "that one belongs to the stock course"
     )
@@ -61,7 +61,8 @@ def test_the_narrator_that_needs_more_attributes_takes_precedence():
     [
         (
             "1 / 0",
-            r"01-tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s with ZeroDivision",
+            r"01-tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s "
+            r"with ZeroDivision",
         ),
         ('Caption("It has the token.")', "a phrase is a tuple"),
         ('Caption(("{} has {}.", step.node))', "more placeholders than values"),
@@ -74,7 +75,7 @@ def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(
 ):
     use_captions(tmp_path, monkeypatch, EXAMPLE.replace(CAPTION, wrong))
     with pytest.warns(CaptionWarning, match=reported) as warned:
-        text = transcript(played().trace)
+        text = transcript(run_cluster().trace)
     assert len(warned) == 1 and "Its variable “token” is now True." in text
 
 
@@ -86,7 +87,7 @@ def test_an_unusable_captions_file_is_reported_and_protocol_narrators_still_work
     tmp_path, monkeypatch, source, reported
 ):
     use_captions(tmp_path, monkeypatch, source)
-    trace = played(RaftElection).trace
+    trace = run_cluster(RaftElection).trace
     with pytest.warns(CaptionWarning, match=reported):
         assert "stands for election." in transcript(trace) and Replay(trace).html()
 
@@ -95,7 +96,7 @@ def test_a_broken_course_file_is_reported(tmp_path, monkeypatch):
     use_captions(tmp_path, monkeypatch, EXAMPLE)
     (tmp_path / "course.toml").write_text("title =")
     with pytest.warns(CaptionWarning, match="course.toml"):
-        assert story(played().trace)["captions"]
+        assert story(run_cluster().trace)["captions"]
 
 
 @pytest.mark.filterwarnings("ignore::labkit.view.director.CaptionWarning")
