@@ -6,25 +6,22 @@ from labkit import Cluster, Message, Node, on
 from labkit.check import History
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.engine.trace import Trace
-from labkit.protocols.failure_detector.invariants import (
-    completeness,
-    eventual_accuracy,
-    strong_accuracy,
-)
+from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy
 from labkit.protocols.lease_lock.invariants import (
     mutual_exclusion,
     tokens_are_unique,
     tokens_only_grow,
 )
-from labkit.protocols.paxos.invariants import agreement, validity
 from labkit.protocols.raft.invariants import (
-    at_most_once,
     committed_entries_stay,
     leader_completeness,
     log_matching,
     state_machine_safety,
 )
-from labkit.protocols.two_phase_commit.invariants import (
+from tests.protocols.invariants.failure_detector import strong_accuracy
+from tests.protocols.invariants.paxos import agreement, validity
+from tests.protocols.invariants.raft import at_most_once
+from tests.protocols.invariants.two_phase_commit import (
     commit_needs_all_votes,
     decisions_stand,
     no_trivial_abort,

@@ -34,7 +34,10 @@ def protocol_suite(name: str) -> MutationSuite:
         for kind in ("scenarios", "mutants")
     )
     package = importlib.import_module(f"labkit.protocols.{name.replace('raft_log', 'raft')}")
-    names = vars(package) | vars(scenarios)
+    names = dict(vars(package))
+    if (REPOSITORY / f"tests/protocols/nodes/{name}.py").exists():  # nodes that only tests use
+        names |= vars(importlib.import_module(f"tests.protocols.nodes.{name}"))
+    names |= vars(scenarios)
     return MutationSuite(
         replace(scenarios.exercise, name=name), mutants=mutants.MUTANTS, names=names
     )

@@ -7,7 +7,7 @@ from labkit.protocols.chain_replication import Master, Server
 from labkit.protocols.sessions import Done, Put
 
 
-def test_a_server_that_has_received_no_update_yet_is_not_taken_for_a_new_one() -> None:
+def test_a_server_without_updates_is_not_mistaken_for_a_new_one() -> None:
     """It would get a copy in place of the updates, and take them for acknowledged, since it has
     forwarded none.
     """

@@ -9,7 +9,8 @@ from hypothesis import strategies as st
 
 from labkit import Cluster, latency
 from labkit.protocols import abd, ntp, vector_clocks
-from labkit.protocols.vector_clocks.invariants import happened_before
+from tests.protocols.invariants.vector_clocks import happened_before
+from tests.protocols.nodes.vector_clocks import Process, supremum
 
 
 def true_offset(cluster):
@@ -24,7 +25,7 @@ def true_offset(cluster):
     back=st.floats(0.001, 0.5),
     work=st.floats(0.0, 0.2),
 )
-def test_ntps_offset_is_wrong_by_half_the_difference_of_the_two_ways(offset, forth, back, work):
+def test_ntp_offset_error_is_half_the_asymmetry_of_the_delays(offset, forth, back, work):
     class Server(ntp.Server):
         WORK = work
 
@@ -39,7 +40,7 @@ def test_ntps_offset_is_wrong_by_half_the_difference_of_the_two_ways(offset, for
     assert abs(client.offset - true_offset(cluster)) <= client.error + 1e-9
 
 
-def test_a_clock_that_is_read_over_a_bad_network_is_never_more_wrong_than_it_says():
+def test_ntp_error_stays_within_its_reported_bound():
     for seed in range(30):
         cluster = Cluster(
             nodes={"n1": ntp.Server, "n2": ntp.Client},
@@ -53,7 +54,7 @@ def test_a_clock_that_is_read_over_a_bad_network_is_never_more_wrong_than_it_say
         assert abs(client.offset - true_offset(cluster)) <= client.error + 1e-9
 
 
-def test_the_least_delay_of_eight_is_better_than_the_latest_sample():
+def test_the_clock_filter_is_more_accurate_than_the_latest_sample():
     class Latest(ntp.Client):
         STAGES = 1
 
@@ -89,7 +90,7 @@ def chatter(kind, stamp):
 
 
 def sends(program, seed, size=4):
-    """The messages of a run with their stamps, and whether one was sent before another, in truth."""
+    """Return pairs of a run's timestamps, and whether the first send happened before the second."""
     cluster = Cluster(program, size=size, seed=seed)
     cluster.link(reorder=0.3)
     cluster.run(0.6)
@@ -103,22 +104,22 @@ def sends(program, seed, size=4):
 
 @pytest.mark.parametrize("seed", range(5))
 def test_vector_clocks_are_exactly_happened_before(seed):
-    pairs = sends(chatter(vector_clocks.Process, lambda event: event.data.vt), seed)
+    pairs = sends(chatter(Process, lambda event: event.data.vt), seed)
     assert all(vector_clocks.before(a, b) == happened for a, b, happened in pairs)
     assert any(vector_clocks.concurrent(a, b) for a, b, _ in pairs)
 
 
-class NeverMerges(vector_clocks.Process):
+class NeverMerges(Process):
     def take(self, msg, sender):
         self.tick()
 
 
-class NeverTicks(vector_clocks.Process):
+class NeverTicks(Process):
     def tick(self):
         pass
 
 
-class TakesOver(vector_clocks.Process):
+class TakesOver(Process):
     def take(self, msg, sender):
         self.vt = msg.vt
         self.tick()
@@ -147,13 +148,13 @@ def test_two_vectors_are_equal_or_before_or_after_or_concurrent(u, v):
 
 @given(vectors, vectors, vectors)
 def test_the_supremum_is_the_least_vector_above_both(u, v, w):
-    top = vector_clocks.supremum(u, v)
+    top = supremum(u, v)
     assert vector_clocks.at_most(u, top) and vector_clocks.at_most(v, top)
     if vector_clocks.at_most(u, w) and vector_clocks.at_most(v, w):
         assert vector_clocks.at_most(top, w)
 
 
-def test_what_happened_before_includes_duplicates_clients_and_restarts():
+def test_happened_before_covers_duplicates_clients_and_restarts():
     cluster = Cluster(abd.Register, size=2, seed=1)
     cluster.link(duplicate=1.0)
     cluster.client("c1").call("n1", abd.Read(key="x"))

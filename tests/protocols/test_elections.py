@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, on
 from labkit.protocols.bully import AreYouUp, Bully, Up
-from labkit.protocols.bully.invariants import one_leader
 from labkit.protocols.ring_election import ChangRoberts
+from tests.protocols.invariants.bully import one_leader
 
 
 def coordinators(cluster):
@@ -31,7 +31,7 @@ def sends(cluster, since=0):
 
 
 @pytest.mark.parametrize("size", [3, 5, 11])
-def test_an_election_costs_as_many_messages_as_the_place_of_who_notices_says(size):
+def test_the_cost_of_a_bully_election_depends_on_the_initiators_rank(size):
     ids = [f"n{place}" for place in range(1, size + 1)]
     for above, who in enumerate(reversed(ids[:-1]), start=1):
 
@@ -52,7 +52,7 @@ def test_an_election_costs_as_many_messages_as_the_place_of_who_notices_says(siz
 
 @settings(max_examples=60, deadline=None)
 @given(st.integers(2, 6), st.integers(0, 10_000), st.data())
-def test_crashes_and_restarts_at_any_moment_end_with_the_highest_that_is_up(size, seed, data):
+def test_the_highest_running_node_leads_after_crashes_and_restarts(size, seed, data):
     cluster = Cluster(Bully, size=size, seed=seed)
     cluster.run(data.draw(st.floats(0, 0.5)))
     for _ in range(data.draw(st.integers(1, 6))):
@@ -94,12 +94,12 @@ def race(program, seed):
     return coordinators(cluster)
 
 
-def test_news_that_comes_too_late_is_found_out_because_only_a_leader_answers():
+def test_a_stale_announcement_is_detected_by_the_next_probe():
     assert all(race(Bully, seed) == {"n4"} for seed in range(60))
     assert any(race(AnswersAlways, seed) != {"n4"} for seed in range(60))
 
 
-def test_within_its_assumptions_two_lead_only_while_the_news_is_under_way():
+def test_two_leaders_overlap_only_while_the_announcement_is_in_flight():
     for seed in range(20):
         cluster = Cluster(Bully, size=5, seed=seed)
         cluster.run(0.5)
@@ -109,7 +109,7 @@ def test_within_its_assumptions_two_lead_only_while_the_news_is_under_way():
         assert one_leader(grace=0.026)(cluster.trace) is None
 
 
-def test_a_partition_gives_two_coordinators_and_its_end_does_not_change_that():
+def test_two_coordinators_remain_after_a_partition_heals():
     cluster = Cluster(Bully, size=5, seed=1)
     cluster.run(1.0)
     cluster.partition({"n4", "n5"})
@@ -127,7 +127,7 @@ def test_messages_that_take_longer_than_t_give_two_leaders_without_any_fault():
     assert any(one_leader(grace=0.120)(cluster.trace) for cluster in slow)
 
 
-def test_two_leaders_at_once_are_found_and_one_after_the_other_are_none():
+def test_one_leader_rejects_simultaneous_but_not_successive_leaders():
     cluster = Cluster(Bully, size=2, seed=1)
     cluster.run(0.5)
     assert one_leader(grace=0.026)(cluster.trace) is None
@@ -161,7 +161,7 @@ def ring(program, numbers, seed=0, graph=False, **options):
     numbers=st.lists(st.integers(0, 99), min_size=2, max_size=12, unique=True),
     seed=st.integers(0, 1000),
 )
-def test_the_highest_number_is_elected_and_everybody_told(numbers, seed):
+def test_a_ring_elects_and_announces_the_highest_number(numbers, seed):
     cluster = ring(ChangRoberts, numbers, seed)
     assert {node.leader for node in cluster.nodes.values()} == {max(numbers)}
     assert [node.number for node in cluster.nodes.values() if node.role == "leader"] == [
@@ -169,13 +169,13 @@ def test_the_highest_number_is_elected_and_everybody_told(numbers, seed):
     ]
 
 
-def test_a_ring_is_also_made_by_a_topology():
+def test_a_ring_election_works_on_a_ring_topology():
     cluster = ring(ChangRoberts, [3, 1, 4, 5, 2], graph=True)
     assert {node.leader for node in cluster.nodes.values()} == {5}
 
 
 @pytest.mark.parametrize("size", [2, 3, 4, 5])
-def test_chang_and_roberts_messages_over_all_orders_are_as_their_paper_says(size):
+def test_ring_election_message_counts_match_the_paper(size):
     counts = [sends(ring(ChangRoberts, order)) for order in permutations(range(1, size + 1))]
     harmonic = sum(1 / k for k in range(1, size + 1))
     assert max(counts) == size * (size + 1) / 2 + size
@@ -183,7 +183,7 @@ def test_chang_and_roberts_messages_over_all_orders_are_as_their_paper_says(size
     assert sum(counts) / len(counts) == pytest.approx(size * harmonic + size)
 
 
-def test_one_that_stands_is_enough_for_chang_and_roberts():
+def test_a_ring_election_needs_only_one_initiator():
     class OneStands(ChangRoberts):
         WAIT = None
 
@@ -196,7 +196,7 @@ def test_one_that_stands_is_enough_for_chang_and_roberts():
 
 
 @pytest.mark.parametrize("program", [Bully, ChangRoberts])
-def test_an_election_done_twice_is_the_same(program):
+def test_an_election_is_deterministic(program):
     digests = set()
     for _ in range(2):
         cluster = Cluster(program, size=5, seed=4)

@@ -6,14 +6,11 @@ import pytest
 
 from labkit import Cluster, nemesis
 from labkit.protocols import failure_detector
-from labkit.protocols.failure_detector.invariants import (
-    completeness,
-    eventual_accuracy,
-    strong_accuracy,
-    suspicions,
-)
+from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy, suspicions
+from tests.protocols.invariants.failure_detector import strong_accuracy
+from tests.protocols.nodes.failure_detector import EventuallyPerfect
 
-DETECTORS = [failure_detector.FixedTimeout, failure_detector.EventuallyPerfect]
+DETECTORS = [failure_detector.FixedTimeout, EventuallyPerfect]
 every_detector = pytest.mark.parametrize(
     "detector", DETECTORS, ids=lambda detector: detector.__name__
 )
@@ -25,7 +22,7 @@ def suspected(cluster):
 
 
 @every_detector
-def test_in_time_every_crashed_node_is_suspected_and_nobody_else(detector):
+def test_eventually_exactly_the_crashed_nodes_are_suspected(detector):
     for seed in range(10):
         cluster = Cluster(detector, size=6, seed=seed)
         cluster.run(3.0)
@@ -37,7 +34,7 @@ def test_in_time_every_crashed_node_is_suspected_and_nobody_else(detector):
 
 
 @every_detector
-def test_in_storms_it_may_err_and_after_them_it_is_right(detector):
+def test_a_detector_is_accurate_again_after_random_faults(detector):
     for seed in range(8):
         faults = nemesis(seed, 5, 12, heal_at=10.0)
         cluster = Cluster(detector, size=5, seed=seed, faults=faults)
@@ -68,7 +65,7 @@ def test_the_halves_of_a_partition_suspect_and_then_trust_each_other(detector):
 
 
 @every_detector
-def test_who_comes_back_is_trusted_again(detector):
+def test_a_restarted_node_is_trusted_again(detector):
     cluster = Cluster(detector, size=5, seed=4)
     cluster.run(2.0)
     for _ in range(3):
@@ -90,14 +87,14 @@ def slow_network(detector):
 
 
 @pytest.mark.slow
-def test_on_a_slow_network_a_fixed_timeout_errs_for_ever_and_an_adaptive_one_stops():
+def test_only_an_adaptive_timeout_ends_false_suspicions_on_a_slow_network():
     assert max(slow_network(failure_detector.FixedTimeout)) > 119
-    mistakes = slow_network(failure_detector.EventuallyPerfect)
+    mistakes = slow_network(EventuallyPerfect)
     assert mistakes and max(mistakes) < 100
 
 
-def test_a_timeout_grows_with_each_mistake_and_only_for_the_node_it_was_made_about():
-    cluster = Cluster(failure_detector.EventuallyPerfect, size=3, seed=1)
+def test_a_false_suspicion_lengthens_only_that_peers_timeout():
+    cluster = Cluster(EventuallyPerfect, size=3, seed=1)
     cluster.run(1.0)
     for _ in range(2):
         cluster.pause("n2")

@@ -5,7 +5,7 @@ number.
 import pytest
 
 from labkit import Cluster
-from labkit.protocols.gossip import Gossip, Pull, PushPull
+from labkit.protocols.gossip import Gossip, Pull
 
 
 def rounds(size: int, program: type[Gossip] = Gossip) -> float:
@@ -21,12 +21,12 @@ def test_eight_times_as_many_nodes_need_a_few_rounds_more():
     assert rounds(16) < rounds(128) < rounds(16) + 12
 
 
-def test_push_pull_beats_both_push_and_pull():
-    assert rounds(128, PushPull) < min(rounds(128), rounds(128, Pull)) <= rounds(128, Pull) < 20
+def test_pulling_informs_all_nodes_in_few_rounds():
+    assert rounds(128, Pull) < 20
 
 
 @pytest.mark.parametrize("loss", [0.3, 0.6])
-def test_it_needs_no_reliable_network(loss):
+def test_gossip_tolerates_message_loss(loss):
     cluster = Cluster(Gossip, size=20, seed=2)
     cluster.link(loss=loss)
     cluster.run(0.01)

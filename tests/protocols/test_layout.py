@@ -15,20 +15,24 @@ every_package = pytest.mark.parametrize("package", PACKAGES, ids=lambda package:
 
 
 @every_package
-def test_it_has_nodes_and_at_most_invariants_and_captions_besides(package: Path) -> None:
+def test_a_protocol_has_only_the_documented_files(package: Path) -> None:
     names = {
         path.name
         for path in package.iterdir()
         if path.suffix == ".py" or (path / "__init__.py").is_file()
     }
-    assert names - {"__init__.py", "invariants.py", "diagnose.py", "captions.py"} in (
-        {"nodes.py"},
-        {"nodes"},
-    )
+    assert names <= {
+        "__init__.py",
+        "nodes.py",
+        "nodes",
+        "invariants.py",
+        "diagnose.py",
+        "captions.py",
+    }
 
 
 @every_package
-def test_it_neither_imports_nor_names_a_lab_or_a_unit(package: Path) -> None:
+def test_a_protocol_neither_imports_nor_names_a_lab_or_a_unit(package: Path) -> None:
     names = [entry.name for entry in COURSE.entries if "-" in entry.name]
     pattern = re.compile("|".join([r"labkit\.(labs|units)", r"\b[Uu]nit \d", *names]))
     assert not [

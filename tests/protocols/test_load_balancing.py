@@ -29,7 +29,7 @@ class Morning(Crowd):
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("seed", range(3))
-def test_everybody_is_served_once_by_every_policy(policy, seed):
+def test_every_policy_serves_each_request_once(policy, seed):
     cluster = Cluster(nodes=shop(by(policy), crowd=Morning), seed=seed)
     cluster.run(60.0)
     crowd = cluster.nodes["crowd"]
@@ -64,7 +64,7 @@ def test_with_one_server_the_mean_time_is_that_of_the_queue_m_m_1():
     assert fmean(cluster.nodes["crowd"].took) == pytest.approx(1 / (2 - 1.2), rel=0.08)
 
 
-def test_a_bounded_queue_refuses_what_has_no_room():
+def test_a_full_queue_refuses_requests():
     class Small(Server):
         ROOM = 1
 
@@ -83,14 +83,14 @@ def test_a_bounded_queue_refuses_what_has_no_room():
 
 
 @given(st.lists(st.integers(0, 9), min_size=2, max_size=8), st.integers(0, 99))
-def test_least_connections_never_passes_over_an_idler_server(loads, seed):
+def test_least_connections_picks_a_least_loaded_server(loads, seed):
     open = {f"s{n}": load for n, load in enumerate(loads)}
     chosen = policies.LeastConnections(open, Source(seed)).choose(open)
     assert open[chosen] == min(loads)
 
 
 @given(st.lists(st.integers(0, 9), min_size=2, max_size=8, unique=True), st.integers(0, 99))
-def test_two_choices_never_takes_the_worst_of_all(loads, seed):
+def test_two_choices_never_picks_the_most_loaded_server(loads, seed):
     open = {f"s{n}": load for n, load in enumerate(loads)}
     assert open[policies.TwoChoices(open, Source(seed)).choose(open)] < max(loads)
 
@@ -152,7 +152,7 @@ def test_a_budget_ends_the_storm_and_so_does_a_bounded_queue(cure, seed):
     assert after_a_short_stop(*CURES[cure], seed=seed)[0] > 0.9
 
 
-def test_backoff_alone_puts_the_storm_off_and_does_not_end_it():
+def test_backoff_alone_only_delays_a_retry_storm():
     class Polite(Insistent):
         BACKOFF = 1.0
 
@@ -186,7 +186,7 @@ def watched(balancer=Watchful, server=health.Checkable, seed=0):
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_nobody_is_lost_when_a_server_crashes_and_it_gets_work_again(seed):
+def test_a_server_crash_loses_no_request_and_the_server_is_used_again(seed):
     cluster = watched(seed=seed)
     cluster.run(5.0)
     cluster.crash("s2")
@@ -213,7 +213,7 @@ def test_a_server_that_fails_everything_is_ejected_though_it_answers_every_ping(
     assert 3 <= len(failed) <= 10
 
 
-def test_least_connections_loves_the_server_that_fails_everything():
+def test_least_connections_prefers_a_server_that_fails_at_once():
     cluster = watched(
         by(policies.LeastConnections), server=[health.BlackHole, *[health.Checkable] * 3]
     )
@@ -229,7 +229,7 @@ def test_at_most_half_of_the_servers_are_ejected():
     assert max(most) == 2
 
 
-def test_the_balancer_of_no_choice_takes_turns():
+def test_the_default_balancer_uses_round_robin():
     cluster = Cluster(nodes=shop(crowd=Morning), seed=1)
     cluster.run(60.0)
     passed = [

@@ -51,7 +51,7 @@ def test_raft_remembers_its_log_when_all_servers_restart() -> None:
 
 
 @pytest.mark.parametrize("down", [0.01, 0.1, 0.2])
-def test_a_backup_that_restarts_before_anybody_misses_it_gets_the_data_again(down: float) -> None:
+def test_a_backup_that_restarts_undetected_gets_the_data_again(down: float) -> None:
     servers = {"n1": primary_backup.Server, "n2": primary_backup.Server}
     nodes = {"views": primary_backup.ViewService, **servers, "client1": primary_backup.Clerk}
     cluster = Cluster(nodes=nodes, seed=1)

@@ -35,7 +35,7 @@ def ask(cluster: Cluster, message, server="n1"):
 def append(
     term: int, *terms: int, prev: tuple[int, int] = (0, 0), commit: int = 0
 ) -> AppendEntries:
-    """Entries of these terms, from the leader of a term, after the entry with this index and term."""
+    """Build a leader's request with entries of these terms, after the given index and term."""
     entries = [Entry(term=each) for each in terms]
     return AppendEntries(
         term=term,
@@ -74,7 +74,7 @@ def sent(cluster: Cluster, to: str, since: int = 0) -> int:
 
 
 @both
-def test_a_server_starts_as_a_follower_and_takes_over_a_higher_term(protocol):
+def test_a_server_starts_as_a_follower_and_adopts_a_higher_term(protocol):
     cluster = Cluster(nodes={"n1": protocol, "n2": Silent}, latency=0.001)
     cluster.run(0.01)
     assert cluster.nodes["n1"].role == "follower"
@@ -133,7 +133,7 @@ def test_a_vote_is_given_once_in_a_term_and_again_to_the_same_candidate(protocol
         ([2, 2], 1, 1, False),
     ],
 )
-def test_a_vote_goes_to_whose_log_is_at_least_as_up_to_date(protocol, own, index, term, granted):
+def test_a_vote_requires_a_log_that_is_at_least_as_up_to_date(protocol, own, index, term, granted):
     cluster = Cluster(nodes={"n1": protocol, "n2": Silent, "n3": Silent}, latency=0.001)
     ask(cluster, append(3, *own))
     cluster.run(0.16)
@@ -188,7 +188,7 @@ def test_one_leader_after_another_fails_and_each_time_another_takes_over(protoco
         ((3, 3), False),
     ],
 )
-def test_a_follower_takes_entries_only_after_one_that_it_has(protocol, prev, success):
+def test_a_follower_accepts_entries_only_if_it_has_the_preceding_one(protocol, prev, success):
     cluster = one_server(protocol)
     ask(cluster, append(2, 1, 2))
     assert ask(cluster, append(2, prev=prev)).success == success
@@ -221,13 +221,14 @@ def test_a_follower_commits_what_the_leader_has_committed_as_far_as_their_logs_a
 
 FIGURE_7 = {
     "a": [1, 1, 1, 4, 4, 5, 5, 6, 6], "b": [1, 1, 1, 4], "c": [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6],
-    "d": [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7], "e": [1, 1, 1, 4, 4, 4, 4], "f": [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
+    "d": [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7], "e": [1, 1, 1, 4, 4, 4, 4],
+    "f": [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
 }  # fmt: skip
 
 
 @both
 @pytest.mark.parametrize("case", FIGURE_7)
-def test_all_logs_become_the_same_whatever_earlier_leaders_left(protocol, case):
+def test_logs_converge_whatever_earlier_leaders_left_in_them(protocol, case):
     cluster = Cluster(protocol, size=3, seed=3, latency=0.001)
     cluster.partition({"n1"}, {"n2"}, {"n3"})
     for server, log in zip(
@@ -255,7 +256,7 @@ def test_a_leader_commits_nothing_without_a_majority(protocol):
 
 
 @both
-def test_a_log_that_went_astray_by_forty_entries_is_repaired_in_a_few_round_trips(protocol):
+def test_forty_conflicting_entries_are_repaired_in_a_few_round_trips(protocol):
     cluster, old = led(protocol)
     cluster.partition({old})
     for number in range(40):
@@ -330,7 +331,7 @@ def test_a_command_that_is_repeated_takes_effect_once_also_after_all_have_restar
 
 
 @both
-def test_a_deposed_leader_sends_clients_on_and_never_to_itself(protocol):
+def test_a_deposed_leader_never_redirects_clients_to_itself(protocol):
     cluster, old = led(protocol)
     cluster.partition({old})
     cluster.run(1.0)

@@ -34,7 +34,7 @@ def transfer(cluster: Cluster, to: str) -> None:
 
 
 def replace_leader(cluster: Cluster, old: str) -> str:
-    """Cut the leader off, and return the next one while the old one still believes that it leads."""
+    """Cut the leader off, and return its successor. The old one still believes that it leads."""
     cluster.partition({old})
     cluster.clock(old, drift=-0.9)
     cluster.run(until=lambda cluster: leader_of(cluster) not in (None, old), limit=2.0)

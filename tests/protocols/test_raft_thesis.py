@@ -78,7 +78,7 @@ def test_a_follower_that_is_far_behind_gets_one_snapshot_and_the_entries_after_i
     )
 
 
-def test_all_restart_from_their_snapshots_and_remember_what_they_did_for_whom():
+def test_client_sessions_survive_a_restart_from_snapshots():
     cluster, _ = led(Tiny)
     client = cluster.client("c9")
     client.call(leader_of(cluster), Append(key="y", value="a", serial=1))
@@ -121,7 +121,7 @@ def test_entries_after_a_snapshot_that_the_log_contains_are_kept():
     assert (terms(cluster), cluster.nodes["n1"].commit_index) == ([1, 1, 2, 2], 2)
 
 
-def test_a_late_snapshot_does_not_turn_back_time():
+def test_a_delayed_snapshot_does_not_roll_back_the_state():
     cluster = one_server(raft.Raft)
     ask(cluster, snapshot(8, 5, "new"))
     assert ask(cluster, snapshot(4, 3, "old")).success
@@ -163,7 +163,7 @@ def test_a_server_that_was_cut_off_comes_back_without_an_election():
     assert (leader_of(cluster), cluster.nodes[leader].term) == (leader, term)
 
 
-def test_whoever_hears_a_leader_neither_votes_nor_takes_over_the_term():
+def test_a_server_that_hears_a_leader_ignores_vote_requests():
     cluster, leader = led(raft.Raft)
     term = cluster.nodes[leader].term
     request = RequestVote(term=term + 5, candidate="n9", last_log_index=99, last_log_term=99)
@@ -256,7 +256,7 @@ def test_a_leader_that_is_removed_leaves_once_the_others_have_agreed():
     put(cluster, 3)
 
 
-def test_a_leader_that_is_no_longer_a_member_can_come_back():
+def test_a_removed_leader_can_be_added_again():
     cluster, leader = led(raft.Raft, latency=0.001)
     cluster.nodes[leader].members = [[id for id in cluster.ids if id != leader]]
     assert change(cluster, AddServer(server=leader)) == Done()

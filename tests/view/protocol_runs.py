@@ -3,9 +3,10 @@
 from functools import cache
 
 from labkit import Cluster, Message, Node, on
-from labkit.protocols import paxos, two_phase_commit
+from labkit.protocols import two_phase_commit
 from labkit.protocols.raft.nodes import log as raft_log
 from labkit.protocols.sessions import Put
+from tests.protocols.nodes import paxos
 
 
 def leader(cluster: Cluster) -> str:

@@ -13,15 +13,12 @@ from labkit.protocols import (
     bully,
     chandy_lamport,
     crdt,
-    failure_detector,
     gossip,
     lease_lock,
     multi_paxos,
     ntp,
-    paxos,
     tendermint,
     two_phase_commit,
-    vector_clocks,
 )
 from labkit.protocols.load_balancing.nodes import balancing
 from labkit.protocols.mutual_exclusion import Bakery, Peterson
@@ -31,6 +28,9 @@ from labkit.protocols.ring_election import ChangRoberts
 from labkit.protocols.sessions import Put
 from labkit.protocols.shared_objects import FromTestAndSet
 from labkit.shared_memory import run_together
+from tests.protocols.nodes import paxos
+from tests.protocols.nodes.failure_detector import EventuallyPerfect
+from tests.protocols.nodes.vector_clocks import Process
 
 # virtual seconds
 STABLE = 1.6
@@ -135,8 +135,8 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
         None,
         [(f"n{3 + n % 2}", lease_lock.Add(value=text)) for n, text in enumerate("abcd")],
     ),
-    "heartbeats": (failure_detector.EventuallyPerfect, 4, []),
-    "vector clocks": (_greets(vector_clocks.Process), 3, []),
+    "heartbeats": (EventuallyPerfect, 4, []),
+    "vector clocks": (_greets(Process), 3, []),
     "NTP": (lambda: {"n1": ntp.Server, "n2": ntp.Client}, None, []),
     "snapshots": (chandy_lamport.Branch, 3, []),
     "gossip": (Gossip, 12, []),

@@ -1,6 +1,4 @@
-"""ABD: an atomic register on a majority of servers, without a leader (Attiya, Bar-Noy and Dolev
-1995).
-"""
+"""ABD: an atomic register without a leader (Attiya, Bar-Noy and Dolev 1995)."""
 
 from labkit.protocols.abd.nodes import (
     Query,

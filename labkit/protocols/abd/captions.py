@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    SendRecord,
+    Step,
+    labels_only,
+    short,
+)
 
 
 class RegisterNarrator(Narrator):
@@ -17,8 +26,8 @@ class RegisterNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        # for each node that works for a client: whether that client reads
-        self._reading: dict[str, bool] = {}
+        # For each node that coordinates a client's operation: whether that operation is a read.
+        self._is_reading: dict[str, bool] = {}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "tag" in message or message["$"].lower() in ("query", "read", "write")
@@ -28,75 +37,68 @@ class RegisterNarrator(Narrator):
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "invoke":
-            return self.ask(step)
+            return self._client_request(step)
         if step.kind == "ok":
-            return self.answer(step)
+            return self._client_reply(step)
         if step.kind in ("start", "crash"):
             return None
-        others = [flight for flight in step.sent if flight.receiver in self.run.nodes]
-        if len(others) < 2:
-            return self.reply(step)
-        node = step.node
-        message = others[0].message
-        if "tag" not in message:
-            labels = {flight.id: "your value?" for flight in others}
-            words: Phrase = "{} queries the other replicas.", node
-            why: Phrase = (
-                "{} of {} form a quorum: any two majorities overlap.",
-                self.majority,
-                len(self.members),
-            )
-            return [Caption(words, why, [node], labels=labels)]
-        said = self.said(message)
-        labels = {flight.id: f"{said}!" for flight in others}
-        why = ("Once a majority stores it, no later read can miss it.",)
-        if self._reading.get(node):
+
+        # A message to one replica is an answer. Messages to several begin a phase.
+        to_replicas = [flight for flight in step.sent if flight.receiver in self.run.nodes]
+        if len(to_replicas) < 2:
+            return self._label_answers(step)
+        if "tag" in to_replicas[0].message:
+            return [self._update_phase(step.node, to_replicas)]
+        return [self._query_phase(step.node, to_replicas)]
+
+    def _query_phase(self, node: str, queries: list[SendRecord]) -> Caption:
+        labels = {flight.id: "your value?" for flight in queries}
+        words = ("{} queries the other replicas.", node)
+        size = len(self.members)
+        why = ("{} of {} form a quorum: any two majorities overlap.", self.majority, size)
+        return Caption(words, why, nodes=[node], labels=labels)
+
+    def _update_phase(self, node: str, updates: list[SendRecord]) -> Caption:
+        assignment = _describe_write(updates[0].message)
+        labels = {flight.id: f"{assignment}!" for flight in updates}
+        words = ("{} sends {} to the other replicas.", node, assignment)
+        is_reading = self._is_reading.get(node)
+        if is_reading:
             why = ("A read writes its value back, so that no later read returns an older one.",)
-        words = "{} sends {} to the other replicas.", node, said
-        return [Caption(words, why, [node], labels=labels, key=f"tell {self._reading.get(node)}")]
+        else:
+            why = ("Once a majority stores it, no later read can miss it.",)
+        return Caption(words, why, nodes=[node], labels=labels, key=f"tell {is_reading}")
 
-    def said(self, message: Mapping[str, Any]) -> str:
-        value = short(message.get("value"), 12)
-        return f"{short(message['key'], 10)} = {value}" if "key" in message else value
-
-    def ask(self, step: Step) -> Iterable[Caption] | None:
-        """A client reads or writes."""
+    def _client_request(self, step: Step) -> Iterable[Caption] | None:
         if not step.sent:
             return None
-        to = step.data[0]
-        message = step.sent[0].message
-        self._reading[to] = "value" not in message
-        place = short(message["key"], 10) if "key" in message else "the value"
-        words: Phrase = "{} asks {} to read {}.", step.node, to, place
-        label = f"{place}?"
-        if not self._reading[to]:
-            label = self.said(message)
-            words = "{} asks {} to write {}.", step.node, to, label
+        server = step.data[0]
+        request = step.sent[0].message
+        self._is_reading[server] = "value" not in request
+
+        if self._is_reading[server]:
+            register = short(request["key"], 10) if "key" in request else "the value"
+            label = f"{register}?"
+            words = ("{} asks {} to read {}.", step.node, server, register)
+        else:
+            label = _describe_write(request)
+            words = ("{} asks {} to write {}.", step.node, server, label)
         labels = {flight.id: label for flight in step.sent}
-        return [Caption(words, (), [step.node, to], labels=labels, chapter=words)]
+        return [Caption(words, nodes=[step.node, server], labels=labels, chapter=words)]
 
-    def answer(self, step: Step) -> Iterable[Caption]:
+    def _client_reply(self, step: Step) -> Iterable[Caption]:
         assert step.flight is not None
-        message = step.flight.message
         client = step.node
-        if "value" in message:
-            value = short(message["value"])
-            return [
-                Caption(
-                    ("{} reads {}.", client, value), (), [client], labels={step.flight.id: value}
-                )
-            ]
-        return [
-            Caption(
-                ("{}'s write is acknowledged.", client),
-                (),
-                [client],
-                labels={step.flight.id: "written"},
-            )
-        ]
+        if "value" in step.message:
+            label = short(step.message["value"])
+            words: Phrase = ("{} reads {}.", client, label)
+        else:
+            label = "written"
+            words = ("{}'s write is acknowledged.", client)
+        return [Caption(words, nodes=[client], labels={step.flight.id: label})]
 
-    def reply(self, step: Step) -> Iterable[Caption]:
-        """A replica answers, or the client is answered."""
+    def _label_answers(self, step: Step) -> Iterable[Caption]:
+        """Label a replica's answer, to another replica or to a client."""
         labels = {}
         for flight in step.sent:
             message = flight.message
@@ -104,16 +106,24 @@ class RegisterNarrator(Narrator):
         return labels_only(labels)
 
 
+def _describe_write(message: Mapping[str, Any]) -> str:
+    """Return "x = 7" for a message with a key, or else just its value."""
+    value = short(message.get("value"), 12)
+    if "key" in message:
+        return f"{short(message['key'], 10)} = {value}"
+    return value
+
+
 class QuorumClientNarrator(Narrator):
     """Clients that query servers for their versions of a key, and send them newer ones."""
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return self.is_copy(message) or self.is_question(message)
+        return self._is_copy(message) or self._is_query(message)
 
-    def is_copy(self, message: Mapping[str, Any]) -> bool:
+    def _is_copy(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Update", "Copy") and "key" in message and "version" in message
 
-    def is_question(self, message: Mapping[str, Any]) -> bool:
+    def _is_query(self, message: Mapping[str, Any]) -> bool:
         return message["$"] == "Query" and set(message) == {"$", "key", "number"}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
@@ -122,13 +132,19 @@ class QuorumClientNarrator(Narrator):
             return None
         servers = [flight.receiver for flight in flights]
         message = flights[0].message
-        said = short(message["key"], 10)
+        subject = short(message["key"], 10)
         if "value" in message:
-            said += f" = {short(message['value'], 12) or 'nothing'}"
-        labels = {flight.id: said + "?" * self.is_question(message) for flight in flights}
-        if message["$"] == "Copy" or step.kind == "timer":  # an answer; or it tries again
+            subject += f" = {short(message['value'], 12) or 'nothing'}"
+
+        if self._is_query(message):
+            label = f"{subject}?"
+            words = ("{} asks {} for {}.", step.node, servers, subject)
+        else:
+            label = subject
+            words = ("{} sends {} the update {}.", step.node, servers, subject)
+        labels = {flight.id: label for flight in flights}
+
+        # A server's answer and a retransmission need no sentence of their own.
+        if message["$"] == "Copy" or step.kind == "timer":
             return labels_only(labels)
-        words: Phrase = "{} sends {} the update {}.", step.node, servers, said
-        if self.is_question(message):
-            words = "{} asks {} for {}.", step.node, servers, said
-        return [Caption(words, (), [step.node, *servers], labels=labels)]
+        return [Caption(words, nodes=[step.node, *servers], labels=labels)]

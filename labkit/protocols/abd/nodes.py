@@ -1,17 +1,20 @@
-"""ABD: a register that many read and write, on servers some of which crash.
+"""ABD: a multi-writer atomic register that survives the crash of a minority of its servers.
 
 Hagit Attiya, Amotz Bar-Noy and Danny Dolev, "Sharing Memory Robustly in Message-Passing Systems",
-Journal of the ACM 42(1), 1995. With many writers as in Nancy Lynch and Alexander Shvartsman,
+Journal of the ACM 42(1), 1995. It has many writers, as in Nancy Lynch and Alexander Shvartsman,
 "Robust Emulation of Shared Memory Using Dynamic Quorum-Acknowledged Broadcasts", FTCS 1997: a write
-first asks a majority for the highest tag, and a read writes back what it is about to return. In the
-papers it always does; here only if no majority has it yet.
+first asks a majority for the highest tag, and a read writes back the value that it is about to
+return. The papers always write back; this version does so only if no majority has the value yet.
 
-In the papers links lose nothing, and a server that crashed is gone. Here servers ask again until
-they have an answer, and keep their replica on disk. Limitations: without a majority that can talk,
-nothing is read or written.
+The papers assume reliable links, and servers that never recover. Here servers retransmit their
+requests, and keep their replica on disk. Without a connected majority, no operation completes.
 """
 
 from labkit import Message, Node, on
+
+# Each boot numbers its operations from its own multiple of this. So a late reply to an earlier
+# boot's operation is never counted for a new one.
+OPERATIONS_PER_BOOT = 1_000_000
 
 
 class Read(Message):
@@ -71,26 +74,20 @@ class Stored(Message):
 
 
 class Register(Node):
-    """A server: it replicates all registers, and coordinates the operations of the clients that
-    contact it.
+    """A server, which replicates all registers and coordinates its own clients' operations.
 
-    A tag (sequence number, id of the writer) says which of two values is the later one.
+    Values are ordered by their tags. A tag is a pair of a sequence number and the writer's id.
     """
 
-    # seconds without an answer, after which a server is asked again; None: never, as in the papers
-    RESEND = 0.1
+    RESEND = 0.1  # seconds until a request is sent again; None sends it once, as in the papers
 
     def start(self):
-        """Load the replica from stable storage.
-
-        Operation numbers are unique to each boot, so that replies to an earlier boot's operations
-        are not counted for new ones.
-        """
-        self.registers = dict(self.disk.get("registers", {}))  # key: (tag, value)
+        """Load the replica from stable storage."""
+        self.registers = dict(self.disk.get("registers", {}))  # key -> (tag, value)
         self.disk["boots"] = self.disk.get("boots", 0) + 1
-        self.operation = 1_000_000 * self.disk["boots"]
-        self.pending = {}  # operation: what it is about, its phase, and who has answered
-        self._waiting = {}
+        self.operation = OPERATIONS_PER_BOOT * self.disk["boots"]  # the latest operation's number
+        self.pending = {}  # operation number -> its request, its phase and the answers so far
+        self._waiting = {}  # operation number -> the reply that its client waits for
 
     def majority(self):
         """The quorum size.
@@ -112,13 +109,11 @@ class Register(Node):
             self.registers = self.registers | {key: (tag, value)}
             self.disk["registers"] = self.registers
 
-    # --- the operations of clients: two phases each
+    # --- Each operation of a client has two phases: query and update.
 
     @on(Read)
     def read(self, msg, sender):
-        """Read: query, and then write back the value with the highest tag, so that no later read
-        sees an older one.
-        """
+        """Read a register, and write the value back so that no later read sees an older one."""
         return self.query(msg.key, "read", None)
 
     @on(Write)
@@ -127,27 +122,32 @@ class Register(Node):
         return self.query(msg.key, "write", msg.value)
 
     def query(self, key, kind, value):
-        """First phase of a read or write (`kind`) of `value` at `key`: query a majority, this
-        server included.
+        """Begin the first phase: ask a majority, including this server, for its tags and values.
+
+        Args:
+            key: The register.
+            kind: "read" or "write".
+            value: The value to write, or None for a read.
+
+        Returns:
+            The deferred reply to the client.
         """
         self.operation += 1
-        self._waiting[self.operation] = later = self.later()
-        tag, own = self.stored(key)
+        reply = self.later()
+        self._waiting[self.operation] = reply
         self.pending[self.operation] = {
             "kind": kind,
             "key": key,
             "value": value,
             "phase": "query",
-            "answers": {self.id: (tag, own)},
+            "answers": {self.id: self.stored(key)},
         }
         self.ask(Query(operation=self.operation, key=key), "query")
-        self.go_on(self.operation)
-        return later
+        self.advance(self.operation)
+        return reply
 
     def ask(self, question, phase):
-        """Send `question` to the servers that have not answered, repeatedly until the `phase` is
-        over.
-        """
+        """Send `question` to the servers that have not answered, until `phase` is over."""
         operation = self.pending.get(question.operation)
         if operation is not None and operation["phase"] == phase:
             for peer in self.peers:
@@ -168,7 +168,7 @@ class Register(Node):
         operation = self.pending.get(msg.operation)
         if operation is not None and operation["phase"] == "query":
             operation["answers"][sender] = (msg.tag, msg.value)
-            self.go_on(msg.operation)
+            self.advance(msg.operation)
 
     def update(self, number, tag, value):
         """Second phase of operation `number`: store `tag` and `value` at a majority."""
@@ -178,7 +178,7 @@ class Register(Node):
         operation["answers"] = {self.id: (tag, value)}
         self.store(operation["key"], tag, value)
         self.ask(Update(operation=number, key=operation["key"], tag=tag, value=value), "update")
-        self.go_on(number)
+        self.advance(number)
 
     @on(Update)
     def take_over(self, msg, sender):
@@ -192,9 +192,9 @@ class Register(Node):
         operation = self.pending.get(msg.operation)
         if operation is not None and operation["phase"] == "update":
             operation["answers"][sender] = None
-            self.go_on(msg.operation)
+            self.advance(msg.operation)
 
-    def go_on(self, number):
+    def advance(self, number):
         """End the current phase of operation `number` once a majority has answered."""
         operation = self.pending[number]
         if len(operation["answers"]) < self.majority():
@@ -210,9 +210,7 @@ class Register(Node):
             self.update(number, *self.latest(operation))
 
     def agree(self, operation):
-        """Whether a majority already has the latest value, so that the read `operation` needs no
-        write-back.
-        """
+        """Whether a majority has the latest value, so that a read needs no write-back."""
         tags = [tag for tag, _ in operation["answers"].values()]
         return tags.count(max(tags)) >= self.majority()
 
@@ -221,16 +219,15 @@ class Register(Node):
         return max(operation["answers"].values(), key=lambda answer: answer[0])
 
     def new_tag(self, operation):
-        """A tag for `operation` above all that the majority reported, and all that this server has
-        issued (and stored).
-        """
+        """Return a tag above all that the majority reported and all that this server issued."""
         highest = max(self.latest(operation)[0], self.stored(operation["key"])[0])
         return (highest[0] + 1, self.id)
 
     def complete(self, number):
         """Answer the client of operation `number`."""
         operation = self.pending.pop(number)
-        read = operation["kind"] == "read"
-        self.answer(
-            self._waiting.pop(number), Value(value=operation["value"]) if read else Written()
-        )
+        if operation["kind"] == "read":
+            reply = Value(value=operation["value"])
+        else:
+            reply = Written()
+        self.answer(self._waiting.pop(number), reply)

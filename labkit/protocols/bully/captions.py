@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from labkit.protocols.bully.invariants import rank
 from labkit.view.director import (
     HEADLINE,
     Caption,
@@ -16,16 +17,14 @@ from labkit.view.director import (
     labels_only,
 )
 
-_SAYS = {
+# The text on each kind of message.
+_LABELS = {
     "election": "are you up?",
     "answer": "yes, I'll take over",
     "coordinator": "I'm the leader",
 }
-
-
-def rank(node: str) -> tuple[int, str]:
-    """The order of ids: n9 comes before n10."""
-    return len(node), node
+# Raft, ring elections and view services also have a role and a leader, but one of these as well.
+_ATTRIBUTES_OF_OTHER_PROTOCOLS = {"term", "number", "view", "log"}
 
 
 class BullyNarrator(Narrator):
@@ -36,86 +35,99 @@ class BullyNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._stood: dict[str, float] = {}  # who holds an election, and since when
+        self._election_started: dict[str, float] = {}  # by candidate
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return (
-            super().knows(node, attributes)
-            and not {"term", "number", "view", "log"} & attributes.keys()
-        )
+        is_other_protocol = bool(_ATTRIBUTES_OF_OTHER_PROTOCOLS & attributes.keys())
+        return super().knows(node, attributes) and not is_other_protocol
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return message["$"].lower() in _SAYS
+        return message["$"].lower() in _LABELS
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"areyouup": "“are you up?”", "up": ""}.get(message["$"].lower())
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
-        role = self.change(step, "role")
-        labels = {f.id: _SAYS[f.name.lower()] for f in step.sent if f.name.lower() in _SAYS}
         if step.kind == "crash":
-            self._stood.pop(node, None)
-            return self.crash(step)
-        if role and role[1] == "candidate":
-            self._stood[node] = step.time
-            return [self.stand(step, labels)]
-        if role and role[1] == "leader":
-            return [self.lead(step, labels)]
-        leader = self.change(step, "leader")
-        if leader and leader[1]:
-            self._stood.pop(node, None)
+            self._election_started.pop(node, None)
+            return self._crash(step)
+
+        labels = {
+            flight.id: _LABELS[flight.name.lower()]
+            for flight in step.sent
+            if flight.name.lower() in _LABELS
+        }
+        _, new_role = self.change(step, "role") or (None, None)
+        if new_role == "candidate":
+            self._election_started[node] = step.time
+            return [self._election(step, labels)]
+        if new_role == "leader":
+            return [self._victory(step, labels)]
+
+        _, new_leader = self.change(step, "leader") or (None, None)
+        if new_leader:
+            self._election_started.pop(node, None)
             return labels_only(labels)
         return labels_only(labels) if labels else None
 
-    def crash(self, step: Step) -> Iterable[Caption] | None:
-        if self.get(step.node, "role", step.before) != "leader":
+    def _crash(self, step: Step) -> Iterable[Caption] | None:
+        node = step.node
+        if self.get(node, "role", step.before) != "leader":
             return None
-        why: Phrase = ("The other nodes are not notified. They have to detect the crash.",)
-        chapter = "{} crashes", step.node
+        words = ("{}, the leader, crashes.", node)
+        why = ("The other nodes are not notified. They have to detect the crash.",)
         return [
             Caption(
-                ("{}, the leader, crashes.", step.node),
+                words,
                 why,
-                [step.node],
-                HEADLINE,
-                "fault",
-                chapter=chapter,
+                nodes=[node],
+                weight=HEADLINE,
+                kind="fault",
+                chapter=("{} crashes", node),
             )
         ]
 
-    def stand(self, step: Step, labels: dict[int, str]) -> Caption:
+    def _election(self, step: Step, labels: dict[int, str]) -> Caption:
         node = step.node
-        old = (self.change(step, "leader") or (None,))[0]
         asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
-        words: Phrase = "{} holds an election.", node
-        why: Phrase = (
-            ("It asks the nodes with higher ids whether they are up: {}.", asked) if asked else ()
+        return Caption(
+            ("{} holds an election.", node),
+            self._reason_for_election(step, asked),
+            nodes=[node, *asked],
+            labels=labels,
+            chapter=("{} holds an election", node),
+            many="{} hold elections.",
         )
-        heard = self.run.heard.get((node, old)) if old and old != node else None
-        if asked and heard is not None and not step.flight:
-            silence = duration(step.time - heard)
-            why = (
-                "It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}.",
-                old,
-                silence,
-                asked,
-            )
-        many = "{} hold elections."
-        chapter = ("{} holds an election", node)
-        return Caption(words, why, [node, *asked], labels=labels, chapter=chapter, many=many)
 
-    def lead(self, step: Step, labels: dict[int, str]) -> Caption:
+    def _reason_for_election(self, step: Step, asked: list[str]) -> Phrase:
+        if not asked:
+            return ()
+        old_leader, _ = self.change(step, "leader") or (None, None)
+        if old_leader and old_leader != step.node and not step.flight:
+            last_heard = self.run.heard.get((step.node, old_leader))
+            if last_heard is not None:
+                template = (
+                    "It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}."
+                )
+                return (template, old_leader, duration(step.time - last_heard), asked)
+        return ("It asks the nodes with higher ids whether they are up: {}.", asked)
+
+    def _victory(self, step: Step, labels: dict[int, str]) -> Caption:
         node = step.node
-        since = self._stood.pop(node, step.time)
+        started = self._election_started.pop(node, step.time)
         higher = [other for other in self.run.nodes if rank(other) > rank(node)]
-        up = [other for other in higher if self.run.heard.get((node, other), -1.0) > since]
+        heard_from = [
+            other for other in higher if self.run.heard.get((node, other), -1.0) > started
+        ]
         if not higher:
             why: Phrase = ("It has the highest id.",)
-        elif not up:
+        elif not heard_from:
             why = ("No node with a higher id has replied.",)
         else:
-            why = ("But it has heard from a node with a higher id: {}.", up)
+            why = ("But it has heard from a node with a higher id: {}.", heard_from)
         words = ("{} leads.", node)
         title = ("{} leads", node)
-        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
+        return Caption(
+            words, why, nodes=[node], weight=HEADLINE, labels=labels, chapter=title, title=title
+        )

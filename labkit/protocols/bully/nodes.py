@@ -1,15 +1,14 @@
-"""The bully algorithm: the node with the highest id among those that are up is the coordinator.
+"""The bully algorithm: the running node with the highest id is the coordinator.
 
 Hector Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions on Computers
 C-31(1), 1982, in the textbook version with three messages (Coulouris, Dollimore, Kindberg and
-Blair, "Distributed Systems", fifth edition, section 15.3). Assumptions: no message is lost or
-altered, and a node that is up answers within a known time T; so a node that has not answered after
-T is down. Where that is wrong there may be two leaders, and nobody finds out.
+Blair, "Distributed Systems", fifth edition, section 15.3). It assumes that no message is lost or
+altered, and that a running node answers within a known time T. So a node that has not answered
+after T is down. If that assumption fails, there may be two leaders, and nobody notices.
 
-The paper's coordinator does more before it is one: it halts all others first, waits for their
-answers, and asks again and again whether all are still with it. So no two nodes ever work under
-different coordinators, not even for the moment in which the announcement is in flight. Here they
-may.
+In the paper, a new coordinator first halts all other nodes and waits for their answers, and later
+keeps checking that they still follow it. So no two nodes ever work under different coordinators.
+Here they may, while the announcement is in flight.
 """
 
 from labkit import Message, Node, on
@@ -36,7 +35,7 @@ class Up(Message):
 
 
 def rank(id):
-    """The order of ids: n9 comes before n10."""
+    """Return a sort key for a node's id, by which n9 comes before n10."""
     return len(id), id
 
 
@@ -45,14 +44,12 @@ class Bully(Node):
 
     drawn = {"label": "leader"}
 
-    # seconds within which who is up has answered: two messages of at most 25 ms, and a little
+    # A running node answers within T seconds: two messages of at most 25 ms each, and a margin.
     T = 0.060
-    WATCH = 0.100  # seconds between two looks at the coordinator
+    WATCH = 0.100  # seconds between two probes of the coordinator
 
     def start(self):
-        """Hold an election at every boot (the paper's RECOVERY), because this node may have the
-        highest id.
-        """
+        """Hold an election, because this node may have the highest id (the paper's RECOVERY)."""
         self.role = "follower"
         self.leader = None
         self.election_timer = self.after(self.T, self.win)
@@ -69,10 +66,10 @@ class Bully(Node):
         """The peers with a lower rank."""
         return [peer for peer in self.peers if rank(peer) < rank(self.id)]
 
-    # --- the election
+    # --- The election
 
     def election(self):
-        """Ask all with higher ids whether they are up. If none has answered after T, none is."""
+        """Ask the nodes with higher ids whether they are up, and win if none answers within T."""
         self.role = "candidate"
         self.leader = None
         self.silence_timer.cancel()
@@ -85,9 +82,7 @@ class Bully(Node):
 
     @on(Election)
     def asked(self, msg, sender):
-        """Answer a candidate with a lower id, and take over its election unless already running one
-        or leading.
-        """
+        """Answer a candidate with a lower id, and take over its election if still a follower."""
         self.send(sender, Answer())
         if self.role == "leader":
             self.send(sender, Coordinator())
@@ -106,8 +101,9 @@ class Bully(Node):
             self.election_timer = self.after(2 * self.T, self.election)
 
     def win(self):
-        """No node with a higher id is up: become the coordinator, and announce it to all lower ids."""
-        self.role, self.leader = "leader", self.id
+        """Become the coordinator, since no higher node is up, and tell the lower ones."""
+        self.role = "leader"
+        self.leader = self.id
         self.election_timer.cancel()
         for peer in self.lower():
             self.send(peer, Coordinator())
@@ -123,10 +119,10 @@ class Bully(Node):
         self.election_timer.cancel()
         self.silence_timer.cancel()
 
-    # --- is the coordinator up?
+    # --- Failure detection
 
     def watch(self):
-        """The paper's TIMEOUT: a node that has not heard from its coordinator for a while asks it."""
+        """Probe the coordinator, and hold an election if it is silent (the paper's TIMEOUT)."""
         if self.role == "follower" and not self.silence_timer.pending:
             self.send(self.leader, AreYouUp())
             self.silence_timer.cancel()

@@ -1,6 +1,4 @@
-"""Chain replication: updates enter at the head, and the tail answers (van Renesse and Schneider
-2004).
-"""
+"""Chain replication (van Renesse and Schneider 2004)."""
 
 from labkit.protocols.chain_replication.nodes import (
     Ack,

@@ -18,12 +18,13 @@ from labkit.view.director import (
 )
 
 
-def said(message: Mapping[str, Any]) -> str:
-    """What an update does: "x = 7", or "y + 7" for an element that is appended."""
+def _describe_update(message: Mapping[str, Any]) -> str:
+    """Return "x = 7" for a write, or "y + 7" for an append."""
     command = message["command"] if isinstance(message.get("command"), Mapping) else message
-    key = command.get("key")
+    key = short(command.get("key"), 8)
     value = short(command.get("value", command.get("new")), 8)
-    return f"{short(key, 8)} {'+' if command.get('$', '').lower() == 'append' else '='} {value}"
+    operator = "+" if command.get("$", "").lower() == "append" else "="
+    return f"{key} {operator} {value}"
 
 
 class ChainMasterNarrator(Narrator):
@@ -40,37 +41,33 @@ class ChainMasterNarrator(Narrator):
         change = self.change(step, "chain")
         if change is None or step.kind == "start":
             return None
-        old = change[0] or []
-        new = change[1]
-        captions = []
-        for server in [server for server in old if server not in new]:
-            heard = self.run.heard.get((step.node, server))
-            why: Phrase = (
-                ()
-                if heard is None
-                else (
-                    "{} hasn't heard from {} for {}.",
-                    step.node,
-                    server,
-                    duration(step.time - heard),
-                )
+        old_chain = change[0] or []
+        new_chain = change[1]
+        removals = [self._removal(step, server) for server in old_chain if server not in new_chain]
+        additions = [self._addition(server) for server in new_chain if server not in old_chain]
+        return removals + additions
+
+    def _removal(self, step: Step, server: str) -> Caption:
+        master = step.node
+        words = ("{} removes {} from the chain.", master, server)
+        why: Phrase = ()
+        last_heard = self.run.heard.get((master, server))
+        if last_heard is not None:
+            why = (
+                "{} hasn't heard from {} for {}.",
+                master,
+                server,
+                duration(step.time - last_heard),
             )
-            chapter = ("{} leaves the chain", server)
-            captions.append(
-                Caption(
-                    ("{} removes {} from the chain.", step.node, server),
-                    why,
-                    [server],
-                    HEADLINE,
-                    chapter=chapter,
-                )
-            )
-        for server in [server for server in new if server not in old]:
-            words = ("{} joins the end of the chain.", server)
-            captions.append(
-                Caption(words, (), [server], HEADLINE, chapter=("{} joins the chain", server))
-            )
-        return captions
+        return Caption(
+            words, why, nodes=[server], weight=HEADLINE, chapter=("{} leaves the chain", server)
+        )
+
+    def _addition(self, server: str) -> Caption:
+        words = ("{} joins the end of the chain.", server)
+        return Caption(
+            words, nodes=[server], weight=HEADLINE, chapter=("{} joins the chain", server)
+        )
 
 
 class ChainServerNarrator(Narrator):
@@ -100,58 +97,53 @@ class ChainServerNarrator(Narrator):
         if step.kind in ("start", "crash", "invoke", "ok", "info"):
             return None
         node = step.node
-        labels = {flight.id: "done" for flight in step.sent if flight.name.lower() == "ack"}
         updates = [flight for flight in step.sent if flight.name.lower() == "update"]
-        labels |= {flight.id: said(flight.message) for flight in updates}
-        for copy in [flight for flight in step.sent if flight.name.lower() == "copy"]:
-            words = ("{} transfers its state to {}.", node, copy.receiver)
-            why = ("A new server needs this state to answer queries.",)
-            return [
-                Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"} | labels)
-            ]
-        if caption := self.new_place(step, updates):
+        copies = [flight for flight in step.sent if flight.name.lower() == "copy"]
+        labels = {flight.id: "done" for flight in step.sent if flight.name.lower() == "ack"}
+        labels |= {flight.id: _describe_update(flight.message) for flight in updates}
+
+        if copies:
+            return [self._state_transfer(node, copies[0], labels)]
+        if caption := self._new_position(step, updates):
             caption.labels = labels
             return [caption]
         if updates:
-            return [self.forward(node, updates[0], labels)]
-        if (
-            self.change(step, "number")
-            and self.get(node, "successor") is None
-            and step.flight is not None
-        ):
-            words = ("{} has reached the tail, {}.", said(step.flight.message), node)
-            return [Caption(words, ("Queries can now see it.",), [node], labels=labels)]
+            return [self._forwarding(node, updates[0], labels)]
+        is_tail = self.get(node, "successor") is None
+        if is_tail and self.change(step, "number") and step.flight is not None:
+            words = ("{} has reached the tail, {}.", _describe_update(step.message), node)
+            return [Caption(words, ("Queries can now see it.",), nodes=[node], labels=labels)]
         return labels_only(labels) if labels else ()
 
-    def new_place(self, step: Step, updates: list[SendRecord]) -> Caption | None:
-        """A server becomes the head or the tail, or gets another successor."""
-        node = step.node
-        before, now = self.change(step, "role") or ("", "")
-        if "head" in now and "head" not in before:
-            return Caption(
-                ("{} is now the head.", node), ("Updates go to the head.",), [node], HEADLINE
-            )
-        if "tail" in now and "tail" not in before:
-            return Caption(
-                ("{} is now the tail.", node), ("Queries go to the tail.",), [node], HEADLINE
-            )
-        old, new = self.change(step, "successor") or (None, None)
-        if old is None or new is None:
-            return None
-        because: Phrase = (
-            ("It resends the updates that {} may not have forwarded.", old) if updates else ()
-        )
-        return Caption(("{}'s successor is now {}.", node, new), because, [node, new])
-
-    def forward(self, node: str, update: SendRecord, labels: dict[int, str]) -> Caption:
-        why = (
-            ("The head decides the order of all updates.",)
-            if self.get(node, "predecessor") is None
-            else ()
-        )
+    def _state_transfer(self, node: str, copy: SendRecord, labels: dict[int, str]) -> Caption:
+        words = ("{} transfers its state to {}.", node, copy.receiver)
+        why = ("A new server needs this state to answer queries.",)
         return Caption(
-            ("{} forwards the update to {}.", node, update.receiver),
-            why,
-            [node, update.receiver],
-            labels=labels,
+            words, why, nodes=[node, copy.receiver], labels={copy.id: "everything"} | labels
         )
+
+    def _new_position(self, step: Step, updates: list[SendRecord]) -> Caption | None:
+        """Caption a server that becomes the head or the tail, or gets another successor."""
+        node = step.node
+        old_role, new_role = self.change(step, "role") or ("", "")
+        if "head" in new_role and "head" not in old_role:
+            words = ("{} is now the head.", node)
+            return Caption(words, ("Updates go to the head.",), nodes=[node], weight=HEADLINE)
+        if "tail" in new_role and "tail" not in old_role:
+            words = ("{} is now the tail.", node)
+            return Caption(words, ("Queries go to the tail.",), nodes=[node], weight=HEADLINE)
+
+        old_successor, successor = self.change(step, "successor") or (None, None)
+        if old_successor is None or successor is None:
+            return None
+        why: Phrase = ()
+        if updates:
+            why = ("It resends the updates that {} may not have forwarded.", old_successor)
+        return Caption(("{}'s successor is now {}.", node, successor), why, nodes=[node, successor])
+
+    def _forwarding(self, node: str, update: SendRecord, labels: dict[int, str]) -> Caption:
+        words = ("{} forwards the update to {}.", node, update.receiver)
+        why: Phrase = ()
+        if self.get(node, "predecessor") is None:
+            why = ("The head decides the order of all updates.",)
+        return Caption(words, why, nodes=[node, update.receiver], labels=labels)

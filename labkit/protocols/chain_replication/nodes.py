@@ -6,9 +6,9 @@ removed). As there, servers are fail-stop: they crash, and the master notices. I
 a crash of the master, lost messages (nothing is retransmitted), or the crash of all servers before
 one has copied its data to another.
 
-Two things differ. In the paper the tail replies to every client; here the head replies to updates,
-once they are acknowledged, because a client waits for the server that it asked. And links need not
-be FIFO: updates are numbered.
+This version differs from the paper in two ways. There, the tail replies to every client. Here the
+head replies to updates once they are acknowledged, because a client waits for the server that it
+asked. Also, links need not be FIFO, because updates are numbered.
 """
 
 from itertools import pairwise
@@ -52,16 +52,18 @@ class Predecessor(Message):
 
 
 class Received(Message):
-    """The server answers with the number of the last update that it has received; None: it is new,
-    and needs a copy.
+    """A server tells the master the number of the last update that it has received.
+
+    The number is None if the server is new, and needs a copy of the whole state.
     """
 
     number: int | None
 
 
 class Successor(Message):
-    """The master tells a server its successor (None if it is the tail), and the last update that
-    that one has.
+    """The master tells a server its successor, and the last update that the successor has.
+
+    `server` is None if the receiver is the tail.
     """
 
     server: str | None
@@ -77,14 +79,14 @@ class Copy(Message):
 
 
 class Master(Node):
-    """It detects failures, and tells servers and clients what the chain is.
+    """Detects failures, and tells servers and clients what the chain is.
 
-    It is the first of all nodes.
+    The master must have the lowest id in the cluster.
     """
 
-    PATIENCE = 0.15  # seconds without a sign of life, after which a server has failed
-    # longer than a message takes: what a server is told of one chain arrives before news of the
-    # next
+    FAILURE_TIMEOUT = 0.15  # seconds: three missed heartbeats
+    # Seconds between two reconfigurations. This is longer than a message takes, so the messages
+    # about one chain arrive before those about the next.
     TICK = 0.05
 
     def start(self):
@@ -107,10 +109,15 @@ class Master(Node):
 
         The last server is never removed: it has the only copy of the data.
         """
-        alive = [server for server, time in self._heard.items() if self.now - time < self.PATIENCE]
-        left = [server for server in self.chain if server in alive]
-        chain = left + [server for server in alive if server not in left]
-        if left and chain != self.chain:
+        alive = [
+            server
+            for server, last_heard in self._heard.items()
+            if self.now - last_heard < self.FAILURE_TIMEOUT
+        ]
+        survivors = [server for server in self.chain if server in alive]
+        newcomers = [server for server in alive if server not in survivors]
+        chain = survivors + newcomers
+        if survivors and chain != self.chain:
             self.inform(self.chain, chain)
             self.chain = chain
 
@@ -132,9 +139,9 @@ class Master(Node):
     @on(Received)
     def received(self, msg, sender):
         """On message 2 of Figure 3, send message 3 to the predecessor."""
-        place = self.chain.index(sender) if sender in self.chain else 0
-        if place > 0:
-            self.send(self.chain[place - 1], Successor(server=sender, number=msg.number))
+        position = self.chain.index(sender) if sender in self.chain else 0
+        if position > 0:
+            self.send(self.chain[position - 1], Successor(server=sender, number=msg.number))
 
 
 class Server(Node):
@@ -143,8 +150,9 @@ class Server(Node):
     Its state is in memory only, so after a crash it rejoins as a new tail.
     """
 
-    PING = 0.05  # seconds
-    # of a server that starts again: after it, the master has removed it from the chain
+    PING = 0.05  # seconds between two heartbeats
+    # A restarted server has lost its data. It stays silent for this many seconds, so that the
+    # master removes it from the chain before it joins again.
     SILENCE = 0.3
 
     drawn = {"label": "role", "badge": "number"}
@@ -152,22 +160,21 @@ class Server(Node):
     def start(self):
         self.role = "new"  # or "head", "middle", "tail"; "head and tail" if it is alone
         self.predecessor = self.successor = None
-        self.number = 0  # of the last update received
+        self.number = 0  # the number of the last update received
         self.store = {}
         self.sessions = {}
-        # number: an update that was forwarded, and that the tail may not have processed
-        self.sent = {}
-        self._early = {}  # number: an update that has overtaken others
-        self._waiting = {}  # number: a client of the head, and the reply that it will get
+        self.sent = {}  # number -> a forwarded update that the tail has not acknowledged
+        self._early = {}  # number -> an update that has overtaken earlier ones
+        self._waiting = {}  # number -> the head's deferred reply, and its content
         self._silent = "started" in self.disk
         if self._silent:
             self.after(self.SILENCE, self.join)
             return
         self.disk["started"] = True
         chain = [None, *self.servers()[1:], None]
-        place = chain.index(self.id)
-        self.predecessor = chain[place - 1]
-        self.successor = chain[place + 1]
+        position = chain.index(self.id)
+        self.predecessor = chain[position - 1]
+        self.successor = chain[position + 1]
         self.take_role()
         self.join()
 
@@ -187,14 +194,14 @@ class Server(Node):
 
     def take_role(self):
         """Derive the role (head, middle or tail) from the neighbours."""
-        ends = [
-            name
-            for name, other in (("head", self.predecessor), ("tail", self.successor))
-            if other is None
-        ]
+        ends = []
+        if self.predecessor is None:
+            ends.append("head")
+        if self.successor is None:
+            ends.append("tail")
         self.role = " and ".join(ends) or "middle"
 
-    # --- requests
+    # --- Requests
 
     @on(Get)
     def query(self, msg, sender):
@@ -219,9 +226,7 @@ class Server(Node):
 
     @on(Update)
     def updated(self, msg, sender):
-        """Updates are processed in the order of their numbers, as they would arrive over a FIFO
-        link.
-        """
+        """Process updates in the order of their numbers, as if the link were FIFO."""
         if sender == self.predecessor and msg.number > self.number:
             self._early[msg.number] = msg
         self.process()
@@ -251,22 +256,20 @@ class Server(Node):
         self.acknowledge(msg.number)
 
     def acknowledge(self, number):
-        """The tail has processed all updates up to `number`: discard them, and pass the
-        acknowledgement back.
-        """
+        """Discard the updates up to `number`, which the tail has, and tell the predecessor."""
         self.sent = {other: update for other, update in self.sent.items() if other > number}
         if self.predecessor is not None:
             self.send(self.predecessor, Ack(number=number))
         for done in [other for other in self._waiting if other <= number]:
             self.answer(*self._waiting.pop(done))
 
-    # --- changes of the chain
+    # --- Changes of the chain
 
     @on(Predecessor)
     def new_predecessor(self, msg, sender):
-        """Without a predecessor, a server is the head.
+        """Adopt a predecessor, or become the head.
 
-        A new predecessor may have missed acknowledgements.
+        A new predecessor may have missed acknowledgements, so the latest one is repeated.
         """
         if self._silent:
             return None
@@ -278,9 +281,9 @@ class Server(Node):
 
     @on(Successor)
     def new_successor(self, msg, sender):
-        """Without a successor, a server is the tail, and what it has received is processed.
+        """Adopt a successor, or become the tail and acknowledge all updates received.
 
-        A new successor first gets what it lacks (Figure 3, message 4).
+        A new successor first gets the updates that it lacks (Figure 3, message 4).
         """
         if self._silent:
             return

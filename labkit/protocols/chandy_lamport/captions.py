@@ -18,7 +18,7 @@ from labkit.view.director import (
 
 
 class SnapshotNarrator(Narrator):
-    """Nodes that record their state at the first marker, and each channel until its marker arrives."""
+    """Nodes that take global snapshots with markers."""
 
     names = {
         "snapshots": ("snapshots",),
@@ -31,7 +31,7 @@ class SnapshotNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._marked: dict[str, set[str]] = {}  # for each snapshot, who has recorded its state
+        self._recorders: dict[str, set[str]] = {}  # snapshot -> the nodes that have recorded it
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "snapshot" in message
@@ -43,67 +43,80 @@ class SnapshotNarrator(Narrator):
         if step.kind in ("start", "crash"):
             return None
         node = step.node
-        complete = self.change(step, "snapshots")
-        if complete and (new := [name for name in complete[1] if name not in (complete[0] or {})]):
-            return [self.finish(node, new[0], complete[1][new[0]])]
-        markers = [flight for flight in step.sent if self.is_marker(flight.message)]
-        labels = {flight.id: self.label(flight.message) for flight in step.sent}
-        name = str(markers[0].message["snapshot"]) if markers else None
-        if name is not None and node not in self._marked.setdefault(name, set()):
-            return [self.record(step, name, labels)]
-        heard = None if step.flight is None else step.flight.message
-        if heard is not None and "amount" in heard and step.flight is not None:
-            labels[step.flight.id] = self.label(heard)
-        moved = self.change(step, "money")
-        if (
-            moved
-            and step.flight is None
-            and "amount" in (step.sent[0].message if step.sent else {})
-        ):
-            paid = step.sent[0]
-            words: Phrase = "{} sends {} to {}.", node, paid.message["amount"], paid.receiver
-            why: Phrase = ("While the money is in flight, neither node has it.",)
-            return [Caption(words, why, [node, paid.receiver], labels=labels)]
-        return labels_only(labels) if "amount" in (heard or {}) or not step.notes else None
+        if completed := self.change(step, "snapshots"):
+            old_snapshots, snapshots = completed
+            for name, reports in snapshots.items():
+                if name not in (old_snapshots or {}):
+                    return [self._completion(node, reports)]
 
-    def is_marker(self, message: Mapping[str, Any]) -> bool:
+        labels = {flight.id: self._label(flight.message) for flight in step.sent}
+        markers = [flight for flight in step.sent if self._is_marker(flight.message)]
+        if markers:
+            name = str(markers[0].message["snapshot"])
+            if node not in self._recorders.setdefault(name, set()):
+                return [self._recording(step, name, labels)]
+
+        if step.flight is not None and "amount" in step.message:
+            labels[step.flight.id] = self._label(step.message)
+            return labels_only(labels)
+        sends_money = bool(step.sent) and "amount" in step.sent[0].message
+        if step.flight is None and sends_money and self.change(step, "money"):
+            transfer = step.sent[0]
+            words = ("{} sends {} to {}.", node, transfer.message["amount"], transfer.receiver)
+            why = ("While the money is in flight, neither node has it.",)
+            return [Caption(words, why, nodes=[node, transfer.receiver], labels=labels)]
+        return None if step.notes else labels_only(labels)
+
+    def _is_marker(self, message: Mapping[str, Any]) -> bool:
         return "snapshot" in message and "money" not in message and "channels" not in message
 
-    def label(self, message: Mapping[str, Any]) -> str:
-        return "marker" if self.is_marker(message) else short(message.get("amount", "my state"), 12)
+    def _label(self, message: Mapping[str, Any]) -> str:
+        if self._is_marker(message):
+            return "marker"
+        return short(message.get("amount", "my state"), 12)
 
-    def record(self, step: Step, name: str, labels: dict[int, str]) -> Caption:
-        """A node records what it has, and sends a marker along each channel."""
+    def _recording(self, step: Step, name: str, labels: dict[int, str]) -> Caption:
+        """Caption a node that records its state for the snapshot `name`, and sends markers."""
         node = step.node
-        marked = self._marked[name]
-        first = not marked
-        marked.add(node)
-        has = short(self.get(node, "money"), 10)
-        if first:
-            words: Phrase = "{} starts a snapshot and records a balance of {}.", node, has
-            why: Phrase = ("Anything it sends after its markers is not part of the snapshot.",)
+        is_initiator = not self._recorders[name]
+        self._recorders[name].add(node)
+        balance = short(self.get(node, "money"), 10)
+        if is_initiator:
+            words = ("{} starts a snapshot and records a balance of {}.", node, balance)
+            why = ("Anything it sends after its markers is not part of the snapshot.",)
+            chapter = ("{} takes a snapshot", node)
             return Caption(
-                words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node)
+                words, why, nodes=[node], weight=HEADLINE, labels=labels, chapter=chapter
             )
-        arrived = {} if step.flight is None else {step.flight.id: "marker"}
-        words = "{} receives a marker and records a balance of {}.", node, has
+
+        if step.flight is not None:
+            labels = {step.flight.id: "marker"} | labels
+        # A snapshot's name begins with its initiator, as in "n1 first" or "n1/3".
+        initiator = name.split("/")[0].split(" ")[0]
+        words = ("{} receives a marker and records a balance of {}.", node, balance)
         return Caption(
-            words,
-            (),
-            [node],
-            labels=arrived | labels,
-            chapter=("{} takes a snapshot", name.split("/")[0].split(" ")[0]),
+            words, nodes=[node], labels=labels, chapter=("{} takes a snapshot", initiator)
         )
 
-    def finish(self, node: str, name: str, reports: Any) -> Caption:
-        """Everybody has reported."""
-        why: Phrase = ()
-        parts = list(reports.values()) if isinstance(reports, Mapping) else []
-        if parts and all(
-            isinstance(part, Mapping) and "money" in part and "channels" in part for part in parts
-        ):
-            had = sum(part["money"] for part in parts)
-            moving = sum(sum(map(sum, part["channels"].values())) for part in parts)
-            why = "{} at the nodes and {} in flight: {} in total.", had, moving, had + moving
-        words: Phrase = ("{}'s snapshot is complete.", node)
-        return Caption(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
+    def _completion(self, node: str, reports: Any) -> Caption:
+        """Caption an initiator that has every node's report."""
+        words = ("{}'s snapshot is complete.", node)
+        chapter = ("{} takes a snapshot", node)
+        return Caption(words, _totals(reports), nodes=[node], weight=HEADLINE, chapter=chapter)
+
+
+def _totals(reports: Any) -> Phrase:
+    """Add up the money in a snapshot, if its reports have the usual form."""
+    if not isinstance(reports, Mapping) or not reports:
+        return ()
+    for report in reports.values():
+        if not (isinstance(report, Mapping) and "money" in report and "channels" in report):
+            return ()
+
+    at_nodes = 0
+    in_flight = 0
+    for report in reports.values():
+        at_nodes += report["money"]
+        in_flight += sum(sum(amounts) for amounts in report["channels"].values())
+    total = at_nodes + in_flight
+    return ("{} at the nodes and {} in flight: {} in total.", at_nodes, in_flight, total)

@@ -18,9 +18,9 @@ class Fifo(Node):
     """
 
     def start(self):
-        self._sent = {}  # receiver -> how many were sent
-        self._taken = {}  # sender -> how many were taken
-        self._early = {}  # sender -> those that came before their turn
+        self._sent = {}  # receiver -> the number of the last message sent
+        self._taken = {}  # sender -> the number of the last message handled
+        self._early = {}  # sender -> number -> a message that has overtaken earlier ones
 
     def number(self, to):
         """The number of the next message to `to`: 1, 2, 3, ..."""
@@ -45,23 +45,19 @@ class Fifo(Node):
 class Transfer(Message):
     """Money in flight from one branch to another."""
 
-    number: int  # of the channel
+    number: int  # its position in the channel
     amount: int
 
 
 class Marker(Message):
-    """Separates the messages on a channel that were sent before the snapshot from those sent after
-    it.
-    """
+    """Separates the messages on a channel that were sent before the snapshot from later ones."""
 
     number: int
     snapshot: str
 
 
 class Report(Message):
-    """A branch's recorded state and that of its incoming channels, sent to the snapshot's
-    initiator.
-    """
+    """A branch's recorded state and that of its incoming channels, for the initiator."""
 
     number: int
     snapshot: str
@@ -75,20 +71,20 @@ class Branch(Fifo):
     `snapshots` holds the completed snapshots that it initiated, with each branch's report.
     """
 
-    OPENING = 100
+    OPENING = 100  # the money of each branch at the start
     PAUSE = (0.0, 0.05)  # seconds between two transfers
 
     def start(self):
         super().start()
         self.money = self.OPENING
-        self.recorded = {}  # snapshot -> the money that I had
-        self.channels = {}  # snapshot -> sender -> the amounts that were under way to me
+        self.recorded = {}  # snapshot -> this branch's money when it recorded its state
+        self.channels = {}  # snapshot -> sender -> the amounts that were in flight to this branch
         self.snapshots = {}
-        self._open = {}  # snapshot -> the channels whose marker has not come
-        self._reports = {}
+        self._open = {}  # snapshot -> the senders whose marker has not arrived
+        self._reports = {}  # snapshot -> branch -> its report
         self.after(self.random.uniform(*self.PAUSE), self.trade)
 
-    # --- the bank
+    # --- The bank
 
     def trade(self):
         """A customer sends money to another branch."""
@@ -120,7 +116,7 @@ class Branch(Fifo):
                 amounts = recorded | {sender: [*recorded[sender], msg.amount]}
                 self.channels = self.channels | {snapshot: amounts}
 
-    # --- the snapshot (section 3)
+    # --- The snapshot (section 3)
 
     def begin(self, snapshot):
         """Initiate `snapshot`, named after this node.
@@ -131,8 +127,10 @@ class Branch(Fifo):
         self.record(f"{self.id} {snapshot}")
 
     def record(self, snapshot):
-        """Marker-Sending Rule for `snapshot`: "p sends one marker along c after p records its state
-        and before p sends further messages along c", for each channel c directed away from p.
+        """Record this branch's state for `snapshot`, and send markers.
+
+        This is the Marker-Sending Rule: for each channel c directed away from p, "p sends one
+        marker along c after p records its state and before p sends further messages along c".
         """
         self.recorded = self.recorded | {snapshot: self.money}
         self.channels = self.channels | {snapshot: {peer: [] for peer in self.peers}}
@@ -141,9 +139,12 @@ class Branch(Fifo):
             self.send(peer, Marker(number=self.number(peer), snapshot=snapshot))
 
     def receive_marker(self, msg, sender):
-        """Marker-Receiving Rule: "if q has not recorded its state", it does so now, and "records
-        the state c as the empty sequence"; else as "the sequence of messages received along c after
-        q's state was recorded and before q received the marker along c".
+        """Stop recording the channel on which a marker has arrived.
+
+        This is the Marker-Receiving Rule: "if q has not recorded its state", it does so now, and
+        "records the state c as the empty sequence". Otherwise the state of c is "the sequence of
+        messages received along c after q's state was recorded and before q received the marker
+        along c".
         """
         if msg.snapshot not in self.recorded:
             self.record(msg.snapshot)
@@ -175,7 +176,9 @@ class Branch(Fifo):
 
 
 def total(snapshot):
-    """All the money of a snapshot: in the branches, and in the channels between them."""
-    return sum(
-        report.money + sum(map(sum, report.channels.values())) for report in snapshot.values()
-    )
+    """Return all the money of a snapshot: in the branches, and in the channels between them."""
+    money = 0
+    for report in snapshot.values():
+        money += report.money
+        money += sum(sum(amounts) for amounts in report.channels.values())
+    return money

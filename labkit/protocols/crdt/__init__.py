@@ -1,20 +1,3 @@
-"""State-based conflict-free replicated data types (Shapiro and others 2011), and replicas that
-gossip them.
-"""
+"""A conflict-free replicated set, and replicas that gossip it (Shapiro and others 2011)."""
 
-from labkit.protocols.crdt.nodes import (
-    Add,
-    Assign,
-    CounterReplica,
-    Increment,
-    LWWMap,
-    MapReplica,
-    ORSet,
-    PNCounter,
-    Read,
-    Remove,
-    Replica,
-    SetReplica,
-    State,
-    Value,
-)
+from labkit.protocols.crdt.nodes import Add, ORSet, Read, Remove, SetReplica, State, Value

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labkit.view.director import HEADLINE, STEP, Caption, Narrator, Phrase, Step, labels_only, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labels_only, short
 
 
 class ReplicaNarrator(Narrator):
@@ -20,16 +20,16 @@ class ReplicaNarrator(Narrator):
         if self.change(step, "value") is None:
             return labels_only({})
         node = step.node
-        value = self.get(step.node, "value")
-        said = short(value, 40)
+        value = self.get(node, "value")
+        value_text = short(value, 40)
         if step.sender not in self.members:
-            why: Phrase = ("It does not wait for any other replica.",)
-            return [Caption(("{} applies an update, and now has {}.", node, said), why, [node])]
-        agree = all(self.get(other, "value") == value for other in self.members)
-        words = "{} merges the state of {}, and now has {}.", node, step.sender, said
-        why = ("All replicas now have this value.",) if agree else ()
+            words: Phrase = ("{} applies an update, and now has {}.", node, value_text)
+            return [Caption(words, ("It does not wait for any other replica.",), nodes=[node])]
+
+        words = ("{} merges the state of {}, and now has {}.", node, step.sender, value_text)
         labels = {step.flight.id: "state"}
-        weight = HEADLINE if agree else STEP
-        return [
-            Caption(words, why, [node, step.sender], weight, labels=labels, since=step.flight.time)
-        ]
+        caption = Caption(words, nodes=[node, step.sender], labels=labels, since=step.flight.time)
+        if all(self.get(other, "value") == value for other in self.members):
+            caption.why = ("All replicas now have this value.",)
+            caption.weight = HEADLINE
+        return [caption]

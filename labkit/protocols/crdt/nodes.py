@@ -1,4 +1,4 @@
-"""State-based CRDTs: a counter, a map of last-writer-wins registers, and an observed-remove set.
+"""A state-based CRDT: the observed-remove set.
 
 Marc Shapiro, Nuno Preguiça, Carlos Baquero and Marek Zawirski, "A comprehensive study of Convergent
 and Commutative Replicated Data Types", INRIA Research Report 7506, 2011. An update only moves a
@@ -12,65 +12,19 @@ tombstones are never discarded.
 
 from __future__ import annotations
 
-import math
 from typing import Any
 
 from labkit import Message, Node, on
 
 
-class PNCounter(Message):
-    """A counter (section 3.1.3). up, down: the totals that each replica has added and subtracted."""
-
-    up: dict[str, int] = {}
-    down: dict[str, int] = {}
-
-    def value(self) -> int:
-        """The sum of all increments."""
-        return sum(self.up.values()) - sum(self.down.values())
-
-    def increment(self, replica: str, amount: int) -> PNCounter:
-        """The counter after `replica` has added `amount`, which may be negative."""
-        if amount < 0:
-            return PNCounter(self.up, self.down | {replica: self.down.get(replica, 0) - amount})
-        return PNCounter(self.up | {replica: self.up.get(replica, 0) + amount}, self.down)
-
-    def merge(self, other: PNCounter) -> PNCounter:
-        """The join with `other`: the larger total of each replica."""
-        return PNCounter(_maxima(self.up, other.up), _maxima(self.down, other.down))
-
-
-class LWWMap(Message):
-    """A last-writer-wins register (section 3.2.1) for each key.
-
-    entries: key to timestamp, writer and value.
-    """
-
-    entries: dict[str, tuple[float, str, Any]] = {}
-
-    def value(self) -> dict[str, Any]:
-        """The latest value of each key."""
-        return {key: value for key, (_, _, value) in sorted(self.entries.items())}
-
-    def assign(self, replica: str, now: float, key: str, value: Any) -> LWWMap:
-        """The map after `replica` writes `value` to `key` at its local time `now`, in seconds.
-
-        Timestamps must be consistent with causality, so the write supersedes the one that it has
-        seen even if the local clock is behind.
-        """
-        if key in self.entries:
-            now = max(now, math.nextafter(self.entries[key][0], math.inf))
-        return LWWMap(self.entries | {key: (now, replica, value)})
-
-    def merge(self, other: LWWMap) -> LWWMap:
-        """The later write of each key; the writer's id breaks a tie. The other write is lost."""
-        return LWWMap(_maxima(self.entries, other.entries))
-
-
 class ORSet(Message):
     """An observed-remove set (section 3.3.5), in which an add wins over a concurrent remove.
 
-    The report specifies it by operations; this state-based form keeps tombstones. added: unique tag
-    to element. removed: tags, sorted.
+    The report specifies it by operations; this state-based form keeps tombstones.
+
+    Attributes:
+        added: The element of each add, by the add's unique tag.
+        removed: The tombstones: the tags of the adds that were removed, sorted.
     """
 
     added: dict[str, int | str] = {}
@@ -98,23 +52,6 @@ class ORSet(Message):
         return ORSet(self.added | other.added, sorted({*self.removed, *other.removed}))
 
 
-def _maxima(ours: dict[str, Any], theirs: dict[str, Any]) -> dict[str, Any]:
-    return ours | {key: max(value, ours.get(key, value)) for key, value in theirs.items()}
-
-
-class Increment(Message):
-    """A request to a `CounterReplica`. The amount may be negative."""
-
-    amount: int = 1
-
-
-class Assign(Message):
-    """A request to a `MapReplica`. The value is JSON data."""
-
-    key: str
-    value: Any
-
-
 class Add(Message):
     """A request to a `SetReplica`."""
 
@@ -138,33 +75,32 @@ class Value(Message):
 
 
 class State(Message):
-    """A replica's payload. pull: whether the receiver should send back what the sender lacks."""
+    """A replica's payload. If `pull` is set, the receiver sends back what the sender lacks."""
 
-    payload: PNCounter | LWWMap | ORSet
+    payload: ORSet
     pull: bool = False
 
 
-class Replica(Node):
-    """Answers every request at once from its own payload, and exchanges that with a random peer in
-    each round (push-pull anti-entropy).
+class SetReplica(Node):
+    """A replica of an `ORSet`.
 
-    A subclass sets `EMPTY`, and handles its updates with `keep`.
+    It answers every request at once from its own payload, and exchanges that payload with a random
+    peer in each round (push-pull anti-entropy).
     """
 
-    EMPTY: Any = PNCounter()
     ROUND = 0.1  # seconds
     drawn = {"label": "value"}
 
     def start(self) -> None:
-        self.payload = self.disk.get("payload", self.EMPTY)
+        self.payload = self.disk.get("payload", ORSet())
         self.value = self.payload.value()
         if self.peers:
             self.every(self.ROUND, self.gossip)
 
-    def keep(self, payload: Any) -> Value:
+    def keep(self, payload: ORSet) -> Value:
         """Adopt a payload.
 
-        It is durable before anybody learns of it, so a restart never reuses a tag or a count.
+        It is durable before anybody learns of it, so a restart never reuses a tag.
         """
         if payload != self.payload:
             self.payload = self.disk["payload"] = payload
@@ -177,9 +113,7 @@ class Replica(Node):
 
     @on(State)
     def merge(self, msg: State, sender: str) -> None:
-        """Merge a peer's payload, and send back the result if the peer asked for it and lacks
-        something.
-        """
+        """Merge a peer's payload, and send back the result if it asked and lacks something."""
         self.keep(self.payload.merge(msg.payload))
         if msg.pull and self.payload != msg.payload:
             self.send(sender, State(self.payload))
@@ -188,32 +122,6 @@ class Replica(Node):
     def read(self, msg: Read, sender: str) -> Value:
         """Answer from the local replica, without coordination."""
         return Value(self.value)
-
-
-class CounterReplica(Replica):
-    """A replica of a `PNCounter`."""
-
-    @on(Increment)
-    def increment(self, msg: Increment, sender: str) -> Value:
-        """Add to this replica's share of the counter."""
-        return self.keep(self.payload.increment(self.id, msg.amount))
-
-
-class MapReplica(Replica):
-    """A replica of an `LWWMap`."""
-
-    EMPTY = LWWMap()
-
-    @on(Assign)
-    def assign(self, msg: Assign, sender: str) -> Value:
-        """Write a key, timestamped by the local clock."""
-        return self.keep(self.payload.assign(self.id, self.now, msg.key, msg.value))
-
-
-class SetReplica(Replica):
-    """A replica of an `ORSet`."""
-
-    EMPTY = ORSet()
 
     @on(Add)
     def add(self, msg: Add, sender: str) -> Value:

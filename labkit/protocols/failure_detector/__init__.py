@@ -1,3 +1,3 @@
 """Failure detectors based on heartbeats and timeouts (Chandra and Toueg 1996)."""
 
-from labkit.protocols.failure_detector.nodes import Alive, EventuallyPerfect, FixedTimeout
+from labkit.protocols.failure_detector.nodes import Alive, FixedTimeout

@@ -7,6 +7,9 @@ from typing import Any
 
 from labkit.view.director import Caption, Narrator, Phrase, Step, duration, labels_only
 
+# One step can add many suspects at once. More captions than this would stall the animation.
+_MAX_SUSPICIONS_PER_STEP = 2
+
 
 class FailureDetectorNarrator(Narrator):
     """Nodes that keep a set of suspects."""
@@ -17,9 +20,8 @@ class FailureDetectorNarrator(Narrator):
     minor = ("timeouts", "states", "incarnation")
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"alive": "heartbeats", "heartbeat": "heartbeats", "ack": ""}.get(
-            message["$"].lower()
-        )
+        names = {"alive": "heartbeats", "heartbeat": "heartbeats", "ack": ""}
+        return names.get(message["$"].lower())
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="suspects")
@@ -30,37 +32,39 @@ class FailureDetectorNarrator(Narrator):
         change = self.change(step, "suspects")
         if change is None:
             return labels_only({}) if step.changed else None
-        old, now = (set(map(str, value or ())) for value in change)
-        if gained := sorted(now - old):
-            return [self.suspect(step, other) for other in gained[:2]]
-        lost = sorted(old - now)
-        why: Phrase = (
-            ("It has heard from {}.", lost)
-            if step.flight is not None and step.flight.sender in lost
-            else ()
-        )
-        return [Caption(("{} trusts {} again.", step.node, lost), why, [step.node, *lost])]
+        before = set(map(str, change[0] or ()))
+        after = set(map(str, change[1] or ()))
+        if new_suspects := sorted(after - before):
+            shown = new_suspects[:_MAX_SUSPICIONS_PER_STEP]
+            return [self._suspicion(step, suspect) for suspect in shown]
 
-    def suspect(self, step: Step, other: str) -> Caption:
-        """A new suspicion.
+        trusted = sorted(before - after)
+        why: Phrase = ()
+        if step.sender in trusted:
+            why = ("It has heard from {}.", trusted)
+        return [
+            Caption(("{} trusts {} again.", step.node, trusted), why, nodes=[step.node, *trusted])
+        ]
+
+    def _suspicion(self, step: Step, suspect: str) -> Caption:
+        """Caption a new suspicion.
 
         Unlike the detector, the caption can say whether the suspect is in fact running.
         """
         node = step.node
-        heard = self.run.heard.get((step.node, other))
-        told = step.flight is not None and step.flight.sender
-        others = [one for one in self.run.state if other in (self.get(one, "suspects") or ())]
-        chapter = "{} is suspected", other
-        if told:
-            words: Phrase = "{} of {} nodes suspect {}.", len(others), len(self.run.nodes), other
-            why: Phrase = ("{} learned this from {}.", node, told)
-            return Caption(words, why, [node, other], chapter=chapter)
-        if other in self.run.state:
-            why = ("But {} has not crashed: it is only slow or unreachable.", other)
-        elif heard is not None:
-            why = ("It hasn't heard from {} for {}.", other, duration(step.time - heard))
+        chapter = ("{} is suspected", suspect)
+        if step.sender:  # the suspicion came in a message, not from a timeout
+            count = sum(suspect in (self.get(other, "suspects") or ()) for other in self.run.state)
+            words: Phrase = ("{} of {} nodes suspect {}.", count, len(self.run.nodes), suspect)
+            why: Phrase = ("{} learned this from {}.", node, step.sender)
+            return Caption(words, why, nodes=[node, suspect], chapter=chapter)
+
+        last_heard = self.run.heard.get((node, suspect))
+        if suspect in self.run.state:
+            why = ("But {} has not crashed: it is only slow or unreachable.", suspect)
+        elif last_heard is not None:
+            why = ("It hasn't heard from {} for {}.", suspect, duration(step.time - last_heard))
         else:
-            why = ("It has never heard from {}.", other)
-        return Caption(
-            ("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter
-        )
+            why = ("It has never heard from {}.", suspect)
+        words = ("{} suspects that {} has crashed.", node, suspect)
+        return Caption(words, why, nodes=[node, suspect], chapter=chapter)

@@ -7,26 +7,34 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Any
 
 from labkit.check import Fields, Finding, Past, Rule, Step
 from labkit.engine.trace import Trace
 
-# a diagnosis and a hint for a node that is wrong about another
+# `explain(past, node, other)` returns a diagnosis and a hint when `node` is wrong about `other`.
 Explain = Callable[[Past, str, str], tuple[str, str]]
+# `mistake(past, node, other)` says how the node is wrong about the other one, or returns None.
+Mistake = Callable[[Past, str, str], str | None]
 
 
 def suspects(state: Fields) -> list[str]:
-    """The ids in the attribute `suspects` of a node's `state`; empty if it is not a collection."""
-    return sorted(map(str, state["suspects"])) if isinstance(state["suspects"], list) else []
+    """Return the sorted ids in a node's attribute `suspects`, or none if it is not a collection."""
+    if not isinstance(state["suspects"], list):
+        return []
+    return sorted(map(str, state["suspects"]))
 
 
 @dataclass
 class Suspicion:
-    """`node` suspected `other` from `since` `until` it changed its mind or crashed, or the run
-    ended (virtual seconds).
+    """A period in which one node suspected another. Times are in virtual seconds.
 
-    crashed: when the other had crashed, if it was down at `since`; None if the suspicion was a
-    mistake.
+    Attributes:
+        node: The node that suspected.
+        other: The suspect.
+        since: When the suspicion began.
+        until: When the node changed its mind or crashed, or else when the run ended.
+        crashed: When the suspect had crashed, or None if it was running at `since`.
     """
 
     node: str
@@ -37,49 +45,85 @@ class Suspicion:
 
 
 def suspicions(trace: Trace) -> list[Suspicion]:
-    """All suspicions in `trace`, in the order in which they began."""
+    """Return all suspicions in a trace, in the order in which they began."""
     past = Past.of(trace)
-    found: list[Suspicion] = []
-    current: dict[tuple[str, str], Suspicion] = {}
-    down: dict[str, float] = {}
-    steps = [step for step in past.steps() if step.cause == "boot" or "suspects" in step.changed]
-    crashes = [event for event in past.faults if event.kind == "crash"]
-    for item in sorted([*steps, *crashes], key=lambda item: item.seq):  # type: ignore[attr-defined]
-        node, time, others = str(item.node), item.time, list[str]()  # type: ignore[attr-defined]
-        if isinstance(item, Step):
-            others = suspects(item.after)
-            down.pop(node, None)
+    changes: list[Any] = [
+        step for step in past.steps() if step.cause == "boot" or "suspects" in step.changed
+    ]
+    changes += [event for event in past.faults if event.kind == "crash"]
+
+    history: list[Suspicion] = []
+    ongoing: dict[tuple[str, str], Suspicion] = {}
+    down_since: dict[str, float] = {}
+    for change in sorted(changes, key=lambda change: change.seq):
+        node = str(change.node)
+        if isinstance(change, Step):
+            suspected = suspects(change.after)
+            down_since.pop(node, None)
         else:
-            down[node] = time
-        for pair in [pair for pair in current if pair[0] == node and pair[1] not in others]:
-            current.pop(pair).until = time
-        for other in others:
-            if (node, other) not in current:
-                current[node, other] = Suspicion(node, other, time, trace.now, down.get(other))
-                found.append(current[node, other])
-    return found
+            suspected = []  # a crash ends all of the node's suspicions
+            down_since[node] = change.time
+
+        for observer, other in list(ongoing):
+            if observer == node and other not in suspected:
+                ongoing.pop((node, other)).until = change.time
+        for other in suspected:
+            if (node, other) not in ongoing:
+                suspicion = Suspicion(
+                    node, other, since=change.time, until=trace.now, crashed=down_since.get(other)
+                )
+                ongoing[node, other] = suspicion
+                history.append(suspicion)
+    return history
 
 
-def _eventually(rule: Rule, within: float, up: bool, explain: Explain | None) -> Rule:
-    """Require that, after `within` seconds of a stable period, no node is wrong about those that
-    are `up` (or down).
+def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
+    """Return the rule of strong completeness: every running node suspects all crashed nodes.
+
+    Args:
+        within: How long a stable period may last before that holds, in virtual seconds.
+        explain: `explain(past, node, other)` returns a diagnosis and a hint.
     """
+    statement = (
+        f"From {within:g} s after the last fault, every running node suspects every crashed node."
+    )
+    return _eventually(Rule("Completeness", statement, "liveness"), within, _missed_crash, explain)
+
+
+def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Rule:
+    """Return the rule of eventual strong accuracy: no node suspects one that it can reach.
+
+    Args:
+        within: How long a stable period may last before that holds, in virtual seconds.
+        explain: `explain(past, node, other)` returns a diagnosis and a hint.
+    """
+    statement = f"From {within:g} s after the last fault, no running node is suspected."
+    rule = Rule("Eventual accuracy", statement, "liveness")
+    return _eventually(rule, within, _false_suspicion, explain)
+
+
+def _missed_crash(past: Past, node: str, other: str) -> str | None:
+    if other not in past.up and other not in suspects(past.state[node]):
+        return f"does not suspect {other}, which is down"
+    return None
+
+
+def _false_suspicion(past: Past, node: str, other: str) -> str | None:
+    if other in suspects(past.state[node]) and past.connected(node, other):
+        return f"suspects {other}, which is up"
+    return None
+
+
+def _eventually(rule: Rule, within: float, mistake: Mistake, explain: Explain | None) -> Rule:
+    """Make `rule` forbid a mistake once a stable period has lasted `within` seconds."""
 
     @rule.on_stable(within)
     def _wrong(past: Past) -> Finding | None:
         for node in past.up:
-            suspected = suspects(past.state[node])
             for other in past.nodes:
-                if (past.connected(node, other) if up else other not in past.up) and (
-                    other in suspected
-                ) == up:
-                    what = (
-                        f"suspects {other}, which is up"
-                        if up
-                        else f"does not suspect {other}, which is down"
-                    )
+                if description := mistake(past, node, other):
                     diagnosis, hint = explain(past, node, other) if explain else ("", "")
-                    text = f"{node} {what}, {past.stable_for:.1f} s after the last fault"
+                    text = f"{node} {description}, {past.stable_for:.1f} s after the last fault"
                     return Finding(text, [node, other], hint, diagnosis)
         return None
 
@@ -88,36 +132,3 @@ def _eventually(rule: Rule, within: float, up: bool, explain: Explain | None) ->
         return _wrong(past) if past.stable_for > within else None
 
     return rule
-
-
-def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
-    """Strong completeness: after `within` seconds of a stable period, every running node suspects
-    all that are down.
-
-    explain: `explain(past, node, other)` gives a diagnosis and a hint.
-    """
-    statement = (
-        f"From {within:g} s after the last fault, every running node suspects every crashed node."
-    )
-    return _eventually(Rule("Completeness", statement, "liveness"), within, False, explain)
-
-
-def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Rule:
-    """Eventual strong accuracy: after `within` seconds of a stable period, no node suspects one
-    that it can reach.
-
-    explain: as for `completeness`.
-    """
-    statement = f"From {within:g} s after the last fault, no running node is suspected."
-    return _eventually(Rule("Eventual accuracy", statement, "liveness"), within, True, explain)
-
-
-strong_accuracy = Rule("Strong accuracy", "No node is suspected before it crashes.")
-
-
-@strong_accuracy.on_change("suspects")
-def _mistake(past: Past, step: Step) -> Finding | None:
-    for other in suspects(step.after):
-        if other in past.nodes and other not in past.crashed:
-            return Finding(f"{step.node} suspects {other}, which is up", [step.node, other])
-    return None

@@ -1,10 +1,12 @@
-"""Failure detectors of heartbeats and timeouts, each process watching all others.
+"""A failure detector with heartbeats and timeouts, in which each process watches all others.
 
 Tushar Deepak Chandra and Sam Toueg, "Unreliable Failure Detectors for Reliable Distributed
-Systems", Journal of the ACM 43(2), 1996: Figure 10, in section 9.1. There a process looks from time
-to time whether it has heard from each of the others; here a timer for each does, so that a timeout
-ends when it ends. With `INCREMENT` at zero it is the detector that most programs have, with a fixed
-timeout; it is eventually perfect only where messages keep within that.
+Systems", Journal of the ACM 43(2), 1996: Figure 10, in section 9.1. There, a process checks
+periodically whether it has heard from each peer. Here each peer has a timer, so a timeout is exact.
+
+With `INCREMENT` at zero the timeout is fixed, as in most real programs, and the detector is
+accurate only while message delays stay below it. With a positive `INCREMENT`, each false suspicion
+lengthens the timeout, and the detector is eventually perfect if delays are eventually bounded.
 """
 
 from labkit import Message, Node, on
@@ -15,17 +17,15 @@ class Alive(Message):
 
 
 class FixedTimeout(Node):
-    """Suspects a peer after `TIMEOUT` seconds of silence, and trusts it again when a heartbeat
-    arrives.
-    """
+    """Suspects a peer after `TIMEOUT` seconds of silence, and trusts it again after a heartbeat."""
 
     INTERVAL = 0.1  # seconds between two heartbeats
-    TIMEOUT = 0.25  # seconds: at first, the timeout for each of the others
-    INCREMENT = 0.0  # seconds by which a timeout grows when it proved too short
+    TIMEOUT = 0.25  # the initial timeout for each peer, in seconds: one lost heartbeat is tolerated
+    INCREMENT = 0.0  # seconds by which a timeout grows when it has proved too short
 
     def start(self):
-        self.suspects = set()  # output_p
-        self.timeouts = dict.fromkeys(self.peers, self.TIMEOUT)  # delta_p(q)
+        self.suspects = set()  # the paper's output_p
+        self.timeouts = dict.fromkeys(self.peers, self.TIMEOUT)  # the paper's delta_p(q)
         self._timers = {q: self.after(self.TIMEOUT, self.time_out, q) for q in self.peers}
         self.say_alive()
         self.every(self.INTERVAL, self.say_alive)
@@ -47,18 +47,8 @@ class FixedTimeout(Node):
         self._timers[q].reset(self.timeouts[q])
 
     def repent(self, q):
-        """ "p repents on q, and increases its time-out period"."""
+        """Withdraw a false suspicion: "p repents on q, and increases its time-out period"."""
         self.suspects = self.suspects - {q}
         self.note(f"trusts {q} again")
         if self.INCREMENT:
             self.timeouts = self.timeouts | {q: self.timeouts[q] + self.INCREMENT}
-
-
-class EventuallyPerfect(FixedTimeout):
-    """Figure 10: each false suspicion of a peer lengthens the timeout for that peer.
-
-    If message delays are eventually bounded, false suspicions eventually stop: the detector is
-    eventually perfect.
-    """
-
-    INCREMENT = 0.1

@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, short
-
-PIPELINING = "Pipelining: each node sends the data only once."
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, SendRecord, Step, short
 
 
 class ChunkServerNarrator(Narrator):
@@ -20,86 +18,77 @@ class ChunkServerNarrator(Narrator):
     minor = ("versions",)
 
     def carried(self, node: str) -> dict[str, Any] | None:
-        cells = self.shows(node, "cells", of="chunks")
-        # their numbers alone, so that there is room for many
-        return cells and cells | {"keys": True}
+        drawing = self.shows(node, "cells", of="chunks")
+        if drawing:
+            drawing["keys"] = True  # only the chunks' handles, so that there is room for many
+        return drawing
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Push", "Write", "Apply", "Clone", "Data", "Garbage")
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         flight = step.flight
-        node = step.node
-        if flight is None or flight.name not in (
-            "Push",
-            "Write",
-            "Apply",
-            "Data",
-            "Garbage",
-            "Advance",
-        ):
+        if flight is None:
             return None
         if flight.name == "Push":
-            return self.passed_on(step)
-        if (change := self.change(step, "chunks")) is None:
-            return ()
-        before = set(change[0] or ())
-        now = set(change[1])
-        new, gone = (
-            sorted(handles, key=lambda one: (len(one), one))
-            for handles in (now - before, before - now)
-        )
-        if flight.name == "Write":
-            return self.written(step, flight.message["handle"])
-        if flight.name == "Apply":
-            return [
-                Caption(
-                    ("{} applies the same write to chunk {}.", node, flight.message["handle"]),
-                    (),
-                    [node],
-                )
-            ]
-        if flight.name == "Garbage" and gone:
-            why: Phrase = ("The replica is stale or no longer needed.",)
-            return [Caption(("{} deletes chunk {}.", node, gone[0]), why, [node])]
-        if not new:
-            return ()
-        if flight.name == "Advance":
-            return [Caption(("{} creates chunk {}.", node, new[0]), (), [node])]
-        words = ("{} has copied chunk {} from {}.", node, new[0], flight.sender)
-        why = ("The chunk had too few replicas.",)
-        chapter = ("{} has a replica of chunk {}", node, new[0])
-        return [Caption(words, why, [node, flight.sender], HEADLINE, chapter=chapter)]
+            return self._pipelining(step)
+        if flight.name not in ("Write", "Apply", "Data", "Garbage", "Advance"):
+            return None
 
-    def passed_on(self, step: Step) -> Iterable[Caption]:
-        pushed = [flight for flight in step.sent if flight.name == "Push"]
-        if not pushed:
+        change = self.change(step, "chunks")
+        if change is None:
             return ()
-        node = step.node
-        other = pushed[0].receiver
-        words = ("{} buffers the data and forwards it to {}.", node, other)
-        why = (PIPELINING,)
+        if flight.name == "Write":
+            return self._primary_write(step, flight.message["handle"])
+        if flight.name == "Apply":
+            words = ("{} applies the same write to chunk {}.", step.node, flight.message["handle"])
+            return [Caption(words, nodes=[step.node])]
+        return self._replicas_changed(step.node, flight, set(change[0] or ()), set(change[1]))
+
+    def _replicas_changed(
+        self, node: str, cause: SendRecord, before: set[str], after: set[str]
+    ) -> Iterable[Caption]:
+        """Caption a server that deletes, creates or copies a chunk."""
+        if cause.name == "Garbage" and before - after:
+            words: Phrase = ("{} deletes chunk {}.", node, _lowest_handle(before - after))
+            return [Caption(words, ("The replica is stale or no longer needed.",), nodes=[node])]
+        if not after - before:
+            return ()
+
+        handle = _lowest_handle(after - before)
+        if cause.name == "Advance":
+            return [Caption(("{} creates chunk {}.", node, handle), nodes=[node])]
+        words = ("{} has copied chunk {} from {}.", node, handle, cause.sender)
+        why = ("The chunk had too few replicas.",)
+        chapter = ("{} has a replica of chunk {}", node, handle)
+        return [Caption(words, why, nodes=[node, cause.sender], weight=HEADLINE, chapter=chapter)]
+
+    def _pipelining(self, step: Step) -> Iterable[Caption]:
+        pushes = [flight for flight in step.sent if flight.name == "Push"]
+        if not pushes:
+            return ()
+        push = pushes[0]
+        words = ("{} buffers the data and forwards it to {}.", step.node, push.receiver)
+        why = ("Pipelining: each node sends the data only once.",)
+        labels = {push.id: short(push.message["data"], 12)}
+        return [Caption(words, why, nodes=[step.node, push.receiver], labels=labels)]
+
+    def _primary_write(self, step: Step, handle: int) -> Iterable[Caption]:
+        primary = step.node
+        secondaries = sorted({flight.receiver for flight in step.sent if flight.name == "Apply"})
+        if not secondaries:
+            return ()
+        words = ("{} writes to chunk {} and tells {} to do the same.", primary, handle, secondaries)
+        why = ("As the chunk's primary, it decides the order of writes.",)
+        chapter = ("{} writes to chunk {}", primary, handle)
         return [
-            Caption(
-                words,
-                why,
-                [node, other],
-                labels={pushed[0].id: short(pushed[0].message["data"], 12)},
-            )
+            Caption(words, why, nodes=[primary, *secondaries], weight=HEADLINE, chapter=chapter)
         ]
 
-    def written(self, step: Step, handle: int) -> Iterable[Caption]:
-        others = sorted({flight.receiver for flight in step.sent if flight.name == "Apply"})
-        if not others:
-            return ()
-        words = ("{} writes to chunk {} and tells {} to do the same.", step.node, handle, others)
-        why = ("As the chunk's primary, it decides the order of writes.",)
-        chapter = (
-            "{} writes to chunk {}",
-            step.node,
-            handle,
-        )
-        return [Caption(words, why, [step.node, *others], HEADLINE, chapter=chapter)]
+
+def _lowest_handle(handles: set[str]) -> str:
+    """Return the lowest of some chunk handles, which a trace holds as strings of digits."""
+    return min(handles, key=lambda handle: (len(handle), handle))
 
 
 class MasterNarrator(Narrator):
@@ -116,36 +105,43 @@ class MasterNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "start":
             return None
-        before, now = self.change(step, "replicas") or ({}, {})
-        for handle, servers in (before or {}).items():
-            for server in servers:
-                if step.flight is None and server not in now.get(handle, [server]):
-                    chunks = [other for other, had in before.items() if server in had]
-                    words = ("{} declares {} dead.", step.node, server)
-                    why: Phrase = ("It held a replica of chunk {}.", chunks[0])
-                    if len(chunks) > 1:
-                        why = ("It held replicas of {} chunks.", len(chunks))
-                    return [
-                        Caption(
-                            words,
-                            why,
-                            [step.node, server],
-                            HEADLINE,
-                            chapter=("{} is declared dead", server),
-                        )
-                    ]
-        old, new = self.change(step, "files") or ({}, {})
-        for name in new:
-            if name not in (old or {}):
-                return [
-                    Caption(("{} creates the file {}.", step.node, short(name)), (), [step.node])
-                ]
-            if len(new[name]) > len(old[name]):
-                return [
-                    Caption(
-                        ("{} gets a new chunk, {}.", short(name), new[name][-1]), (), [step.node]
-                    )
-                ]
+        caption = self._dead_server(step) or self._file_changed(step)
+        return [caption] if caption else None
+
+    def _dead_server(self, step: Step) -> Caption | None:
+        """Caption a master that drops a server's replica without a message having caused it."""
+        before, after = self.change(step, "replicas") or ({}, {})
+        if step.flight is not None or not before:
+            return None
+        dropped = [
+            server
+            for handle, servers in before.items()
+            for server in servers
+            if handle in after and server not in after[handle]
+        ]
+        if not dropped:
+            return None
+
+        server = dropped[0]
+        handles = [handle for handle, servers in before.items() if server in servers]
+        if len(handles) > 1:
+            why: Phrase = ("It held replicas of {} chunks.", len(handles))
+        else:
+            why = ("It held a replica of chunk {}.", handles[0])
+        words = ("{} declares {} dead.", step.node, server)
+        chapter = ("{} is declared dead", server)
+        return Caption(words, why, nodes=[step.node, server], weight=HEADLINE, chapter=chapter)
+
+    def _file_changed(self, step: Step) -> Caption | None:
+        before, after = self.change(step, "files") or ({}, {})
+        for name, handles in after.items():
+            if name not in (before or {}):
+                return Caption(
+                    ("{} creates the file {}.", step.node, short(name)), nodes=[step.node]
+                )
+            if len(handles) > len(before[name]):
+                words = ("{} gets a new chunk, {}.", short(name), handles[-1])
+                return Caption(words, nodes=[step.node])
         return None
 
 
@@ -157,28 +153,23 @@ class MapReduceNarrator(Narrator):
     types = {"mapped": list[int | str] | dict}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        before, now = (value or {} for value in self.change(step, "mapped") or ({}, {}))
         if step.kind == "start" or step.flight is None:
             return None
         node = step.node
-        new = [chunk for chunk in now if chunk not in before]
-        if step.flight.name == "Map" and new:
-            return [
-                Caption(
-                    ("{} runs the map task for chunk {}.", node, new[0]),
-                    ("The chunk is stored locally, so no input crosses the network.",),
-                    [node],
-                )
-            ]
-        gone = [chunk for chunk in before if chunk not in now]
-        if gone and now and isinstance(before, Mapping):
-            words: Phrase = ("{} reschedules {} map task(s).", node, len(gone))
-            return [
-                Caption(
-                    words, ("Their output was lost with {}.", before[gone[0]]), [node], HEADLINE
-                )
-            ]
+        before, after = (mapped or {} for mapped in self.change(step, "mapped") or ({}, {}))
+
+        newly_mapped = [chunk for chunk in after if chunk not in before]
+        if step.flight.name == "Map" and newly_mapped:
+            words: Phrase = ("{} runs the map task for chunk {}.", node, newly_mapped[0])
+            why: Phrase = ("The chunk is stored locally, so no input crosses the network.",)
+            return [Caption(words, why, nodes=[node])]
+
+        lost = [chunk for chunk in before if chunk not in after]
+        if lost and after and isinstance(before, Mapping):
+            words = ("{} reschedules {} map task(s).", node, len(lost))
+            why = ("Their output was lost with {}.", before[lost[0]])
+            return [Caption(words, why, nodes=[node], weight=HEADLINE)]
+
         if step.flight.name == "Result":
-            words = ("{} finishes a reduce task.", step.flight.sender)
-            return [Caption(words, (), [node, step.flight.sender])]
+            return [Caption(("{} finishes a reduce task.", step.sender), nodes=[node, step.sender])]
         return () if "mapped" in step.changed else None

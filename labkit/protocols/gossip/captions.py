@@ -16,7 +16,8 @@ from labkit.view.director import (
     short,
 )
 
-_FIRST = 3  # who hears it is told one by one, until so many know
+# The first few nodes that hear a rumour get a caption each. After that there would be too many.
+_NAMED_LISTENERS = 3
 
 
 class GossipNarrator(Narrator):
@@ -27,78 +28,79 @@ class GossipNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._latest = ""  # the rumour that was heard last
-        self._said: dict[str, int] = {}  # of each rumour, how many knew it when that was told last
+        self._latest_rumour = ""
+        self._informed: dict[str, int] = {}  # rumour -> how many nodes knew it at the last count
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return super().knows(node, attributes) and not {"suspects", "states"} & attributes.keys()
+        is_failure_detector = bool({"suspects", "states"} & attributes.keys())
+        return super().knows(node, attributes) and not is_failure_detector
 
     def carried(self, node: str) -> dict[str, Any] | None:
-        shown = self.shows(node, "fill", of="rumour")
-        return shown and (shown | {"has": self._latest} if self._latest else shown)
-
-    def heard(self, value: Any) -> list[str]:
-        """What a node knows, each rumour by its name."""
-        if isinstance(value, Mapping):
-            return list(map(str, value))
-        return list(map(str, value)) if isinstance(value, list) else [str(value)] if value else []
+        drawing = self.shows(node, "fill", of="rumour")
+        if drawing and self._latest_rumour:
+            drawing["has"] = self._latest_rumour
+        return drawing
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "rumour")
         if change is None or step.kind in ("start", "crash"):
             return None
-        old, now = map(self.heard, change)
-        new = [rumour for rumour in now if rumour not in old]
-        if not new:
+        known_before = _rumours(change[0])
+        new_rumours = [rumour for rumour in _rumours(change[1]) if rumour not in known_before]
+        if not new_rumours:
             return None
-        self._latest = rumour = new[0]
-        knowing = [
-            node for node in self.run.state if rumour in self.heard(self.get(node, "rumour"))
-        ]
-        many = len(knowing)
-        size = len(self.run.nodes)
+        self._latest_rumour = new_rumours[0]
+        return self._spread(step, new_rumours[0])
+
+    def _spread(self, step: Step, rumour: str) -> Iterable[Caption]:
+        """Caption the milestones of a rumour: its first listeners, half of the nodes, and all."""
         node = step.node
-        said = short(rumour, 16)
-        labels = {} if step.flight is None else {step.flight.id: said}
-        chapter = "“{}” spreads", said
-        if many == 1:
+        size = len(self.run.nodes)
+        informed = sum(rumour in _rumours(self.get(other, "rumour")) for other in self.run.state)
+        text = short(rumour, 16)
+        labels = {} if step.flight is None else {step.flight.id: text}
+        chapter = ("“{}” spreads", text)
+        if informed == 1:
+            words: Phrase = ("{} is the first to hear “{}”.", node, text)
             why: Phrase = ("Every node that hears it passes it on.",)
+            return [Caption(words, why, nodes=[node], labels=labels, chapter=chapter)]
+
+        informed_before = self._informed.get(rumour, 1)
+        self._informed[rumour] = informed
+        if informed == size:
+            words = ("All {} nodes know “{}”.", size, text)
+            title = ("Every node knows “{}”", text)
             return [
                 Caption(
-                    ("{} is the first to hear “{}”.", node, said),
-                    why,
-                    [node],
+                    words,
+                    nodes=[node],
+                    weight=HEADLINE,
                     labels=labels,
                     chapter=chapter,
+                    title=title,
                 )
             ]
-        before = self._said.get(rumour, 1)
-        self._said[rumour] = many
-        if many == size:
-            title = "Every node knows “{}”", said
-            all_know = "All {} nodes know “{}”.", size, said
+        if informed_before < size / 2 <= informed:
+            words = ("Half of the nodes know “{}”.", text)
+            why = ("{} of {} nodes have heard it.", informed, size)
             return [
-                Caption(all_know, (), [node], HEADLINE, labels=labels, chapter=chapter, title=title)
+                Caption(words, why, nodes=[node], weight=HEADLINE, labels=labels, chapter=chapter)
             ]
-        if before < size / 2 <= many:
-            half = "Half of the nodes know “{}”.", said
+        if informed <= _NAMED_LISTENERS and step.flight is not None:
+            words = ("{} tells {}.", step.sender, node)
+            why = ("{} of {} nodes now know it.", informed, size)
+            nodes = [step.sender, node]
             return [
                 Caption(
-                    half,
-                    ("{} of {} nodes have heard it.", many, size),
-                    [node],
-                    HEADLINE,
-                    labels=labels,
-                    chapter=chapter,
+                    words, why, nodes=nodes, labels=labels, since=step.flight.time, chapter=chapter
                 )
             ]
-        if many <= _FIRST and step.flight is not None:
-            words = "{} tells {}.", step.flight.sender, node
-            why = "{} of {} nodes now know it.", many, size
-            both = [step.flight.sender, node]
-            return [
-                Caption(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)
-            ]
-        return labels_only(
-            labels, summary=("“{}” spreads: {} of {} nodes know it.", said, many, size)
-        )
+        summary = ("“{}” spreads: {} of {} nodes know it.", text, informed, size)
+        return labels_only(labels, summary=summary)
+
+
+def _rumours(attribute: Any) -> list[str]:
+    """Return the rumours in an attribute, which may be a collection or a single value."""
+    if isinstance(attribute, Mapping | list):
+        return list(map(str, attribute))
+    return [str(attribute)] if attribute else []

@@ -1,5 +1,4 @@
-"""Anti-entropy by push, pull and push-pull: in every round, each node contacts a few others, drawn
-at random.
+"""Anti-entropy by push or by pull: in every round, each node contacts a few random peers.
 
 Alan Demers, Dan Greene, Carl Hauser, Wes Irish, John Larson, Scott Shenker, Howard Sturgis, Dan
 Swinehart and Doug Terry, "Epidemic Algorithms for Replicated Database Maintenance", 6th ACM
@@ -8,8 +7,8 @@ round informs all n nodes in log2(n) + ln(n) + O(1) rounds. Once few nodes are l
 falls to p / e in a round of push, and to p * p in a round of pull.
 
 Assumptions: every node knows all others, and picks among them uniformly. Messages may be lost,
-duplicated and delayed. Limitations: a rumour is in memory alone, and gone if all who know it crash
-before they have told another.
+duplicated and delayed. Limitations: a rumour is kept in memory only, so it is lost if all nodes
+that know it crash before they have passed it on.
 """
 
 from labkit import Message, Node, on
@@ -55,25 +54,12 @@ class Pull(Gossip):
     """Pull: a node that asks others what they know."""
 
     def tell(self):
-        """Pull: contact `FANOUT` random peers."""
+        """Pull: ask `FANOUT` random peers for their rumours."""
         for peer in self.random.sample(self.peers, min(self.FANOUT, len(self.peers))):
-            self.contact(peer)
-
-    def contact(self, peer):
-        """Ask `peer` for its rumours."""
-        self.send(peer, Ask())
+            self.send(peer, Ask())
 
     @on(Ask)
     def reply(self, msg, sender):
         """Send all known rumours to the peer that asked."""
         if self.rumours:
             self.send(sender, Rumours(all=sorted(self.rumours)))
-
-
-class PushPull(Pull):
-    """Push-pull: a node that both tells and asks each peer that it contacts."""
-
-    def contact(self, peer):
-        """Ask `peer` for its rumours, and send it those known here."""
-        super().contact(peer)
-        self.reply(Ask(), peer)

@@ -1,6 +1,4 @@
-"""Captions for a lock with leases: who holds it, when a lease expires, and whom the storage
-rejects.
-"""
+"""Captions for a lock with leases: who holds it, when it expires, and whom the storage rejects."""
 
 from __future__ import annotations
 
@@ -28,8 +26,8 @@ class LeaseNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        # the highest token so far, and the highest before the latest one
-        self._before = self._highest = 0
+        self._highest_token = 0
+        self._highest_earlier_token = 0  # the highest before the latest grant
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return any(self.name(node, what, attributes) for what in ("holder", "holding"))
@@ -43,60 +41,68 @@ class LeaseNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok"):
             return None
-        serves = self.name(step.node, "holder", self.run.state.get(step.node, {}))
-        if serves and (token := self.change(step, "token")) and isinstance(token[1], int):
-            self._before, self._highest = self._highest, max(self._highest, token[1])
-        holder = self.change(step, "holder")
-        holding = self.change(step, "holding")
+        self._track_tokens(step)
         labels = {
-            flight.id: self.label(flight.message)
+            flight.id: self._label(flight.message)
             for flight in step.sent
             if flight.receiver in self.run.nodes
         }
-        if holder:
-            return [self.hand_over(step, *holder, labels)]
-        if holding and not holding[1] and step.kind == "timer":
-            why: Phrase = ("Another worker may now hold the lock, so it must stop writing.",)
-            return [Caption(("{}'s lease expires.", step.node), why, [step.node])]
-        return labels_only(labels) if labels or holding or self.change(step, "token") else None
+        if holder_change := self.change(step, "holder"):
+            old_holder, holder = holder_change
+            if holder:
+                return [self._grant(step, holder, labels)]
+            return [self._release(step, old_holder, labels)]
 
-    def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Caption:
-        if new:
-            words: Phrase = "{} acquires the lock.", new
-            chapter = "{} holds the lock", new
-            return Caption(
-                words, self.compare(step), [new, step.node], labels=labels, chapter=chapter
-            )
+        holding_change = self.change(step, "holding")
+        if holding_change and not holding_change[1] and step.kind == "timer":
+            why = ("Another worker may now hold the lock, so it must stop writing.",)
+            return [Caption(("{}'s lease expires.", step.node), why, nodes=[step.node])]
+        if labels or holding_change or self.change(step, "token"):
+            return labels_only(labels)
+        return None
+
+    def _track_tokens(self, step: Step) -> None:
+        is_lock_server = self.name(step.node, "holder", self.run.state.get(step.node, {}))
+        _, token = self.change(step, "token") or (None, None)
+        if is_lock_server and isinstance(token, int):
+            self._highest_earlier_token = self._highest_token
+            self._highest_token = max(self._highest_token, token)
+
+    def _grant(self, step: Step, holder: Any, labels: dict[int, str]) -> Caption:
+        words = ("{} acquires the lock.", holder)
+        why = self._compare_tokens(step)
+        chapter = ("{} holds the lock", holder)
+        return Caption(words, why, nodes=[holder, step.node], labels=labels, chapter=chapter)
+
+    def _release(self, step: Step, holder: Any, labels: dict[int, str]) -> Caption:
         why: Phrase = ()
-        if step.kind == "timer" and old != "unknown":
-            why = ("{}'s lease has expired. It may have crashed, or it may just be slow.", old)
-        elif step.flight is not None and step.flight.sender == old:
-            why = ("{} has released it.", old)
+        if step.kind == "timer" and holder != "unknown":
+            why = ("{}'s lease has expired. It may have crashed, or it may just be slow.", holder)
+        elif step.flight is not None and step.sender == holder:
+            why = ("{} has released it.", holder)
         elif step.flight is not None:
-            why = ("{} released it, but {} was the holder!", step.flight.sender, old)
-        return Caption(("The lock is free.",), why, [step.node], labels=labels)
+            why = ("{} released it, but {} was the holder!", step.sender, holder)
+        return Caption(("The lock is free.",), why, nodes=[step.node], labels=labels)
 
-    def compare(self, step: Step) -> Phrase:
-        """The new token, and those before it."""
-        token = (self.change(step, "token") or (None, None))[1]
+    def _compare_tokens(self, step: Step) -> Phrase:
+        """Say whether the token that this step grants is higher than all earlier ones."""
+        _, token = self.change(step, "token") or (None, None)
         if not isinstance(token, int):
             return ()
-        if token > self._before:
-            return "Its fencing token, {}, is higher than all earlier ones.", token
-        return "Its fencing token is {}, but token {} has already been issued!", token, self._before
+        earlier = self._highest_earlier_token
+        if token > earlier:
+            return ("Its fencing token, {}, is higher than all earlier ones.", token)
+        return ("Its fencing token is {}, but token {} has already been issued!", token, earlier)
 
-    def label(self, message: Mapping[str, Any]) -> str:
+    def _label(self, message: Mapping[str, Any]) -> str:
         name = message["$"].lower()
-        token = short(message.get("token"), 8)
-        return {
-            "acquire": "acquire",
-            "granted": f"granted: token {token}",
-            "release": "release",
-        }.get(name, name)
+        if name == "granted":
+            return f"granted: token {short(message.get('token'), 8)}"
+        return name
 
 
 class FencingNarrator(Narrator):
-    """The storage, which should reject a request whose token is older than one that it has seen."""
+    """The storage, which should reject a request with a stale fencing token."""
 
     names = {
         "accepted": ("accepted", "highest", "fence", "last_token"),
@@ -105,12 +111,12 @@ class FencingNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._seen = 0  # the highest token that has been here
+        self._highest_token = 0  # among all requests that have reached the storage
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return "lines" in attributes or all(
-            self.name(node, what, attributes) for what in self.names
-        )
+        if "lines" in attributes:
+            return True
+        return all(self.name(node, item, attributes) for item in self.names)
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="value")
@@ -121,32 +127,31 @@ class FencingNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.flight is None or step.kind == "start":
             return None
-        message = step.flight.message
-        sender = step.flight.sender
-        token = message.get("token")
+        token = step.message.get("token")
         if not isinstance(token, int):
             return labels_only({})
-        seen = self._seen
-        self._seen = max(self._seen, token)
-        old: Phrase = (
-            "Its fencing token, {}, is stale: the storage has already seen {}.",
-            token,
-            seen,
-        )
-        labels = {step.flight.id: f"{message['$'].lower()}, token {token}"}
-        both = [sender, step.node]
+        highest = self._highest_token
+        self._highest_token = max(highest, token)
+
+        worker = step.sender
+        storage = step.node
+        nodes = [worker, storage]
+        labels = {step.flight.id: f"{step.message['$'].lower()}, token {token}"}
+        is_stale = token < highest
+        if is_stale:
+            template = "Its fencing token, {}, is stale: the storage has already seen {}."
+            why: Phrase = (template, token, highest)
+        else:
+            why = ("Its fencing token, {}, is the highest that {} has seen.", token, storage)
+
         if self.change(step, "value"):
-            why: Phrase = (
-                ("Its fencing token, {}, is the highest that {} has seen.", token, step.node)
-                if token >= seen
-                else old
-            )
+            words = ("{} writes to {}.", worker, storage)
+            return [Caption(words, why, nodes=nodes, labels=labels, since=step.flight.time)]
+        if is_stale and not step.sent:
+            words = ("{} rejects {}'s request.", storage, worker)
             return [
                 Caption(
-                    ("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time
+                    words, why, nodes=nodes, weight=HEADLINE, labels=labels, since=step.flight.time
                 )
             ]
-        if token < seen and not step.sent:
-            words: Phrase = "{} rejects {}'s request.", step.node, sender
-            return [Caption(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
         return labels_only(labels)

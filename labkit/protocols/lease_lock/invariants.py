@@ -1,5 +1,4 @@
-"""Invariants of a lock with leases and fencing tokens: one holder at a time, and tokens that only
-grow.
+"""Invariants of a lock with leases and fencing tokens: one holder, and increasing tokens.
 
 Workers show whether they hold the lock (`holding`), and the storage shows the last token that it
 `accepted`. The lock server sends `Granted(request, token)`.
@@ -8,6 +7,7 @@ Workers show whether they hold the lock (`holding`), and the storage shows the l
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from labkit.check import Envelope, Finding, Past, Rule, Step
 
@@ -16,22 +16,23 @@ def one_holder(
     excused: Callable[[Past, str], bool] = lambda past, node: False,
     explain: Callable[[Past, str, str], tuple[str, str]] = lambda past, old, new: ("", ""),
 ) -> Rule:
-    """The rule that at most one running node holds the lock (Dijkstra 1965).
+    """Return the rule that at most one running node holds the lock (Dijkstra 1965).
 
-    excused: whether a node cannot know that its lease has expired, because it was paused, say.
-    explain: `explain(past, old, new)` gives a diagnosis and a hint.
+    Args:
+        excused: `excused(past, node)` says whether a node cannot know that its lease has expired,
+            for example because it was paused.
+        explain: `explain(past, old, new)` returns a diagnosis and a hint for two holders.
     """
     rule = Rule("Mutual exclusion", "At most one worker holds the lock at a time.")
 
     @rule.on_change("holding")
     def _two_holders(past: Past, step: Step) -> Finding | None:
+        if step.after["holding"] is not True:
+            return None
         new = step.node
-        for old in past.up if step.after["holding"] is True else ():
-            if (
-                old != new
-                and past.state[old]["holding"] is True
-                and not (excused(past, old) or excused(past, new))
-            ):
+        for old in past.up:
+            also_holds = old != new and past.state[old]["holding"] is True
+            if also_holds and not (excused(past, old) or excused(past, new)):
                 diagnosis, hint = explain(past, old, new)
                 return Finding(f"{old} and {new} both hold the lock", [old, new], hint, diagnosis)
         return None
@@ -59,6 +60,13 @@ def _stale_token(past: Past, step: Step) -> Finding | None:
     return None
 
 
+class _Grant(NamedTuple):
+    token: int
+    worker: str
+    request: Any
+    time: float
+
+
 tokens_are_unique = Rule(
     "Increasing tokens",
     "Each grant has a higher token than all earlier grants to other workers, even across a crash.",
@@ -67,31 +75,33 @@ tokens_are_unique = Rule(
 
 
 @tokens_are_unique.on_send("Granted")
-def _token_reused(past: Past, grant: Envelope) -> Finding | None:
-    server = grant.sender
-    worker = grant.receiver
-    token = grant["token"]
+def _token_reused(past: Past, message: Envelope) -> Finding | None:
+    server = message.sender
+    worker = message.receiver
+    token = message["token"]
     if type(token) is not int:
-        return Finding(
-            f"{server} grants the token {token!r}",
-            [server],
-            "A token must be an integer",
-            "not-an-integer",
-        )
-    rivals = [(given, to, time) for given, to, _, time in past.memory if given >= token]
-    if rivals and any(one[:3] == (token, worker, grant["request"]) for one in past.memory):
-        return None  # the same answer to the same request
-    past.memory.append((token, worker, grant["request"], past.now))
-    if not (rivals := [one for one in rivals if one[1] != worker]):
+        text = f"{server} grants the token {token!r}"
+        return Finding(text, [server], "A token must be an integer", "not-an-integer")
+
+    grants: list[_Grant] = past.memory
+    not_lower = [grant for grant in grants if grant.token >= token]
+    for grant in not_lower:
+        if (grant.token, grant.worker, grant.request) == (token, worker, message["request"]):
+            return None  # a retransmission of the same grant
+    grants.append(_Grant(token, worker, message["request"], past.now))
+
+    rivals = [grant for grant in not_lower if grant.worker != worker]
+    if not rivals:
         return None
-    given, other, time = max(rivals)
-    text = f"{server} grants {worker} token {token}, after it granted {other} token {given}"
-    if past.up.get(server, 0.0) > time or past.crashed.get(server, -1.0) >= time:
+    rival = max(rivals, key=lambda grant: (grant.token, grant.worker, grant.time))
+    nodes = [server, worker, rival.worker]
+    text = (
+        f"{server} grants {worker} token {token}, after it granted {rival.worker} "
+        f"token {rival.token}"
+    )
+    if past.up.get(server, 0.0) > rival.time or past.crashed.get(server, -1.0) >= rival.time:
         hint = f"{server} restarted in between. Is each token on disk before its grant is sent?"
-        return Finding(text, [server, worker, other], hint, "after-restart")
+        return Finding(text, nodes, hint, "after-restart")
     return Finding(
-        text,
-        [server, worker, other],
-        "Each grant must have a higher token than the previous one",
-        "reused",
+        text, nodes, "Each grant must have a higher token than the previous one", "reused"
     )

@@ -1,25 +1,28 @@
-"""A lock service with leases and fencing tokens, and workers who change a shared set under the
-lock.
+"""A lock service with leases and fencing tokens, and workers that update a set under the lock.
 
 Cary Gray and David Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for Distributed File
 Cache Consistency", SOSP 1989 (leases, and what clocks they need: section 5); Mike Burrows, "The
 Chubby Lock Service for Loosely-Coupled Distributed Systems", OSDI 2006, section 2.4 (sequencers,
 here called fencing tokens, as Martin Kleppmann does in "How to do distributed locking", 2016).
 
-A lease ends by itself, so a holder that crashed blocks nobody for long. But a holder that was
-paused may go on when its lease is over without knowing it. So each grant carries a token greater
-than all before, and the storage refuses whoever comes with a smaller one than it has seen.
+A lease expires by itself, so a holder that has crashed blocks nobody for long. But a holder that
+was paused may continue after its lease has expired, without knowing it. So each grant carries a
+higher token than all earlier ones, and the storage rejects tokens below the highest it has seen.
 
-Limitations: a lease must last for the three round trips that a worker needs, to get the lock, to
-read and to write. Where they take longer, nothing is ever written. And lock server and storage are
-single points of failure: while one of them is down, everybody waits, and what they know is lost
-with their disks.
+Limitations: a lease must outlast the three round trips that a worker needs to get the lock, read
+and write. Otherwise nothing is ever written. The lock server and the storage are single points of
+failure: while one of them is down, all workers wait, and its state is lost if its disk is.
 """
 
 from labkit import Message, Node, on
 
 LEASE = 0.3  # seconds, by the holder's clock
-MARGIN = 1.3  # the lock service waits so much longer: its clock may be fast, and the holder's slow
+# The lock server waits this many times the lease, because its clock may be fast and the holder's
+# clock slow.
+MARGIN = 1.3
+# Each boot of a worker numbers its requests from its own multiple of this, so that a late reply to
+# an earlier boot is never taken for a current one.
+REQUESTS_PER_BOOT = 1_000_000
 
 
 class Add(Message):
@@ -110,24 +113,22 @@ class LockServer(Node):
         """
         self.token = self.disk.get("token", 0)
         self.holder = "unknown" if self.token else None
-        self.requests = {}  # worker: its last request that was granted
+        self.requests = {}  # worker -> its last request that was granted
         self.lease_timer = self.after(LEASE * MARGIN, self.expire)
 
     @on(Acquire)
     def acquire(self, msg, sender):
         """Grant the lock if it is free.
 
-        Its holder may ask again: with the same request if the answer got lost, and then it gets the
-        same answer; with a new one if its lease is over.
+        The holder may ask again. It repeats its request if the grant was lost, and gets the same
+        grant. It sends a new request if its lease has expired.
         """
-        last = self.requests.get(sender, 0)
-        if (
-            self.holder not in (None, sender)
-            or msg.request < last
-            or (msg.request == last and self.holder is None)
-        ):
-            return None  # it is another's, or this is an old request that came late
-        if msg.request > last:
+        last_request = self.requests.get(sender, 0)
+        if self.holder not in (None, sender):
+            return None
+        if msg.request < last_request or (msg.request == last_request and self.holder is None):
+            return None  # an old request that arrived late
+        if msg.request > last_request:
             self.token = self.disk["token"] = self.token + 1
             self.holder = sender
             self.requests[sender] = msg.request
@@ -136,9 +137,7 @@ class LockServer(Node):
 
     @on(Release)
     def release(self, msg, sender):
-        """Only under its latest token can the holder release the lock: a late message must not
-        release another's.
-        """
+        """Free the lock, unless the token is old: a late release must not end a newer lease."""
         if msg.token == self.token:
             self.holder = None
 
@@ -152,7 +151,7 @@ class Storage(Node):
 
     def start(self):
         self.value = self.disk.get("value", [])
-        self.accepted = self.disk.get("accepted", 0)  # the greatest token that it has let in
+        self.accepted = self.disk.get("accepted", 0)  # the highest token so far
 
     def let_in(self, token):
         """Fencing: refuse a `token` below the highest seen.
@@ -181,27 +180,26 @@ class Storage(Node):
 
 
 class Worker(Node):
-    """Adds elements to the set: it reads the set and writes it back with one element more, under
-    the lock.
+    """Adds an element to the set by reading the set and writing it back, under the lock.
 
-    The first node is the lock server, the second one the storage.
+    The node with the lowest id must be the lock server, and the next one the storage.
     """
 
-    RESEND = 0.1
-    PATIENCE = 0.6  # seconds to get the lock
+    RESEND = 0.1  # seconds between two retransmissions
+    ACQUIRE_TIMEOUT = 0.6  # seconds to wait for the lock before the client is refused
 
     def start(self):
         self.disk["boots"] = self.disk.get("boots", 0) + 1
-        self.request = 1_000_000 * self.disk["boots"]
-        self.attempt = None  # the latest request for the lock
+        self.request = REQUESTS_PER_BOOT * self.disk["boots"]  # the number of the latest request
+        self.attempt = None  # the number of the latest request for the lock
         self.wish = None  # the element to add
         self.holding = False
         self.token = None
-        self.writing = None  # the set that it has asked the storage to keep
+        self.writing = None  # the set that it has asked the storage to write
         self.lease_timer = None
         self.patience_timer = None
-        self._waiting = None
-        self._readers = {}
+        self._waiting = None  # the deferred reply to the client's `Add`
+        self._readers = {}  # request number -> the deferred reply to a client's `Read`
         self.every(self.RESEND, self.resend)
 
     def lock_server(self):
@@ -220,8 +218,9 @@ class Worker(Node):
         """
         if self.wish is not None:
             return Refused()
-        self.wish, self._waiting = msg.value, self.later()
-        self.patience_timer = self.after(self.PATIENCE, self.give_up)
+        self.wish = msg.value
+        self._waiting = self.later()
+        self.patience_timer = self.after(self.ACQUIRE_TIMEOUT, self.give_up)
         self.acquire()
         return self._waiting
 
@@ -246,8 +245,9 @@ class Worker(Node):
 
     @on(Granted)
     def granted(self, msg, sender):
-        """Use a grant for the current request only: an earlier request's lease was counted from an
-        earlier time.
+        """Take the lock, and read the set.
+
+        A grant for an earlier request is ignored, because its lease began earlier.
         """
         if self.wish is None or msg.request != self.attempt or not self.lease_timer.pending:
             return
@@ -262,12 +262,13 @@ class Worker(Node):
             if msg.request in self._readers:
                 self.answer(self._readers.pop(msg.request), Members(value=msg.value))
         elif self.holding and msg.token == self.token and self.writing is None:
-            self.writing = [*(element for element in msg.value if element != self.wish), self.wish]
+            others = [element for element in msg.value if element != self.wish]
+            self.writing = [*others, self.wish]
             self.send(self.storage(), Store(token=self.token, value=self.writing))
 
     @on(Stored)
     def stored(self, msg, sender):
-        """Done: give the lock back, and answer."""
+        """Answer the client and release the lock, now that the write has succeeded."""
         if self.writing is not None and msg.token == self.token:
             self.answer(self._waiting, Added())
             self.send(self.lock_server(), Release(token=self.token))
@@ -294,9 +295,9 @@ class Worker(Node):
             self.acquire()
 
     def lease_over(self):
-        """Another worker may hold the lock now.
+        """Stop using the lock, because another worker may hold it now.
 
-        The outcome of the write is unknown, so the client gets no answer.
+        If a write was under way, its outcome is unknown, so the client gets no answer.
         """
         if self.writing is not None:
             self.forget()

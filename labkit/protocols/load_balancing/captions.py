@@ -1,23 +1,37 @@
-"""Captions for load balancing: the first requests from client to server and back, then the queues."""
+"""Captions for load balancing: the path of the first requests, and then the growing queues."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, Phrase, RunState, Step, duration, labels_only
+from labkit.view.director import (
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    SendRecord,
+    Step,
+    duration,
+    labels_only,
+)
 
-FOLLOWED = 2  # requests that are followed all the way
+# The first requests are followed from the client to a server and back. That shows how the system
+# works, and after them only the queues are of interest.
+_FOLLOWED_REQUESTS = 2
+# A message with more fields than this, counting its class name, belongs to another protocol.
+_MAX_FIELDS = 5
 _ANSWERS = ("done", "response", "reply", "served")
 _REFUSALS = ("busy", "refused", "rejected")
 
 
-def subject(message: Mapping[str, Any]) -> Any:
-    """Which request a message is about."""
-    found = next(
-        (message[name] for name in ("number", "request", "id", "n") if name in message), None
-    )
-    return str(found) if isinstance(found, list | Mapping) else found
+def _request_id(message: Mapping[str, Any]) -> Any:
+    """Return the hashable id of the request that a message is about, or None."""
+    for field in ("number", "request", "id", "n"):
+        if field in message:
+            value = message[field]
+            return str(value) if isinstance(value, list | Mapping) else value
+    return None
 
 
 class LoadBalancingNarrator(Narrator):
@@ -35,27 +49,27 @@ class LoadBalancingNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._came: dict[Any, float] = {}  # the requests that are followed, and when they came
-        self._over = 0  # how many of them have their answer
+        self._sent_at: dict[Any, float] = {}  # by id, for the followed requests that are under way
+        self._finished = 0  # how many followed requests have been answered
         self._balancers: set[str] = set()
-        self._waiting: dict[str, int] = {}  # the length of each queue
+        self._queue_lengths: dict[str, int] = {}
         self._served = 0
-        self._longest = 2  # the longest queue that was told
+        self._longest_queue = 2  # a queue gets a caption when it reaches twice this length
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        found = {what for what in self.names if self.name(node, what, attributes)}
-        if "open" in found and isinstance(self.get(node, "open", attributes), Mapping):
+        items = {item for item in self.names if self.name(node, item, attributes)}
+        if "open" in items and isinstance(self.get(node, "open", attributes), Mapping):
             self._balancers.add(node)
             return True
-        return {"queue", "active"} <= found or (
-            "asked" in found and not {"served", "done"}.isdisjoint(attributes)
-        )
+        is_server = {"queue", "active"} <= items
+        is_client = "asked" in items and ("served" in attributes or "done" in attributes)
+        return is_server or is_client
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return (
-            subject(message) is not None
-            and len(message) <= 5
-            and bool({*_ANSWERS, "request", "order"} & {message["$"].lower()})
+            _request_id(message) is not None
+            and len(message) <= _MAX_FIELDS
+            and message["$"].lower() in (*_ANSWERS, "request", "order")
         )
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -63,117 +77,103 @@ class LoadBalancingNarrator(Narrator):
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "crash":
-            self._waiting.pop(step.node, None)
+            self._queue_lengths.pop(step.node, None)
         if step.kind in ("start", "crash") or step.notes:
             return None
         if self.change(step, "queue"):
-            self._waiting[step.node] = self.length(step.node)
-        elif self.get(step.node, "asked") is not None and (served := self.change(step, "served")):
+            self._queue_lengths[step.node] = self._queue_length(step.node)
+        elif self._is_client(step.node) and (served := self.change(step, "served")):
             self._served = served[1]
-        if self._over == FOLLOWED:
-            return self.queue(step)
-        node = step.node
-        flight = step.flight
-        sent = next((one for one in step.sent if subject(one.message) is not None), None)
-        number = subject((flight or sent).message) if flight or sent else None  # type: ignore[union-attr]
-        if (
-            flight is None
-            and sent is not None
-            and self.get(node, "asked") is not None
-            and len(self._came) + self._over < FOLLOWED
-        ):
-            self._came[number] = step.time
-        if number not in self._came:
-            return self.queue(step)
-        labels = {one.id: f"{one.name} {subject(one.message)}" for one in step.sent}
-        chapter = "Request {}", number
-        if flight is None:
-            if sent is None:
-                return labels_only(labels)
-            if self.get(node, "asked") is not None:
-                words: Phrase = "Request {} is sent to {}.", number, sent.receiver
-                return [Caption(words, (), [node, sent.receiver], labels=labels, chapter=chapter)]
-            words = "{} finishes request {}.", node, number
-            return [Caption(words, (), [node], labels=labels, chapter=chapter)]
-        labels[flight.id] = f"{flight.name} {number}"
-        if flight.name.lower() in (*_ANSWERS, *_REFUSALS, "failed"):
-            return self.answer(step, number, labels)
-        if node in self._balancers and sent is not None:
-            counts = self.get(node, "open")
-            why: Phrase = (
-                (
-                    "That server has {} outstanding request(s), including this one.",
-                    counts[sent.receiver],
-                )
-                if sent.receiver in counts
-                else ()
-            )
-            words = "{} routes request {} to {}.", node, number, sent.receiver
-            return [Caption(words, why, [node, sent.receiver], labels=labels, chapter=chapter)]
-        waiting = self.length(node)
-        if waiting:
-            words = "Request {} is queued at {}.", number, node
-            return [
-                Caption(
-                    words,
-                    ("The queue length is {}.", waiting),
-                    [node],
-                    labels=labels,
-                    chapter=chapter,
-                )
-            ]
-        return [
-            Caption(
-                ("{} starts processing request {}.", node, number),
-                (),
-                [node],
-                labels=labels,
-                chapter=chapter,
-            )
-        ]
 
-    def length(self, node: str) -> int:
-        """How many wait at a server."""
+        if self._finished == _FOLLOWED_REQUESTS:
+            return self._queues(step)
+        return self._follow_request(step)
+
+    def _is_client(self, node: str) -> bool:
+        return self.get(node, "asked") is not None
+
+    def _queue_length(self, node: str) -> int:
         queue = self.get(node, "queue")
         return len(queue) if isinstance(queue, list | Mapping) else int(queue or 0)
 
-    def answer(self, step: Step, number: Any, labels: dict[int, str]) -> Iterable[Caption]:
-        """The answer passes the balancer, or arrives."""
+    def _follow_request(self, step: Step) -> Iterable[Caption] | None:
+        """Caption a step of a followed request, or else the queues."""
+        about_requests = [flight for flight in step.sent if _request_id(flight.message) is not None]
+        outgoing = about_requests[0] if about_requests else None
+        subject = step.flight or outgoing
+        request = _request_id(subject.message) if subject else None
+
+        is_new_request = step.flight is None and outgoing and self._is_client(step.node)
+        if is_new_request and len(self._sent_at) + self._finished < _FOLLOWED_REQUESTS:
+            self._sent_at[request] = step.time
+        if request not in self._sent_at:
+            return self._queues(step)
+
+        labels = {flight.id: f"{flight.name} {_request_id(flight.message)}" for flight in step.sent}
+        if step.flight is not None:
+            labels[step.flight.id] = f"{step.flight.name} {request}"
+            if step.flight.name.lower() in (*_ANSWERS, *_REFUSALS, "failed"):
+                return self._answer(step, request, labels)
+            caption = self._arrival(step.node, request, outgoing)
+        elif outgoing is not None:
+            caption = self._departure(step.node, request, outgoing)
+        else:
+            return labels_only(labels)
+        caption.labels = labels
+        caption.chapter = ("Request {}", request)
+        return [caption]
+
+    def _departure(self, node: str, request: Any, outgoing: SendRecord) -> Caption:
+        """Caption a client that sends a request, or a server that sends its answer."""
+        if self._is_client(node):
+            words = ("Request {} is sent to {}.", request, outgoing.receiver)
+            return Caption(words, nodes=[node, outgoing.receiver])
+        return Caption(("{} finishes request {}.", node, request), nodes=[node])
+
+    def _arrival(self, node: str, request: Any, outgoing: SendRecord | None) -> Caption:
+        """Caption a request that arrives at a balancer or at a server."""
+        if node in self._balancers and outgoing is not None:
+            server = outgoing.receiver
+            outstanding = self.get(node, "open")
+            why: Phrase = ()
+            if server in outstanding:
+                template = "That server has {} outstanding request(s), including this one."
+                why = (template, outstanding[server])
+            return Caption(
+                ("{} routes request {} to {}.", node, request, server), why, nodes=[node, server]
+            )
+        if length := self._queue_length(node):
+            words = ("Request {} is queued at {}.", request, node)
+            return Caption(words, ("The queue length is {}.", length), nodes=[node])
+        return Caption(("{} starts processing request {}.", node, request), nodes=[node])
+
+    def _answer(self, step: Step, request: Any, labels: dict[int, str]) -> Iterable[Caption]:
+        """Caption an answer that passes the balancer or reaches the client."""
         assert step.flight is not None
         if step.node in self._balancers:
             return labels_only(labels)
-        took = duration(step.time - self._came.pop(number))
-        self._over += 1
-        name = step.flight.name.lower()
-        words: Phrase = (
-            ("Request {} is complete.", number)
-            if name in _ANSWERS
-            else ("Request {} is rejected.", number)
-        )
-        chapter = ("Request {}", number)
-        why = ("It took {}.", took)
-        return [Caption(words, why, [step.node], labels=labels, chapter=chapter)]
+        latency = step.time - self._sent_at.pop(request)
+        self._finished += 1
+        if step.flight.name.lower() in _ANSWERS:
+            words = ("Request {} is complete.", request)
+        else:
+            words = ("Request {} is rejected.", request)
+        why = ("It took {}.", duration(latency))
+        return [
+            Caption(words, why, nodes=[step.node], labels=labels, chapter=("Request {}", request))
+        ]
 
-    def queue(self, step: Step) -> Iterable[Caption] | None:
-        """Of all others it is told when a queue gets longer than any before."""
+    def _queues(self, step: Step) -> Iterable[Caption] | None:
+        """Caption a queue whenever the record length has doubled, and otherwise summarize."""
         node = step.node
-        if self.change(step, "queue") and self.length(node) >= 2 * self._longest:
-            self._longest = self.length(node)
-            others = {
-                one: self.length(one)
-                for one in self.run.state
-                if one != node and self.get(one, "active") is not None
-            }
-            why: Phrase = ()
-            if others and min(others.values()) == 0:
-                idle = [one for one, length in others.items() if length == 0]
-                why = ("The queue at {} is empty.", idle)
-            return [
-                Caption(("The queue length reaches {} at {}.", self._longest, node), why, [node])
-            ]
+        if self.change(step, "queue") and self._queue_length(node) >= 2 * self._longest_queue:
+            self._longest_queue = self._queue_length(node)
+            servers = [other for other in self.run.state if self.get(other, "active") is not None]
+            idle = [server for server in servers if self._queue_length(server) == 0]
+            words = ("The queue length reaches {} at {}.", self._longest_queue, node)
+            why = ("The queue at {} is empty.", idle) if idle else ()
+            return [Caption(words, why, nodes=[node])]
         if not step.changed:
             return None
-        return labels_only(
-            {},
-            summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())),
-        )
+        waiting = sum(self._queue_lengths.values())
+        return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, waiting))

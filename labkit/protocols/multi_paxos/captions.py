@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.protocols.raft.captions import entry_words
-from labkit.view.director import HEADLINE, Caption, Narrator, Step, labels_only
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labels_only
 
 
 class MultiPaxosNarrator(Narrator):
@@ -42,30 +42,28 @@ class MultiPaxosNarrator(Narrator):
         node = step.node
         if step.kind in ("invoke", "ok", "crash", "start"):
             return None
-        role = self.change(step, "role")
-        log = self.change(step, "log")
-        if role and role[1] == "candidate":
+        _, new_role = self.change(step, "role") or (None, None)
+        if new_role == "candidate":
+            words: Phrase = ("{} tries to become the leader.", node)
             why = ("It runs phase 1 once for all future commands.",)
             return [
-                Caption(
-                    ("{} tries to become the leader.", node),
-                    why,
-                    [node],
-                    chapter=("{} tries to become the leader", node),
-                )
+                Caption(words, why, nodes=[node], chapter=("{} tries to become the leader", node))
             ]
-        if role and role[1] == "leader":
-            title = ("{} leads", node)
+        if new_role == "leader":
+            why = ("It has promises from a majority.",)
             return [
                 Caption(
                     ("{} leads.", node),
-                    ("It has promises from a majority.",),
-                    [node],
-                    HEADLINE,
-                    title=title,
+                    why,
+                    nodes=[node],
+                    weight=HEADLINE,
+                    title=("{} leads", node),
                 )
             ]
-        if log and log[1] and self.get(node, "role") == "leader":
-            said = entry_words(log[1][-1]) or "a no-op"
-            return [Caption(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]
+
+        _, new_log = self.change(step, "log") or (None, None)
+        if new_log and self.get(node, "role") == "leader":
+            command = entry_words(new_log[-1]) or "a no-op"
+            words = ("Command {} is chosen: {}.", len(new_log), command)
+            return [Caption(words, nodes=[node], weight=HEADLINE)]
         return labels_only({})

@@ -2,12 +2,12 @@
 
 Leslie Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, section 3. Robbert van Renesse and
 Deniz Altinbuken, "Paxos Made Moderately Complex", ACM Computing Surveys 47(3), 2015, has the same
-in more detail. Client sessions are in `labkit.protocols.sessions`. How servers notice that the
-leader is gone, and how those that missed something catch up, the first paper leaves open: here
-leaders send heartbeats, and whoever lacks a command asks for it.
+in more detail. Client sessions are in `labkit.protocols.sessions`. The first paper leaves open how
+servers detect the leader's failure, and how they catch up. Here the leader sends heartbeats, and a
+server asks for the commands that it lacks.
 
-Limitations: without a majority that can talk, clients wait; and a server that loses its disk may
-break its promises.
+Limitations: without a connected majority, clients wait. A server that loses its disk may break its
+promises.
 """
 
 from labkit import Message, Node, on
@@ -40,9 +40,7 @@ class Prepare(Message):
 
 
 class Promise(Message):
-    """Phase 1b of all these instances: what this server knows to be chosen, and what else it has
-    accepted.
-    """
+    """Phase 1b of all these instances: the entries known to be chosen, and others accepted."""
 
     n: int
     first: int
@@ -64,8 +62,9 @@ class Accepted(Message):
 
 
 class Outbid(Message):
-    """Section 2.2: an acceptor that ignores a request "should probably inform the proposer": it has
-    promised `n`.
+    """A rejection: the acceptor has promised the higher number `n`.
+
+    An acceptor that ignores a request "should probably inform the proposer" (section 2.2).
     """
 
     n: int
@@ -94,43 +93,47 @@ class Chosen(Message):
 class MultiPaxos(Node):
     """A server: proposer, acceptor and learner of every instance. Indexes count from 1."""
 
-    HEARTBEAT = 0.050  # seconds
-    PATIENCE = (0.150, 0.300)  # seconds without a leader, after which a server wants to lead
-    BATCH = 100  # entries in one message, at most
+    HEARTBEAT = 0.050  # seconds between two heartbeats of the leader
+    # Seconds without a heartbeat after which a server tries to lead. The time is random, so that
+    # two proposers rarely keep outbidding each other.
+    ELECTION_TIMEOUT = (0.150, 0.300)
+    BATCH = 100  # the most entries in one message
 
     def start(self):
-        """On boot: what an acceptor must remember, and what is known to be chosen, is on stable
-        storage.
-        """
+        """Load the acceptor's state and the chosen entries from stable storage."""
         self.promised = self.disk.get("promised", 0)
-        # index: the highest-numbered proposal accepted for it
-        self.accepted = self.disk.get("accepted", {})
-        self.log = self.disk.get("log", [])  # what is known to be chosen, without gaps
+        self.accepted = self.disk.get("accepted", {})  # index -> its highest accepted proposal
+        self.log = self.disk.get("log", [])  # the entries known to be chosen, without gaps
         self.store = {}
         self.sessions = {}
         for entry in self.log:
             self.execute(entry)
+
         self.role = "follower"
         self.leader = None
         self.n = 0  # the number of this server's own proposals
-        self.promises = {}  # who has promised, and what they had accepted
-        self.proposals = {}  # index: who has accepted the leader's proposal
-        self.ahead = {}  # index: what was chosen there, beyond a gap
-        self._waiting = {}
-        self._overdue = set()
-        self.timer = self.after(self.random.uniform(*self.PATIENCE), self.prepare)
+        self.promises = {}  # acceptor -> the proposals that it reported with its promise
+        self.proposals = {}  # index -> the acceptors that have accepted the leader's proposal
+        self.ahead = {}  # index -> a chosen entry that lies beyond a gap in the log
+        self._waiting = {}  # index -> the deferred reply to a client
+        self._overdue = set()  # the indexes that were already undecided at the last heartbeat
+        self.timer = self.after(self.random.uniform(*self.ELECTION_TIMEOUT), self.prepare)
         self.every(self.HEARTBEAT, self.heartbeat)
 
     def is_majority(self, servers):
         """Whether `servers` are more than half of the cluster."""
         return 2 * len(servers) > len(self.peers) + 1
 
-    # --- phase 1, of all instances at once
+    # --- Phase 1, for all instances at once
 
     def next_number(self):
-        """Section 2.5: "different proposers choose their numbers from disjoint sets of numbers"."""
-        everyone = sorted([*self.peers, self.id])
-        return (self.promised // len(everyone) + 1) * len(everyone) + everyone.index(self.id)
+        """Return a proposal number above all that this server has seen.
+
+        Section 2.5: "different proposers choose their numbers from disjoint sets of numbers".
+        """
+        servers = sorted([*self.peers, self.id])
+        next_round = self.promised // len(servers) + 1
+        return next_round * len(servers) + servers.index(self.id)
 
     def prepare(self):
         """Phase 1a, when no leader has been heard from.
@@ -139,7 +142,8 @@ class MultiPaxos(Node):
         it is never reused.
         """
         self.follow(self.next_number(), None)
-        self.role, self.n = "candidate", self.promised
+        self.role = "candidate"
+        self.n = self.promised
         self.promises = {self.id: list(self.accepted.values())}
         self.broadcast(Prepare(n=self.n, first=len(self.log) + 1))
         self.count_promises()
@@ -149,16 +153,17 @@ class MultiPaxos(Node):
         if n > self.promised:
             self.promised = self.disk["promised"] = n
         if self.role == "leader":
-            # what becomes of these commands is not this server's to say any more
+            # A new leader may choose other commands for these slots, so no client is answered.
             self._waiting = {}
         self.role = "follower"
         self.leader = leader
-        self.timer.reset(self.random.uniform(*self.PATIENCE))
+        self.timer.reset(self.random.uniform(*self.ELECTION_TIMEOUT))
 
     @on(Prepare)
     def prepare_request(self, msg, sender):
-        """Phase 1b: "a server (acting as acceptor) can respond for all instances with a single
-        reasonably short message".
+        """Phase 1b: promise, and report what was accepted.
+
+        An acceptor "can respond for all instances with a single reasonably short message".
         """
         if msg.n <= self.promised:
             return Outbid(n=self.promised)
@@ -182,42 +187,47 @@ class MultiPaxos(Node):
             self.follow(msg.n, None)
 
     def count_promises(self):
-        """With a majority, lead: propose again whatever may have been chosen, and fill the gaps
-        with no-ops.
+        """Become the leader once a majority has promised.
+
+        It proposes again whatever may have been chosen, and fills the gaps with no-ops.
         """
         if self.role != "candidate" or not self.is_majority(self.promises):
             return
-        self.role, self.leader, self.proposals = "leader", self.id, {}
+        self.role = "leader"
+        self.leader = self.id
+        self.proposals = {}
         self.timer.cancel()
-        told = [proposal for accepted in self.promises.values() for proposal in accepted]
-        # the last index that is in use
-        self.last = max([len(self.log), *(proposal.index for proposal in told)])
+
+        reported = [proposal for accepted in self.promises.values() for proposal in accepted]
+        highest_reported = max((proposal.index for proposal in reported), default=0)
+        self.last = max(len(self.log), highest_reported)  # the last index that is in use
         for index in range(len(self.log) + 1, self.last + 1):
-            self.propose(
-                index,
-                self.entry_to_propose([proposal for proposal in told if proposal.index == index]),
-            )
+            accepted_here = [proposal for proposal in reported if proposal.index == index]
+            self.propose(index, self.entry_to_propose(accepted_here))
         self.heartbeat()
 
     def entry_to_propose(self, accepted):
-        """Property P2c: the entry of the highest-numbered proposal in `accepted`, or a no-op if
-        there is none.
-        """
-        return max(accepted, key=lambda proposal: proposal.n).entry if accepted else Entry()
+        """Return the entry of the highest-numbered proposal (property P2c), or else a no-op."""
+        if not accepted:
+            return Entry()
+        return max(accepted, key=lambda proposal: proposal.n).entry
 
-    # --- phase 2, of one instance after the other
+    # --- Phase 2, for each instance
 
     @on(Get, Put, Append, Cas)
     def command(self, msg, sender):
-        """A client's command becomes the next one. "The leader can propose command 142 before it
-        learns that its proposed command 141 has been chosen".
+        """Propose a client's command for the next slot.
+
+        "The leader can propose command 142 before it learns that its proposed command 141 has been
+        chosen" (section 3).
         """
         if self.role != "leader":
             return Refused(leader=self.leader)
         self.last += 1
-        self._waiting[self.last] = later = self.later()
+        reply = self.later()
+        self._waiting[self.last] = reply
         self.propose(self.last, Entry(command=msg, client=sender))
-        return later
+        return reply
 
     def propose(self, index, entry):
         """Phase 2a: propose `entry` for the slot `index`. The leader is an acceptor, too."""
@@ -235,9 +245,7 @@ class MultiPaxos(Node):
 
     @on(Accept)
     def accept_request(self, msg, sender):
-        """Phase 2b: "it accepts the proposal unless it has already responded to a prepare request
-        having a number greater than n".
-        """
+        """Phase 2b: accept a proposal, unless a higher number has been promised."""
         if msg.proposal.n < self.promised:
             return Outbid(n=self.promised)
         self.follow(msg.proposal.n, sender)
@@ -252,19 +260,15 @@ class MultiPaxos(Node):
             self.count_acceptors(msg.index)
 
     def count_acceptors(self, index):
-        """The leader, as "distinguished learner" (section 2.3), learns slot `index` once a majority
-        has accepted.
-        """
+        """Learn a slot once a majority has accepted it (section 2.3, "distinguished learner")."""
         if self.is_majority(self.proposals[index]):
             del self.proposals[index]
             self.learn(index, [self.accepted[index].entry])
 
-    # --- learning what was chosen
+    # --- Learning what was chosen
 
     def learn(self, first, entries):
-        """Learn the chosen `entries` from slot `first` on, and execute them in log order, up to the
-        first gap.
-        """
+        """Record the chosen entries from slot `first` on, and execute them up to the first gap."""
         self.ahead = self.ahead | {
             index: entry for index, entry in enumerate(entries, first) if index > len(self.log)
         }
@@ -280,7 +284,7 @@ class MultiPaxos(Node):
         }
         self.disk["accepted"] = self.accepted
         self.proposals = {
-            index: who for index, who in self.proposals.items() if index > len(self.log)
+            index: acceptors for index, acceptors in self.proposals.items() if index > len(self.log)
         }
 
     def execute(self, entry):
@@ -289,9 +293,10 @@ class MultiPaxos(Node):
             return execute_once(self.store, self.sessions, entry.client, entry.command)
 
     def heartbeat(self):
-        """The leader says that it is alive, and how much is chosen. "When the leader fails to
-        receive the expected response to its phase 2 messages ..., it will retransmit those
-        messages".
+        """As the leader, announce how much is chosen, and retransmit overdue proposals.
+
+        "When the leader fails to receive the expected response to its phase 2 messages ..., it will
+        retransmit those messages".
         """
         if self.role != "leader":
             return
@@ -304,9 +309,7 @@ class MultiPaxos(Node):
 
     @on(Heartbeat)
     def heard(self, msg, sender):
-        """On a heartbeat, learn the chosen entries that were accepted from this leader, and request
-        any others.
-        """
+        """Learn the chosen entries that were accepted from this leader, and request any others."""
         if msg.n < self.promised:
             return Outbid(n=self.promised)
         self.follow(msg.n, sender)

@@ -16,7 +16,7 @@ class CriticalSectionNarrator(Narrator):
     needs = ("phase",)
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        """Others have phases too, such as a proposer in Paxos."""
+        # Other nodes have a `phase` too, such as a proposer in Paxos, so its value must fit.
         phases = RUNNING, REMAINDER, TRYING, CRITICAL, EXITING
         return super().knows(node, attributes) and self.get(node, "phase", attributes) in phases
 
@@ -27,26 +27,32 @@ class CriticalSectionNarrator(Narrator):
         change = self.change(step, "phase")
         if change is None:
             return None
-        node, (_, phase) = step.node, change
+        node = step.node
+        _, phase = change
         inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
         if phase == TRYING:
-            why: Phrase = (
-                ("{} is in the critical section.", inside)
-                if inside
-                else ("The critical section is empty.",)
-            )
-            return [Caption(("{} wants to enter the critical section.", node), why, [node])]
+            if inside:
+                why: Phrase = ("{} is in the critical section.", inside)
+            else:
+                why = ("The critical section is empty.",)
+            return [Caption(("{} wants to enter the critical section.", node), why, nodes=[node])]
         if phase == EXITING:
-            return [Caption(("{} leaves the critical section.", node), (), [node])]
+            return [Caption(("{} leaves the critical section.", node), nodes=[node])]
         if phase != CRITICAL:
             return None
+
         if len(inside) > 1:
-            words: Phrase = "{} are in the critical section at the same time!", inside
-            return [
-                Caption(
-                    words, ("This violates mutual exclusion.",), inside, HEADLINE, chapter=words
-                )
-            ]
+            words: Phrase = ("{} are in the critical section at the same time!", inside)
+            why = ("This violates mutual exclusion.",)
+            return [Caption(words, why, nodes=inside, weight=HEADLINE, chapter=words)]
         words = ("{} enters the critical section.", node)
         chapter = ("{} is in the critical section", node)
-        return [Caption(words, ("No other process is in it.",), [node], HEADLINE, chapter=chapter)]
+        return [
+            Caption(
+                words,
+                ("No other process is in it.",),
+                nodes=[node],
+                weight=HEADLINE,
+                chapter=chapter,
+            )
+        ]

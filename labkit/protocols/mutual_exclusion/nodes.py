@@ -9,7 +9,7 @@ from labkit.shared_memory import Array, Lock, Register
 
 
 class Peterson(Lock):
-    """I want to enter; but you go first if we both want to."""
+    """Peterson's lock: a process raises its flag, and yields if the other also wants to enter."""
 
     flag = Array(Register(False))
     turn = Register(0)
@@ -27,7 +27,10 @@ class Peterson(Lock):
 
 
 class Bakery(Lock):
-    """Each register is written by one process only. A number of 0 means: I do not want to enter."""
+    """Lamport's bakery: processes draw numbers, and enter in that order.
+
+    Each register is written by one process only. A process that is not competing has number 0.
+    """
 
     choosing = Array(Register(False))
     number = Array(Register(0))
@@ -42,7 +45,7 @@ class Bakery(Lock):
                 pass
 
     async def draw(self):
-        """The doorway: a number above all that are out."""
+        """The doorway: draw a number above those of all other processes."""
         await self.choosing[self.me].write(True)
         highest = 0
         for other in range(self.n):
@@ -51,11 +54,9 @@ class Bakery(Lock):
         await self.choosing[self.me].write(False)
 
     async def is_before(self, other, mine):
-        """Whether the process `other` goes first: its number is below `mine`, or equal and its id
-        is smaller.
-        """
-        its = await self.number[other].read()
-        return its != 0 and (its, other) < (mine, self.me)
+        """Whether the process `other` goes first, by its number and then by its id."""
+        theirs = await self.number[other].read()
+        return theirs != 0 and (theirs, other) < (mine, self.me)
 
     async def release(self):
         await self.number[self.me].write(0)

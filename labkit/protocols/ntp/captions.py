@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, Phrase, Step, duration, labels_only
+from labkit.view.director import Caption, Narrator, Phrase, SendRecord, Step, duration, labels_only
 
 
 class ClockOffsetNarrator(Narrator):
@@ -27,27 +27,37 @@ class ClockOffsetNarrator(Narrator):
         return self.shows(node, "text", of="offset")
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node = step.node
-        change = self.change(step, "offset")
         if step.kind in ("start", "crash"):
             return None
-        if step.flight is None or change is None or change[1] is None:
-            labels = {flight.id: "what time is it?" for flight in step.sent}
-            if not labels:
-                return labels_only({}) if step.changed else None
-            words: Phrase = "{} asks {} for the time.", node, step.sent[0].receiver
-            why: Phrase = ("The reply will be out of date by the time it arrives.",)
-            return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
-        other = step.flight.sender
-        offset = float(change[1])
-        words = "{} finds that {}'s clock is {} ahead.", node, other, duration(offset)
+        _, offset = self.change(step, "offset") or (None, None)
+        if step.flight is not None and offset is not None:
+            return [self._estimate(step.node, step.flight, float(offset))]
+        if step.sent:
+            return [self._request(step)]
+        return labels_only({}) if step.changed else None
+
+    def _request(self, step: Step) -> Caption:
+        server = step.sent[0].receiver
+        words = ("{} asks {} for the time.", step.node, server)
+        why = ("The reply will be out of date by the time it arrives.",)
+        labels = {flight.id: "what time is it?" for flight in step.sent}
+        return Caption(words, why, nodes=[step.node, server], labels=labels)
+
+    def _estimate(self, node: str, reply: SendRecord, offset: float) -> Caption:
+        server = reply.sender
         if offset < 0:
-            words = "{} finds that {}'s clock is {} behind.", node, other, duration(-offset)
+            words = ("{} finds that {}'s clock is {} behind.", node, server, duration(-offset))
+        else:
+            words = ("{} finds that {}'s clock is {} ahead.", node, server, duration(offset))
+
         error = self.get(node, "error")
         delay = self.get(node, "delay")
-        why = ()
-        if error is not None or delay is not None:
-            most = error if error is not None else delay / 2
-            why = ("The error is at most {}, because the reply's delay is unknown.", duration(most))
-        labels = {step.flight.id: "the time"}
-        return [Caption(words, why, [node, other], labels=labels, key="finds")]
+        if error is None and delay is not None:
+            error = delay / 2
+        why: Phrase = ()
+        if error is not None:
+            why = (
+                "The error is at most {}, because the reply's delay is unknown.",
+                duration(error),
+            )
+        return Caption(words, why, nodes=[node, server], labels={reply.id: "the time"}, key="finds")

@@ -39,8 +39,11 @@ class Server(Node):
 
 
 class Client(Node):
-    """A client: `offset` is how far the server's clock is ahead of its own, and `delay` the round
-    trip, in seconds.
+    """A client, which estimates the server's time.
+
+    Attributes:
+        offset: How far the server's clock is ahead of the client's, in seconds.
+        delay: The round-trip time of the sample that the offset comes from, in seconds.
     """
 
     SERVER = "n1"
@@ -49,7 +52,7 @@ class Client(Node):
 
     def start(self):
         self.offset = self.delay = None
-        self.samples = []  # (delay, offset), the latest last
+        self.samples = []  # pairs of delay and offset, oldest first
         self.poll()
         self.every(self.POLL, self.poll)
 
@@ -69,16 +72,15 @@ class Client(Node):
         self.clock_filter(delay, offset)
 
     def clock_filter(self, delay, offset):
-        """Section 10: add a sample (`delay`, `offset`, in seconds), and use the recent one with the
-        least delay.
-        """
+        """Add a sample, and use the recent one with the least delay (section 10)."""
         self.samples = [*self.samples, (delay, offset)][-self.STAGES :]
         self.delay, self.offset = min(self.samples)
 
     @property
     def error(self):
-        """The offset is wrong by at most half the delay, however the delay divides between the two
-        ways.
+        """The largest possible error of the offset, in seconds.
+
+        It is half the delay, since the client cannot know how that divides between the directions.
         """
         return None if self.delay is None else self.delay / 2
 

@@ -1,3 +1,4 @@
-"""Single-decree Paxos: consensus on one value (Lamport 2001)."""
+"""Captions for single-decree Paxos (Lamport 2001), which learners write themselves.
 
-from labkit.protocols.paxos.nodes import Accept, Accepted, Chosen, Paxos, Prepare, Promise, Propose
+`labkit.protocols.multi_paxos` is the reference implementation.
+"""

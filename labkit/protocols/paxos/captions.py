@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.view.director import (
     HEADLINE,
@@ -11,10 +11,14 @@ from labkit.view.director import (
     Narrator,
     Phrase,
     RunState,
+    SendRecord,
     Step,
     labels_only,
     short,
 )
+
+_PROMISE_EXPLAINED = ("An acceptor that makes a promise rejects all lower ballots.",)
+_MUST_ADOPT = "{} had already accepted this value, so the proposer must adopt it."
 
 
 class PaxosNarrator(Narrator):
@@ -26,30 +30,31 @@ class PaxosNarrator(Narrator):
         "value": ("accepted_value",),
         "chosen": ("chosen", "decided", "learned"),
     }
-    needs = ("accepted", "value")  # an acceptor has; proposers beside it have `chosen`
+    needs = ("accepted", "value")  # an acceptor's attributes; `knows` also admits proposers
     minor = ("tried", "phase", "wish", "promises", "acceptors")
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        # each proposer's number, and whose promises it has
-        self._asking: dict[str, tuple[Any, list[str]]] = {}
-        self._chosen: list[Any] = []
+        # For each proposer in phase 1: its ballot, and the acceptors that have promised it.
+        self._preparing: dict[str, tuple[Any, list[str]]] = {}
+        self._chosen: list[Any] = []  # more than one value only in an incorrect program
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        proposes = self.name(node, "chosen", attributes) is not None and any(
-            map(self.accepts, self.run.state)
-        )
-        return proposes or super().knows(node, attributes)
+        if super().knows(node, attributes):
+            return True
+        is_proposer = self.name(node, "chosen", attributes) is not None
+        return is_proposer and any(map(self._is_acceptor, self.run.state))
 
-    def accepts(self, node: str) -> bool:
-        """Whether a running node is an acceptor."""
+    def _is_acceptor(self, node: str) -> bool:
         return super().knows(node, self.run.state.get(node, {}))
 
     @property
     def members(self) -> list[str]:
-        """The acceptors: all but those that are seen to be proposers alone."""
+        """The acceptors. A crashed node shows no attributes, and is assumed to be one."""
         return [
-            node for node in super().members if node not in self.run.state or self.accepts(node)
+            node
+            for node in super().members
+            if node not in self.run.state or self._is_acceptor(node)
         ]
 
     def wants(self, message: Mapping[str, Any]) -> bool:
@@ -62,112 +67,107 @@ class PaxosNarrator(Narrator):
         return self.shows(node, "cells", of="value")
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {node: (who, self.majority) for node, (_, who) in self._asking.items()}
+        return {node: (promised, self.majority) for node, (_, promised) in self._preparing.items()}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind == "crash":
-            self._asking.pop(node, None)
+            self._preparing.pop(node, None)
             return None
         if step.kind == "ok":
-            return () if self.accepts(node) else None
+            return () if self._is_acceptor(node) else None
+
         sent = {flight.name.lower(): flight for flight in step.sent}
-        labels = {flight.id: self.label(flight.message) for flight in step.sent}
-        number = next((flight.message.get("n") for flight in step.sent), None)
+        labels = {flight.id: self._label(flight.message) for flight in step.sent}
         if "prepare" in sent:
-            self._asking[node] = number, []
-            words: Phrase = "{} starts phase 1 with ballot {}.", node, short(number)
-            promises = any(
-                self.name(other, "promised", has) for other, has in self.run.state.items()
-            )
-            why: Phrase = (
-                ("An acceptor that makes a promise rejects all lower ballots.",) if promises else ()
-            )
-            return [
-                Caption(
-                    words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare"
-                )
-            ]
-        heard = step.flight
-        if heard is not None and heard.name.lower() == "promise" and node in self._asking:
-            number, who = self._asking[node]
-            if heard.message.get("n") == number:
-                self._asking[node] = number, sorted({*who, heard.sender})
+            return [self._phase_one(node, step.sent[0].message.get("n"), labels)]
+        self._count_promise(step)
         if "accept" in sent:
-            return [self.propose(node, sent["accept"].message, labels)]
-        if not self.accepts(node):
+            return [self._proposal(node, sent["accept"].message, labels)]
+        if not self._is_acceptor(node):
             return None
         if step.kind != "start" and self.change(step, "accepted"):
-            return self.accept(step, labels)
+            return self._acceptance(node, labels)
         return labels_only(labels)
 
-    def label(self, message: Mapping[str, Any]) -> str:
-        """What a message says."""
-        name = message["$"].lower()
-        number = short(message.get("n"), 8)
+    def _label(self, message: Mapping[str, Any]) -> str:
         value = short(message.get("value"), 10)
-        if name == "promise":
-            before = message.get("accepted_value")
-            return "promised" if before is None else f"promised; accepted {short(before, 10)}"
-        return {
-            "prepare": f"promise {number}?",
-            "accept": f"accept {value}?",
-            "accepted": "accepted",
-        }.get(name, value)
+        match message["$"].lower():
+            case "prepare":
+                return f"promise {short(message.get('n'), 8)}?"
+            case "promise" if message.get("accepted_value") is None:
+                return "promised"
+            case "promise":
+                return f"promised; accepted {short(message['accepted_value'], 10)}"
+            case "accept":
+                return f"accept {value}?"
+            case "accepted":
+                return "accepted"
+        return value
 
-    def propose(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
-        _, who = self._asking.pop(node, (None, []))
-        value = short(message.get("value"))
-        had = [other for other in who if self.get(other, "value") is not None]
-        why: Phrase = (
-            ("{} of {} acceptors have promised.", len(who), len(self.members)) if who else ()
+    def _phase_one(self, node: str, ballot: Any, labels: dict[int, str]) -> Caption:
+        self._preparing[node] = (ballot, [])
+        words = ("{} starts phase 1 with ballot {}.", node, short(ballot))
+        # A learner's first acceptors make no promises yet, and the caption must not claim so.
+        keeps_promises = any(
+            self.name(other, "promised", attributes) for other, attributes in self.run.state.items()
         )
-        if had and all(self.get(other, "value") == message.get("value") for other in had):
-            why = ("{} had already accepted this value, so the proposer must adopt it.", had)
+        why = _PROMISE_EXPLAINED if keeps_promises else ()
+        chapter = ("{} proposes", node)
+        return Caption(words, why, nodes=[node], labels=labels, chapter=chapter, key="prepare")
+
+    def _count_promise(self, step: Step) -> None:
+        is_promise = step.flight is not None and step.flight.name.lower() == "promise"
+        if is_promise and step.node in self._preparing:
+            ballot, promised = self._preparing[step.node]
+            if step.message.get("n") == ballot:
+                self._preparing[step.node] = (ballot, sorted({*promised, step.sender}))
+
+    def _proposal(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
+        _, promised = self._preparing.pop(node, (None, []))
+        value = message.get("value")
+        holders = [acceptor for acceptor in promised if self.get(acceptor, "value") is not None]
+        if holders and all(self.get(acceptor, "value") == value for acceptor in holders):
+            why: Phrase = (_MUST_ADOPT, holders)
+        elif promised:
+            why = ("{} of {} acceptors have promised.", len(promised), len(self.members))
+        else:
+            why = ()
+        words = ("{} proposes {}.", node, short(value))
         return Caption(
-            ("{} proposes {}.", node, value),
-            why,
-            [node, *who],
-            labels=labels,
-            chapter=("{} proposes", node),
+            words, why, nodes=[node, *promised], labels=labels, chapter=("{} proposes", node)
         )
 
-    def accept(self, step: Step, labels: dict[int, str]) -> Iterable[Caption]:
-        """An acceptor accepts a proposal.
-
-        With a majority it is chosen, though nobody knows it yet.
-        """
-        node = step.node
-        number = self.get(node, "accepted")
+    def _acceptance(self, node: str, labels: dict[int, str]) -> Iterable[Caption]:
+        """Caption an acceptor that accepts. With a majority the value is chosen, unknown to all."""
+        ballot = self.get(node, "accepted")
         value = self.get(node, "value")
-        said = short(value)
-        who = [
-            other
-            for other in self.run.state
-            if self.accepts(other) and self.get(other, "accepted") == number
-        ]
         if value in self._chosen:
             return labels_only(labels)
-        if len(who) < self.majority:
-            return [Caption(("{} accepts {}.", node, said), (), [node], labels=labels)]
-        before = self._chosen[-1:]
+        acceptors = [
+            other
+            for other in self.run.state
+            if self._is_acceptor(other) and self.get(other, "accepted") == ballot
+        ]
+        if len(acceptors) < self.majority:
+            return [Caption(("{} accepts {}.", node, short(value)), nodes=[node], labels=labels)]
+
         self._chosen.append(value)
-        self._asking.clear()
-        if before:
-            words: Phrase = "{} is chosen, but {} was already chosen!", said, short(before[0])
-            return [Caption(words, (), who, HEADLINE, labels=labels, chapter=words)]
-        why: Phrase = (
-            "{} of {} acceptors have accepted it, so every majority includes one of them.",
-            len(who),
-            len(self.members),
-        )
-        title: Phrase = ("{} is chosen", said)
+        self._preparing.clear()
+        if len(self._chosen) > 1:
+            previous = short(self._chosen[-2])
+            words: Phrase = ("{} is chosen, but {} was already chosen!", short(value), previous)
+            return [Caption(words, nodes=acceptors, weight=HEADLINE, labels=labels, chapter=words)]
+        words = ("{} is chosen.", short(value))
+        template = "{} of {} acceptors have accepted it, so every majority includes one of them."
+        why = (template, len(acceptors), len(self.members))
+        title = ("{} is chosen", short(value))
         return [
             Caption(
-                ("{} is chosen.", said),
+                words,
                 why,
-                who,
-                HEADLINE,
+                nodes=acceptors,
+                weight=HEADLINE,
                 labels=labels,
                 chapter=title,
                 title=title,
@@ -175,67 +175,81 @@ class PaxosNarrator(Narrator):
         ]
 
 
+class _ReportedProposal(NamedTuple):
+    """A proposal that an acceptor has reported in its promise."""
+
+    ballot: Any
+    value: Any
+    acceptor: str
+
+
+# The exact fields by which `SlotNarrator` recognizes each message.
+_SLOT_MESSAGES = {
+    "Prepare": {"n"},
+    "Promise": {"n", "accepted"},
+    "Accept": {"slot", "n", "value"},
+    "Accepted": {"slot", "n"},
+    "Refused": {"n"},
+}
+
+
 class SlotNarrator(Narrator):
     """Servers that agree on a value for each slot.
 
-    What they keep is up to them, so their messages tell the story.
+    Their attributes are up to the learner, so this narrator reads only their messages.
     """
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._proposed: set[tuple[int, Any]] = set()  # slots and numbers
-        # node, slot: the latest proposal it was told of
-        self._told: dict[tuple[str, int], tuple[Any, Any, str]] = {}
+        self._proposed: set[tuple[int, Any]] = set()  # pairs of slot and ballot
+        # For each proposer and slot, the highest-numbered proposal that was reported to it.
+        self._reported: dict[tuple[str, int], _ReportedProposal] = {}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        fields = {
-            "Prepare": {"n"},
-            "Promise": {"n", "accepted"},
-            "Accept": {"slot", "n", "value"},
-            "Accepted": {"slot", "n"},
-            "Refused": {"n"},
-        }
-        return {"$", *fields.get(message["$"], ())} == set(message) and len(message) > 1
+        return _SLOT_MESSAGES.get(message["$"]) == set(message) - {"$"}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        sent = {flight.name: flight.message for flight in step.sent if self.wants(flight.message)}
-        labels = {
-            flight.id: self.label(flight.message)
-            for flight in step.sent
-            if self.wants(flight.message)
-        }
+        flights = [flight for flight in step.sent if self.wants(flight.message)]
+        sent = {flight.name: flight.message for flight in flights}
+        labels = {flight.id: self._label(flight.message) for flight in flights}
         if "Prepare" in sent:
-            why: Phrase = ("An acceptor that makes a promise rejects all lower ballots.",)
-            words: Phrase = "{} starts phase 1 with ballot {}.", step.node, sent["Prepare"]["n"]
-            return [Caption(words, why, [step.node], labels=labels, key="prepare")]
-        heard = step.flight
-        if heard is not None and heard.name == "Promise" and self.wants(heard.message):
-            for old in heard.message["accepted"]:
-                latest = old["n"], old["value"], heard.sender
-                place = step.node, old["slot"]
-                self._told[place] = max(
-                    self._told.get(place, latest), latest, key=lambda one: one[0]
-                )
-        if "Accept" not in sent:
-            return labels_only(labels) if labels or (heard and self.wants(heard.message)) else None
-        proposal = sent["Accept"]
-        if (proposal["slot"], proposal["n"]) in self._proposed:  # it asks again
-            return labels_only(labels)
-        self._proposed.add((proposal["slot"], proposal["n"]))
-        why = ()
-        _, value, acceptor = self._told.get((step.node, proposal["slot"]), (None, None, ""))
-        if acceptor and value == proposal["value"]:
-            why = ("{} had already accepted this value, so the proposer must adopt it.", acceptor)
-        words = "{} proposes {} for slot {}.", step.node, short(proposal["value"]), proposal["slot"]
-        return [
-            Caption(words, why, [step.node], labels=labels, chapter=("Slot {}", proposal["slot"]))
-        ]
+            words = ("{} starts phase 1 with ballot {}.", step.node, sent["Prepare"]["n"])
+            return [
+                Caption(words, _PROMISE_EXPLAINED, nodes=[step.node], labels=labels, key="prepare")
+            ]
 
-    def label(self, message: Mapping[str, Any]) -> str:
-        words = {
-            "Prepare": f"promise {message['n']}?",
-            "Promise": "promised",
-            "Refused": "no",
-            "Accepted": "accepted",
-        }
-        return words.get(message["$"]) or f"accept {short(message['value'], 10)}?"
+        received = step.flight if step.flight and self.wants(step.message) else None
+        if received and received.name == "Promise":
+            self._record_promise(step.node, received)
+        if "Accept" in sent:
+            return self._proposal(step.node, sent["Accept"], labels)
+        return labels_only(labels) if labels or received else None
+
+    def _record_promise(self, proposer: str, promise: SendRecord) -> None:
+        for proposal in promise.message["accepted"]:
+            key = (proposer, proposal["slot"])
+            if key not in self._reported or proposal["n"] > self._reported[key].ballot:
+                reported = _ReportedProposal(proposal["n"], proposal["value"], promise.sender)
+                self._reported[key] = reported
+
+    def _proposal(
+        self, node: str, accept: Mapping[str, Any], labels: dict[int, str]
+    ) -> Iterable[Caption]:
+        slot = accept["slot"]
+        if (slot, accept["n"]) in self._proposed:  # a retransmission
+            return labels_only(labels)
+        self._proposed.add((slot, accept["n"]))
+
+        why: Phrase = ()
+        reported = self._reported.get((node, slot))
+        if reported and reported.value == accept["value"]:
+            why = (_MUST_ADOPT, reported.acceptor)
+        words = ("{} proposes {} for slot {}.", node, short(accept["value"]), slot)
+        return [Caption(words, why, nodes=[node], labels=labels, chapter=("Slot {}", slot))]
+
+    def _label(self, message: Mapping[str, Any]) -> str:
+        if message["$"] == "Prepare":
+            return f"promise {message['n']}?"
+        if message["$"] == "Accept":
+            return f"accept {short(message['value'], 10)}?"
+        return {"Promise": "promised", "Refused": "no", "Accepted": "accepted"}[message["$"]]

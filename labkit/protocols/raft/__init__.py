@@ -1,10 +1,10 @@
-"""Raft (Ongaro and Ousterhout 2014; Ongaro 2014): elections, log replication, snapshots, pre-vote,
-membership changes, and reads that bypass the log.
+"""Raft (Ongaro and Ousterhout 2014; Ongaro 2014).
 
-`Raft` is the complete server. It is built in layers, each a module in `nodes` that extends the one
-before: `RaftElection`, `RaftLog`, `RaftWithSnapshots`, `RaftWithPreVote`, `RaftWithMembership`,
-`Raft`. `RaftWithLeases` serves reads under a lease, and `RaftPart` replicates a state machine of
-your own.
+`Raft` is the complete server, with elections, log replication, snapshots, pre-vote, membership
+changes, and reads that bypass the log. It is built in layers, each a module in `nodes` that extends
+the one before: `RaftElection`, `RaftLog`, `RaftWithSnapshots`, `RaftWithPreVote`,
+`RaftWithMembership`, `Raft`. `RaftWithLeases` serves reads under a lease, and `RaftPart` replicates
+a state machine of your own.
 
 Clients send `Get`, `Put`, `Append` and `Cas` from `labkit.protocols.sessions`. An operator sends
 `AddServer`, `RemoveServer`, `ChangeMembers` and `TransferLeadership`. A server that does not lead

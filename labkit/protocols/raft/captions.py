@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
+from labkit.protocols.raft.invariants import common_prefix_length
 from labkit.view.director import (
     HEADLINE,
     Caption,
@@ -18,33 +19,38 @@ from labkit.view.director import (
     short,
 )
 
-_ASKS = re.compile(
+# Learners name their messages freely, so these patterns accept the usual spellings.
+_VOTE_REQUEST = re.compile(
     r"(request|ask|get).*vote|vote.*(request|req)$|^(candidacy|canvass)", re.IGNORECASE
 )
 _HEARTBEAT = re.compile(r"^(append.?entries|heart.?beat)(request|args)?$", re.IGNORECASE)
-_ANSWER = re.compile(r"^(appended|append.?(entries.?)?(reply|response|ack|result))$", re.IGNORECASE)
+_HEARTBEAT_REPLY = re.compile(
+    r"^(appended|append.?(entries.?)?(reply|response|ack|result))$", re.IGNORECASE
+)
+# The fields in which a log entry may keep its command.
+_COMMAND_FIELDS = ("command", "cmd", "op", "operation", "entry", "data", "value")
 
 
-def granted(message: Mapping[str, Any]) -> bool | None:
-    """Whether a message is a vote, and says yes."""
+def _vote_granted(message: Mapping[str, Any]) -> bool | None:
+    """Return whether a vote is granted, or None if the message is not a vote in an election."""
     name = message["$"].lower()
-    # a pre-vote promises nothing
-    if "vote" not in name or "transaction" in message or re.search("pre.?vote", name):
+    is_commit_vote = "transaction" in message  # as in two-phase commit
+    is_pre_vote = re.search("pre.?vote", name)  # it promises nothing
+    if "vote" not in name or is_commit_vote or is_pre_vote:
         return None
-    return next(
-        (
-            bool(message[name])
-            for name in ("granted", "vote_granted", "voteGranted")
-            if name in message
-        ),
-        None,
-    )
+    for field in ("granted", "vote_granted", "voteGranted"):
+        if field in message:
+            return bool(message[field])
+    return None
+
+
+class _Leader(NamedTuple):
+    term: int
+    node: str
 
 
 class ElectionNarrator(Narrator):
-    """Raft's elections, and all that are like them: a candidate of a term needs the votes of a
-    majority.
-    """
+    """Elections like Raft's, in which a candidate needs the votes of a majority in its term."""
 
     names = {
         "role": ("role", "state", "status"),
@@ -57,22 +63,22 @@ class ElectionNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._voters: dict[str, list[str]] = {}  # of each candidate, whose votes have reached it
-        self._leader: tuple[int, str] | None = None  # the latest term that has one, and whom
-        self._since = 0.0  # when the first candidate stood after that
+        self._voters: dict[str, list[str]] = {}  # candidate -> the nodes whose votes it has
+        self._leader: _Leader | None = None  # the leader of the latest term that has one
+        self._election_started = 0.0  # when the first of the current candidates stood
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return super().knows(node, attributes) and isinstance(
-            self.get(node, "role", attributes), str
-        )
+        if not super().knows(node, attributes):
+            return False
+        return isinstance(self.get(node, "role", attributes), str)
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return granted(message) is not None
+        return _vote_granted(message) is not None
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         if _HEARTBEAT.match(message["$"]):
             return "heartbeats"
-        return "" if _ANSWER.match(message["$"]) else None
+        return "" if _HEARTBEAT_REPLY.match(message["$"]) else None
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
         return {
@@ -81,175 +87,198 @@ class ElectionNarrator(Narrator):
         }
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node = step.node
         if step.kind == "start":
-            return self.begin(step)
+            return self._first_boot(step)
         if step.kind == "crash":
-            return self.crash(step)
-        role = self.change(step, "role")
-        term = self.change(step, "term")
-        now = self.get(node, "role")
-        term_now = self.get(node, "term")
-        if now == "candidate" and (role or term):
-            return [self.stand(step, again=role is None)]
-        vote = None if step.flight is None else granted(step.flight.message)
-        if (
-            vote
-            and step.flight is not None
-            and self.get(node, "term", step.flight.message) not in (None, term_now)
-        ):
-            vote = False  # it was given in another term
-        if vote and node in self._voters and step.flight is not None:
-            self._voters[node] = sorted({*self._voters[node], step.flight.sender})
-        if role and now == "leader":
-            return [self.lead(step)]
-        if vote and now == "candidate" and node in self._voters:
-            return [self.count(step)]
-        if role and role[0] in ("leader", "candidate"):
-            self._voters.pop(node, None)
-            return [self.give_up(step)] if role[0] == "leader" else ()
-        if self.change(step, "vote") or (
-            step.flight is not None and _ASKS.search(step.flight.name)
-        ):
-            return self.cast_vote(step)
-        if vote is not None and step.flight is not None:  # it comes too late
-            return labels_only({}, step.flight.time)
-        return () if role or term else None
+            return self._crash(step)
 
-    def begin(self, step: Step) -> Iterable[Caption] | None:
-        """All wait for a leader."""
-        if step.data != 1 or len(self.run.state) < len(self.run.nodes) or self._leader:
+        node = step.node
+        role = self.get(node, "role")
+        role_change = self.change(step, "role")
+        term_change = self.change(step, "term")
+        if role == "candidate" and (role_change or term_change):
+            return [self._candidacy(step, is_retry=role_change is None)]
+
+        vote_counts = self._record_vote(step)
+        if role == "leader" and role_change:
+            return [self._victory(step)]
+        if role == "candidate" and vote_counts:
+            return [self._tally(node)]
+        if role_change and role_change[0] in ("leader", "candidate"):
+            self._voters.pop(node, None)
+            return [self._step_down(step)] if role_change[0] == "leader" else ()
+        return self._label_votes(step, changed=bool(role_change or term_change))
+
+    def _record_vote(self, step: Step) -> bool:
+        """Count the message of this step if it is a vote for a candidate's current term."""
+        node = step.node
+        if step.flight is None or not _vote_granted(step.message) or node not in self._voters:
+            return False
+        if self.get(node, "term", step.message) not in (None, self.get(node, "term")):
+            return False
+        self._voters[node] = sorted({*self._voters[node], step.sender})
+        return True
+
+    def _label_votes(self, step: Step, changed: bool) -> Iterable[Caption] | None:
+        """Handle a step that needs no sentence. `changed` says if the role or the term changed."""
+        received = step.flight
+        if self.change(step, "vote") or (received and _VOTE_REQUEST.search(received.name)):
+            return self._label_cast_vote(step)
+        if received and _vote_granted(received.message) is not None:  # a refusal, or a late vote
+            return labels_only({}, received.time)
+        return () if changed else None
+
+    def _label_cast_vote(self, step: Step) -> Iterable[Caption]:
+        for flight in step.sent:
+            granted = _vote_granted(flight.message)
+            if granted is not None:
+                return labels_only({flight.id: f"yes, {flight.receiver}" if granted else "no"})
+        return ()
+
+    def _first_boot(self, step: Step) -> Iterable[Caption] | None:
+        """Set the scene once every node has booted for the first time."""
+        is_first_boot = step.data == 1
+        all_booted = len(self.run.state) >= len(self.run.nodes)
+        if not is_first_boot or not all_booted or self._leader:
             return None
         if any(self.get(node, "role") == "leader" for node in self.run.state):
             return None
+        why = ("Each node waits for its random election timeout.",)
+        return [Caption(("There is no leader yet.",), why, nodes=self.run.nodes)]
+
+    def _crash(self, step: Step) -> Iterable[Caption] | None:
+        node = step.node
+        self._voters.pop(node, None)
+        if self.get(node, "role", step.before) != "leader":
+            return None
+        words = ("{}, the leader, crashes.", node)
+        why = ("The followers will notice that its heartbeats have stopped.",)
         return [
             Caption(
-                ("There is no leader yet.",),
-                ("Each node waits for its random election timeout.",),
-                self.run.nodes,
+                words,
+                why,
+                nodes=[node],
+                weight=HEADLINE,
+                kind="fault",
+                chapter=("{} crashes", node),
             )
         ]
 
-    def crash(self, step: Step) -> Iterable[Caption] | None:
-        self._voters.pop(step.node, None)
-        if self.get(step.node, "role", step.before) != "leader":
-            return None
-        words: Phrase = ("{}, the leader, crashes.", step.node)
-        why: Phrase = ("The followers will notice that its heartbeats have stopped.",)
-        return [
-            Caption(words, why, [step.node], HEADLINE, "fault", chapter=("{} crashes", step.node))
-        ]
-
-    def stand(self, step: Step, again: bool) -> Caption:
+    def _candidacy(self, step: Step, is_retry: bool) -> Caption:
         node = step.node
-        term = self.get(step.node, "term")
         if not self._voters:
-            self._since = step.time
-        self._voters[node] = [node] if self.get(node, "vote") in (node, None) else []
-        heard = None if self._leader is None else self.run.heard.get((node, self._leader[1]))
-        if again and self._leader is not None and self._leader[0] == term - 1:
-            why: Phrase = (
-                "It hasn't heard that {} is the leader, so it tries again in term {}.",
-                self._leader[1],
-                term,
-            )
-        elif again:
-            why = ("The previous term had no winner, so it tries again in term {}.", term)
-        elif heard is None or self._leader is None:
-            why = ("There is no leader yet, so it requests votes for term {}.", term)
+            self._election_started = step.time
+        voted_for_itself = self.get(node, "vote") in (node, None)
+        self._voters[node] = [node] if voted_for_itself else []
+
+        candidates = list(self._voters)
+        if len(candidates) > 1:
+            title: Phrase = ("{} request votes", candidates)
         else:
-            silence = duration(step.time - heard)
-            why = (
-                "It hasn't heard from {} for {}, so it requests votes for term {}.",
-                self._leader[1],
-                silence,
-                term,
-            )
-        asks = {flight.id: "vote for me?" for flight in step.sent if _ASKS.search(flight.name)}
-        standing = list(self._voters)
-        title: Phrase = (
-            ("{} request votes", standing) if len(standing) > 1 else ("{} requests votes", node)
+            title = ("{} requests votes", node)
+        words = ("{} stands for election.", node)
+        why = self._reason_for_candidacy(step, is_retry)
+        labels = {
+            flight.id: "vote for me?" for flight in step.sent if _VOTE_REQUEST.search(flight.name)
+        }
+        return Caption(
+            words, why, nodes=[node], labels=labels, chapter=self._chapter(), title=title
         )
-        words: Phrase = "{} stands for election.", node
-        return Caption(words, why, [node], labels=asks, chapter=self.chapter(), title=title)
 
-    def chapter(self) -> Phrase:
-        """An election is a chapter, from the first candidate to the winner."""
-        return "An election", self._since
-
-    def cast_vote(self, step: Step) -> Iterable[Caption]:
-        """A vote is given, or refused. It counts once it has arrived."""
-        for flight in step.sent:
-            vote = granted(flight.message)
-            if vote is None:
-                continue
-            return labels_only({flight.id: f"yes, {flight.receiver}" if vote else "no"})
-        return ()
-
-    def count(self, step: Step) -> Caption:
-        """A vote has reached a candidate that has not won yet."""
-        node = step.node
-        voters = self._voters[step.node]
-        missing = self.majority_for(node) - len(voters)
-        others = [voter for voter in voters if voter != node]
-        why: Phrase = "{} voted for it, and it voted for itself.", others
-        words: Phrase = "{} needs {} more votes to win.", node, missing
-        if missing == 1:
-            words = "{} needs one more vote to win.", node
-        elif missing < 1:
-            words = "{} has the votes of a majority.", node
-        return Caption(words, why, [node, *others], chapter=self.chapter())
-
-    def lead(self, step: Step) -> Caption:
-        node = step.node
+    def _reason_for_candidacy(self, step: Step, is_retry: bool) -> Phrase:
         term = self.get(step.node, "term")
+        leader = self._leader
+        if is_retry and leader and leader.term == term - 1:
+            template = "It hasn't heard that {} is the leader, so it tries again in term {}."
+            return (template, leader.node, term)
+        if is_retry:
+            return ("The previous term had no winner, so it tries again in term {}.", term)
+        if leader is None or (step.node, leader.node) not in self.run.heard:
+            return ("There is no leader yet, so it requests votes for term {}.", term)
+        silence = duration(step.time - self.run.heard[step.node, leader.node])
+        template = "It hasn't heard from {} for {}, so it requests votes for term {}."
+        return (template, leader.node, silence, term)
+
+    def _chapter(self) -> Phrase:
+        """Return the chapter of the current election. Its start time tells it from the others."""
+        return ("An election", self._election_started)
+
+    def _tally(self, node: str) -> Caption:
+        """Caption a vote that reaches a candidate which has not won yet."""
+        voters = self._voters[node]
+        missing = self.majority_for(node) - len(voters)
+        if missing > 1:
+            words: Phrase = ("{} needs {} more votes to win.", node, missing)
+        elif missing == 1:
+            words = ("{} needs one more vote to win.", node)
+        else:
+            words = ("{} has the votes of a majority.", node)
+        others = [voter for voter in voters if voter != node]
+        why = ("{} voted for it, and it voted for itself.", others)
+        return Caption(words, why, nodes=[node, *others], chapter=self._chapter())
+
+    def _victory(self, step: Step) -> Caption:
+        node = step.node
+        leader = _Leader(self.get(node, "term"), node)
+        self._leader = max(self._leader or leader, leader)
+
         voters = self._voters.pop(node, [])
-        self._leader = max(self._leader or (term, node), (term, node))
-        members = self.members_for(node)
-        why: Phrase = "{} of {} voted for it: {}.", len(voters), len(members), voters
-        if len(voters) < self.majority_for(node):
-            why = "Only {} of {} voted for it, which is not a majority!", len(voters), len(members)
-        if not voters:  # it never stood, so nobody has counted
-            why = ()
-        tells = {
+        size = len(self.members_for(node))
+        if not voters:  # it was never seen as a candidate, so no votes were counted
+            why: Phrase = ()
+        elif len(voters) < self.majority_for(node):
+            why = ("Only {} of {} voted for it, which is not a majority!", len(voters), size)
+        else:
+            why = ("{} of {} voted for it: {}.", len(voters), size, voters)
+
+        labels = {
             flight.id: "I'm the leader" for flight in step.sent if _HEARTBEAT.match(flight.name)
         }
-        words = ("{} becomes leader in term {}.", node, term)
+        words = ("{} becomes leader in term {}.", node, leader.term)
         title = ("{} is elected", node)
         return Caption(
-            words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title
+            words,
+            why,
+            nodes=[node, *voters],
+            weight=HEADLINE,
+            labels=labels,
+            chapter=self._chapter(),
+            title=title,
         )
 
-    def give_up(self, step: Step) -> Caption:
-        """A leader follows again."""
-        term = self.change(step, "term")
-        why: Phrase = ("It has seen a higher term, {}.", term[1]) if term else ()
-        return Caption(("{} steps down as leader.", step.node), why, [step.node])
-
-
-_COMMANDS = ("command", "cmd", "op", "operation", "entry", "data", "value")
+    def _step_down(self, step: Step) -> Caption:
+        why: Phrase = ()
+        if term_change := self.change(step, "term"):
+            why = ("It has seen a higher term, {}.", term_change[1])
+        return Caption(("{} steps down as leader.", step.node), why, nodes=[step.node])
 
 
 def entry_words(entry: Any) -> str | None:
-    """What an entry says: "x = 7"; None for one without a command, with which a leader begins its
-    term.
-    """
-    if isinstance(entry, list) and len(entry) > 1:
+    """Describe a log entry, as in "x = 7". Return None for an entry without a command."""
+    if entry is None:
+        return None
+    if isinstance(entry, list) and len(entry) > 1:  # a term, followed by the command
         return entry_words(entry[1] if len(entry) == 2 else entry[1:])
     if not isinstance(entry, Mapping):
-        return None if entry is None else short(entry, 16)
+        return short(entry, 16)
+
     if "key" in entry:
         key = short(entry["key"], 8)
         value = entry.get("value", entry.get("new"))
-        return (
-            f"{key} = {short(value, 8)}" if value is not None else f"{entry.get('$', 'read')} {key}"
-        )
-    held = next((entry[name] for name in _COMMANDS if name in entry), entry)
-    return short(entry, 16) if held is entry else entry_words(held)
+        if value is None:
+            return f"{entry.get('$', 'read')} {key}"
+        return f"{key} = {short(value, 8)}"
+    for field in _COMMAND_FIELDS:
+        if field in entry:
+            return entry_words(entry[field])
+    return short(entry, 16)
 
 
 class LogNarrator(Narrator):
-    """A log that a leader copies to the others. An entry is committed once a majority has it."""
+    """A log that a leader copies to the others. An entry is committed once a majority has it.
+
+    A position counts all entries from 0, including those that a snapshot has replaced.
+    """
 
     names = {
         "log": ("log", "entries", "journal"),
@@ -275,148 +304,146 @@ class LogNarrator(Narrator):
     )
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        known = super().knows(node, attributes)
         return (
-            known
+            super().knows(node, attributes)
             and isinstance(self.get(node, "log", attributes), list)
-            and self.upto(node, attributes) is not None
+            and self._commit_index(node, attributes) is not None
         )
 
-    def upto(self, node: str, attributes: Mapping[str, Any] | None = None) -> int | None:
-        """How many entries a node knows to be committed."""
+    def _commit_index(self, node: str, attributes: Mapping[str, Any] | None = None) -> int | None:
         commit = self.get(node, "commit", attributes)
-        return commit if isinstance(commit, int) and not isinstance(commit, bool) else None
+        if isinstance(commit, int) and not isinstance(commit, bool):
+            return commit
+        return None
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "log", of="log", upto="commit", discarded="discarded")
 
-    def holders(self, index: int, entry: Any) -> list[str]:
-        """The running nodes whose log has this entry at this place, counted from 0, or has
-        discarded it.
-        """
-        members = [node for node in self.run.state if self.get(node, "log")]
-        return [
-            node
-            for node in members
-            if index < self.discarded(node) or self.held(node, index) == entry
-        ]
+    def _discarded(self, node: str) -> int:
+        return self.get(node, "discarded") or 0
 
-    def discarded(self, node: str | None) -> int:
-        return (self.get(node, "discarded") or 0) if node else 0
+    def _entry_at(self, node: str, position: int) -> Any:
+        """Return the entry of a running node at a position, or None if it has none."""
+        log = self.get(node, "log") or ()
+        offset = position - self._discarded(node)
+        return log[offset] if 0 <= offset < len(log) else None
 
-    def held(self, node: str | None, index: int) -> Any:
-        """The entry that a running node has at a place, counted from 0; None if there is none."""
-        log = (self.get(node, "log") or ()) if node else ()
-        place = index - self.discarded(node)
-        return log[place] if 0 <= place < len(log) else None
+    def _has_entry(self, node: str, position: int, entry: Any) -> bool:
+        """Whether a node's log has an entry, or had it before a snapshot replaced it."""
+        if not self.get(node, "log"):
+            return False
+        return position < self._discarded(node) or self._entry_at(node, position) == entry
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "invoke":
-            return self.ask(step)
+            return self._client_request(step)
         if step.kind == "ok":
             return ()
-        commit = self.change(step, "commit")
-        log = self.change(step, "log")
-        if step.kind == "start" or not (commit or log):
+        log_change = self.change(step, "log")
+        if step.kind == "start" or not (log_change or self.change(step, "commit")):
             return None
-        discarded = self.change(step, "discarded")
-        if discarded and discarded[1] > (discarded[0] or 0):
-            return self.discard(step, discarded[0] or 0, discarded[1])
-        if commit and isinstance(commit[1], int) and commit[1] > (commit[0] or 0):
-            return self.commit(step, commit[0] or 0, commit[1])
-        return self.write(step, *log) if log else ()
 
-    def ask(self, step: Step) -> Iterable[Caption] | None:
-        """A client wants something stored."""
-        to = step.data[0]
-        command = next((flight.message for flight in step.sent), None)
-        said = entry_words(command)
-        if command is None or said is None or "value" not in command:
+        if discarded := self._increase(step, "discarded"):
+            return [self._compaction(step, *discarded)]
+        if committed := self._increase(step, "commit"):
+            return self._commitment(step, *committed)
+        if log_change:
+            return self._log_written(step, log_change[0] or [], log_change[1])
+        return ()
+
+    def _increase(self, step: Step, item: str) -> tuple[int, int] | None:
+        """Return a counter's values before and after a step, if the step increased it."""
+        before, after = self.change(step, item) or (None, None)
+        if isinstance(after, int) and after > (before or 0):
+            return before or 0, after
+        return None
+
+    def _client_request(self, step: Step) -> Iterable[Caption] | None:
+        if not step.sent or "value" not in step.sent[0].message:
             return None
-        labels = {flight.id: said for flight in step.sent}
-        words: Phrase = "{} asks {} to store {}.", step.node, to, said
-        return [
-            Caption(
-                words, (), [step.node, to], labels=labels, chapter=("A request to store {}", said)
-            )
-        ]
+        command = entry_words(step.sent[0].message)
+        if command is None:
+            return None
+        server = step.data[0]
+        words = ("{} asks {} to store {}.", step.node, server, command)
+        labels = {flight.id: command for flight in step.sent}
+        chapter = ("A request to store {}", command)
+        return [Caption(words, nodes=[step.node, server], labels=labels, chapter=chapter)]
 
-    def write(self, step: Step, before: list[Any] | None, log: list[Any]) -> Iterable[Caption]:
-        """A node stores entries, or drops some."""
+    def _log_written(self, step: Step, old_log: list[Any], log: list[Any]) -> Iterable[Caption]:
+        """Caption a node that appends or deletes entries."""
         node = step.node
-        old = before or []
-        same = next(
-            (i for i, (one, other) in enumerate(zip(old, log, strict=False)) if one != other),
-            min(len(old), len(log)),
-        )
-        if same < len(old):
-            return [
-                self.drop(step, same + self.discarded(node), entry_words(old[same]) or "an entry")
-            ]
-        said = next((words for words in map(entry_words, reversed(log[same:])) if words), None)
-        if said is None:
+        kept = common_prefix_length(old_log, log)
+        if kept < len(old_log):
+            deleted = entry_words(old_log[kept]) or "an entry"
+            return [self._deletion(step, kept + self._discarded(node), deleted)]
+
+        commands = _commands(log[kept:])
+        if not commands:
             return ()
-        labels = {flight.id: said for flight in step.sent if flight.message.get("entries")}
-        if self.get(node, "role") == "leader":
-            needed = self.majority_for(node)
-            members = self.members_for(node)
-            why: Phrase = (
-                "The entry can be committed once {} of {} logs contain it.",
-                needed,
-                len(members),
-            )
-            words: Phrase = "{} appends {} to its log.", node, said
-            return [
-                Caption(words, why, [node], labels=labels, chapter=("A request to store {}", said))
-            ]
-        return labels_only({flight.id: "got it" for flight in step.sent})
+        if self.get(node, "role") != "leader":
+            return labels_only({flight.id: "got it" for flight in step.sent})
 
-    def drop(self, step: Step, index: int, gone: str) -> Caption:
-        """An entry has to go, with all that follow it."""
-        node = step.node
-        leader = None if step.flight is None else step.flight.sender
-        if index < (self.upto(node) or 0):
-            return Caption(
-                ("{} deletes {}, which was committed!", node, gone), (), [node], HEADLINE
-            )
-        other = self.held(leader, index) is not None
-        why: Phrase = ("The entry conflicts with {}'s log.", leader) if other else ()
-        return Caption(("{} deletes {} from its log.", node, gone), why, [node])
+        command = commands[-1]
+        words = ("{} appends {} to its log.", node, command)
+        template = "The entry can be committed once {} of {} logs contain it."
+        why = (template, self.majority_for(node), len(self.members_for(node)))
+        labels = {flight.id: command for flight in step.sent if flight.message.get("entries")}
+        chapter = ("A request to store {}", command)
+        return [Caption(words, why, nodes=[node], labels=labels, chapter=chapter)]
 
-    def discard(self, step: Step, before: int, now: int) -> Iterable[Caption]:
-        """A log gets shorter at the front, because a snapshot holds what that has led to."""
+    def _deletion(self, step: Step, position: int, command: str) -> Caption:
+        """Caption a node that deletes the entry at a position, with all that follow it."""
         node = step.node
-        flight = step.flight
-        if flight is not None and flight.message.get("last_index") == now:
-            why: Phrase = ("Its state now covers the log up to index {}.", now)
-            return [
-                Caption(("{} installs {}'s snapshot.", node, flight.sender), why, [node], HEADLINE)
-            ]
-        return [
-            Caption(
-                ("{} takes a snapshot and discards {} entries.", node, now - before), (), [node]
-            )
-        ]
+        if position < (self._commit_index(node) or 0):
+            words = ("{} deletes {}, which was committed!", node, command)
+            return Caption(words, nodes=[node], weight=HEADLINE)
+        why: Phrase = ()
+        if step.sender and self._entry_at(step.sender, position) is not None:
+            why = ("The entry conflicts with {}'s log.", step.sender)
+        return Caption(("{} deletes {} from its log.", node, command), why, nodes=[node])
 
-    def commit(self, step: Step, before: int, now: int) -> Iterable[Caption]:
-        """A node learns that entries are committed; the leader is the first."""
+    def _compaction(self, step: Step, before: int, after: int) -> Caption:
+        """Caption a node that replaces the beginning of its log by a snapshot."""
         node = step.node
-        entries = [self.held(node, index) for index in range(before, now)]
-        new = [words for words in map(entry_words, entries) if words]
-        if not new:
+        if step.message.get("last_index") == after:
+            words: Phrase = ("{} installs {}'s snapshot.", node, step.sender)
+            why = ("Its state now covers the log up to index {}.", after)
+            return Caption(words, why, nodes=[node], weight=HEADLINE)
+        words = ("{} takes a snapshot and discards {} entries.", node, after - before)
+        return Caption(words, nodes=[node])
+
+    def _commitment(self, step: Step, before: int, after: int) -> Iterable[Caption]:
+        """Caption a commit index that advances. Only the leader's gets a sentence."""
+        node = step.node
+        entries = [self._entry_at(node, position) for position in range(before, after)]
+        commands = _commands(entries)
+        if not commands:
             return ()
         if self.get(node, "role") != "leader":
             return labels_only({})
+
         members = self.members_for(node)
-        holders = [holder for holder in self.holders(now - 1, entries[-1]) if holder in members]
-        why: Phrase = "{} of {} logs contain it, which is a majority.", len(holders), len(members)
+        holders = [
+            other
+            for other in self.run.state
+            if other in members and self._has_entry(other, after - 1, entries[-1])
+        ]
         if len(holders) < self.majority_for(node):
-            why = "Only {} of {} logs contain it now.", len(holders), len(members)
-        title = "{} is committed", new[-1]
-        words: Phrase = ("{} is committed.", new[-1])
-        if len(new) > 1:
-            words = "{} entries are committed, up to {}.", len(new), new[-1]
-        answers = {
-            flight.id: "done" for flight in step.sent if flight.receiver not in self.run.nodes
-        }
-        return [Caption(words, why, holders, HEADLINE, labels=answers, title=title)]
+            why = ("Only {} of {} logs contain it now.", len(holders), len(members))
+        else:
+            why = ("{} of {} logs contain it, which is a majority.", len(holders), len(members))
+
+        if len(commands) > 1:
+            words: Phrase = ("{} entries are committed, up to {}.", len(commands), commands[-1])
+        else:
+            words = ("{} is committed.", commands[-1])
+        title = ("{} is committed", commands[-1])
+        to_clients = [flight for flight in step.sent if flight.receiver not in self.run.nodes]
+        labels = {flight.id: "done" for flight in to_clients}
+        return [Caption(words, why, nodes=holders, weight=HEADLINE, labels=labels, title=title)]
+
+
+def _commands(entries: list[Any]) -> list[str]:
+    """Describe the entries that hold a command."""
+    return [words for words in map(entry_words, entries) if words]

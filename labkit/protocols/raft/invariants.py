@@ -1,44 +1,44 @@
 """Safety and liveness properties of Raft (Ongaro and Ousterhout 2014, Figure 3; Ongaro 2014).
 
-They read these public attributes. Elections: `role` and `term`; votes are messages named
-`Vote(term, granted)`. The log: `log` (a list of entries with a `term`), `commit_index` and
-`last_applied`, with indexes from 1. Compaction: `discarded`, the number of entries before `log`.
-Membership: `members` (one group of ids, or two in a joint change).
+They read these public attributes of a server:
+
+- For elections: `role` and `term`. Votes are messages named `Vote(term, granted)`.
+- For the log: `log` (a list of entries with a `term`), `commit_index` and `last_applied`. Indexes
+  count from 1.
+- For compaction: `discarded`, the number of entries before `log`.
+- For membership: `members`, which has one group of ids, or two during a joint change.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit import Cluster
-from labkit.check import Call, Envelope, Finding, Past, Rule, Step, show
+from labkit.check import Envelope, Finding, Past, Rule, Step, show
 from labkit.engine.descriptions import brief
 from labkit.protocols.raft.diagnose import double_vote, miscounted, mismatch, no_leader, unseated
 
-STEADY = 0.5  # seconds after which a leader is known to all servers that can hear it
+# Seconds after which every connected server has heard from a new leader. Until then, an election
+# timer that was set earlier may still expire.
+SETTLING_TIME = 0.5
 
-# --- elections
+# --- Elections
 
 election_safety = Rule("Election Safety", "At most one leader is elected in a term.")
 
 
 @election_safety.on_change("role", "term")
 def _two_leaders(past: Past, step: Step) -> Finding | None:
+    if step.after["role"] != "leader":
+        return None
     term = step.after["term"]
-    if (
-        step.after["role"] == "leader"
-        and (first := past.memory.setdefault(term, step.node)) != step.node
-    ):
-        hint = (
-            "A leader needs the votes of a majority in its term. Whose votes did each of them "
-            "count?"
-        )
-        return Finding(
-            f"two leaders in term {term}: {first} and {step.node}", [first, step.node], hint
-        )
-    return None
+    first = past.memory.setdefault(term, step.node)
+    if first == step.node:
+        return None
+    hint = "A leader needs the votes of a majority in its term. Whose votes did each of them count?"
+    return Finding(f"two leaders in term {term}: {first} and {step.node}", [first, step.node], hint)
 
 
 one_vote_per_term = Rule(
@@ -46,28 +46,32 @@ one_vote_per_term = Rule(
 )
 
 
-def _vote(past: Past, step: Step, term: Any, candidate: str) -> Finding | None:
-    first, earlier = past.memory.setdefault((step.node, term), (candidate, step))
-    if first == candidate:
+def _record_vote(past: Past, step: Step, term: Any, candidate: str) -> Finding | None:
+    first_candidate, first_step = past.memory.setdefault((step.node, term), (candidate, step))
+    if first_candidate == candidate:
         return None
-    text = f"{step.node} voted for both {first} and {candidate} in term {term}"
-    diagnosis, hint = double_vote(past, earlier, first)
-    return Finding(text, [step.node, first, candidate], hint, diagnosis)
+    text = f"{step.node} voted for both {first_candidate} and {candidate} in term {term}"
+    diagnosis, hint = double_vote(past, first_step, first_candidate)
+    return Finding(text, [step.node, first_candidate, candidate], hint, diagnosis)
 
 
 @one_vote_per_term.on_send("Vote")
-def _grants(past: Past, vote: Envelope) -> Finding | None:
+def _votes_for_another(past: Past, vote: Envelope) -> Finding | None:
+    if vote["granted"] is not True:
+        return None
     assert vote.step is not None
-    return _vote(past, vote.step, vote["term"], vote.receiver) if vote["granted"] is True else None
+    return _record_vote(past, vote.step, vote["term"], vote.receiver)
 
 
 @one_vote_per_term.on_change("role")
-def _counts_its_own(past: Past, step: Step) -> Finding | None:
-    return (
-        _vote(past, step, step.after["term"], step.node) if step.after["role"] == "leader" else None
-    )
+def _votes_for_itself(past: Past, step: Step) -> Finding | None:
+    # A server's vote for itself is no message, but a leader must have counted it.
+    if step.after["role"] != "leader":
+        return None
+    return _record_vote(past, step, step.after["term"], step.node)
 
 
+# The memory of these two rules holds the voters of each candidate and term.
 elected_by_majority = Rule(
     "Elected by a majority",
     "A leader has the votes of a majority of the servers in its term.",
@@ -83,17 +87,30 @@ elected_by_members = Rule(
 
 @elected_by_majority.on_receive("Vote")
 @elected_by_members.on_receive("Vote")
-def _count(past: Past, step: Step) -> None:
-    if (vote := step.message) is not None and vote["granted"] is True:
+def _count_vote(past: Past, step: Step) -> None:
+    vote = step.message
+    if vote is not None and vote["granted"] is True:
         past.memory[step.node, vote["term"]].add(vote.sender)
 
 
 @elected_by_majority.on_change("role", "term")
-def _too_few(past: Past, step: Step, group: Sequence[str] = ()) -> Finding | None:
+def _lacks_majority_of_servers(past: Past, step: Step) -> Finding | None:
+    return _lacks_majority(past, step, past.nodes)
+
+
+@elected_by_members.on_change("role", "term")
+def _lacks_majority_of_members(past: Past, step: Step) -> Finding | None:
+    groups = step.after["members"] or [past.nodes]
+    for group in groups:
+        if finding := _lacks_majority(past, step, group):
+            return finding
+    return None
+
+
+def _lacks_majority(past: Past, step: Step, group: Sequence[str]) -> Finding | None:
     node = step.node
     term = step.after["term"]
-    group = group or past.nodes
-    voters = [id for id in group if id == node or id in past.memory[node, term]]
+    voters = [member for member in group if member == node or member in past.memory[node, term]]
     if step.after["role"] != "leader" or 2 * len(voters) > len(group):
         return None
     diagnosis, hint = miscounted(past, step, len(voters), len(group))
@@ -104,37 +121,33 @@ def _too_few(past: Past, step: Step, group: Sequence[str] = ()) -> Finding | Non
     return Finding(text, [node], hint, diagnosis)
 
 
-@elected_by_members.on_change("role", "term")
-def _too_few_members(past: Past, step: Step) -> Finding | None:
-    return next(
-        filter(None, (_too_few(past, step, group) for group in step.after["members"] or [()])), None
-    )
-
-
 terms_only_grow = Rule("Monotonic terms", "A server's term never decreases, even across a crash.")
 
 
 @terms_only_grow.on_change("term")
 def _term_decreases(past: Past, step: Step) -> Finding | None:
-    term = step.after["term"]
     node = step.node
-    if isinstance(term, int) and term < (highest := past.memory.get(node, term)):
-        text = f"{node} went back from term {highest} to term {term}"
-        if step.cause == "boot":
-            return Finding(
-                f"{text} after a restart",
-                [node],
-                "The term must be on disk before it is used",
-                "not-durable",
-            )
-        return Finding(text, [node], "Which message may change a server's term?", "decreased")
-    past.memory[node] = term if isinstance(term, int) else 0
-    return None
+    term = step.after["term"]
+    if not isinstance(term, int):
+        past.memory[node] = 0
+        return None
+    previous = past.memory.get(node, term)
+    if term >= previous:
+        past.memory[node] = term
+        return None
+
+    text = f"{node} went back from term {previous} to term {term}"
+    if step.cause == "boot":
+        hint = "The term must be on disk before it is used"
+        return Finding(f"{text} after a restart", [node], hint, "not-durable")
+    return Finding(text, [node], "Which message may change a server's term?", "decreased")
 
 
 def leader_within(seconds: float) -> Rule:
-    """The rule that a connected majority has exactly one leader after `seconds` of a stable period,
-    and keeps it.
+    """Return the rule that a connected majority elects exactly one leader, and keeps it.
+
+    Args:
+        seconds: How long a stable period may last before there is a leader, in virtual seconds.
     """
     statement = (
         f"Once the network is stable, a majority elects one leader within {seconds:g} s, and "
@@ -143,138 +156,172 @@ def leader_within(seconds: float) -> Rule:
     rule = Rule("Stable leader", statement, "liveness")
 
     @rule.on_stable(seconds)
-    def _none(past: Past) -> Finding | None:
+    def _not_one_leader(past: Past) -> Finding | None:
         majority = past.majority()
-        leaders = [id for id in majority if past.state[id]["role"] == "leader"]
+        leaders = [node for node in majority if past.state[node]["role"] == "leader"]
         when = f"{seconds:g} s after the last fault"
         if len(leaders) > 1:
+            text = f"{' and '.join(leaders)} are both leaders {when}"
             hint = "What does a leader do when a message has a higher term than its own?"
-            return Finding(
-                f"{' and '.join(leaders)} are both leaders {when}", leaders, hint, "two-leaders"
-            )
+            return Finding(text, leaders, hint, "two-leaders")
         if majority and not leaders:
+            text = f"there is no leader {when}, although {', '.join(majority)} are connected"
             diagnosis, hint = no_leader(past, majority, past.now - seconds)
-            return Finding(
-                f"there is no leader {when}, although {', '.join(majority)} are connected",
-                majority,
-                hint,
-                diagnosis,
-            )
+            return Finding(text, majority, hint, diagnosis)
         return None
 
     @rule.on_change("role", "term")
-    def _deposed(past: Past, step: Step) -> Finding | None:
-        node = step.node
-        term = step.after["term"] or 0
-        for leader, (its, since) in past.memory.items() if past.stable_for > STEADY else ():
-            ousted = term > its or (node == leader and step.after["role"] != "leader")
-            settled = past.now > since + STEADY or past.stable_for > seconds
-            if (
-                ousted
-                and settled
-                and since >= past.up.get(leader, past.now)
-                and {node, leader} <= {*past.majority()}
-            ):
-                what = f"moves to term {term}" if term > its else "steps down"
-                text = f"{node} {what}, although {leader} is the leader of term {its}"
-                text += f" and no fault has occurred for {past.stable_for:.1f} s"
-                diagnosis, hint = unseated(past, step, leader)
-                return Finding(text, [node, leader], hint, diagnosis)
-        past.memory.pop(node, None)
+    def _loses_leader(past: Past, step: Step) -> Finding | None:
+        # The memory holds each current leader's term, and when it was elected.
+        if past.stable_for > SETTLING_TIME and (finding := _deposed(past, step, seconds)):
+            return finding
+        past.memory.pop(step.node, None)
         if step.after["role"] == "leader":
-            past.memory[node] = term, past.now
+            past.memory[step.node] = (step.after["term"] or 0, past.now)
         return None
 
     return rule
 
 
-# --- the log
+def _deposed(past: Past, step: Step, seconds: float) -> Finding | None:
+    """Report a step that ends the term of an established leader, although nothing has failed."""
+    node = step.node
+    term = step.after["term"] or 0
+    for leader, (leader_term, elected_at) in past.memory.items():
+        if term > leader_term:
+            action = f"moves to term {term}"
+        elif node == leader and step.after["role"] != "leader":
+            action = "steps down"
+        else:
+            continue
+
+        is_established = past.now > elected_at + SETTLING_TIME or past.stable_for > seconds
+        has_stayed_up = elected_at >= past.up.get(leader, past.now)
+        if is_established and has_stayed_up and {node, leader} <= set(past.majority()):
+            text = (
+                f"{node} {action}, although {leader} is the leader of term {leader_term} and no "
+                f"fault has occurred for {past.stable_for:.1f} s"
+            )
+            diagnosis, hint = unseated(past, step, leader)
+            return Finding(text, [node, leader], hint, diagnosis)
+    return None
+
+
+def leader_of(cluster: Cluster) -> str | None:
+    """Return the id of the leader with the highest term, or None if no node is a leader."""
+    nodes: Any = cluster.nodes
+    leaders = [(node.term, id) for id, node in nodes.items() if node.role == "leader"]
+    return max(leaders)[1] if leaders else None
+
+
+# --- The log
 
 
 def entry_in_words(entry: Any) -> str:
-    """A log entry, as "put(x, 1) of term 3"."""
+    """Describe a log entry, as in "put(x, 1) of term 3"."""
     if not isinstance(entry, dict):
         return repr(entry)
     command = entry.get("command")
-    if isinstance(command, dict):
-        fields = [show(v) for k, v in command.items() if k not in ("$", "serial") and v is not None]
-        what = f"{str(command.get('$', 'command')).lower()}({', '.join(fields)})"
+    if command is None:
+        description = "no-op"
+    elif isinstance(command, dict):
+        arguments = [
+            show(value)
+            for field, value in command.items()
+            if field not in ("$", "serial") and value is not None
+        ]
+        description = f"{str(command.get('$', 'command')).lower()}({', '.join(arguments)})"
     else:
-        what = "no-op" if command is None else brief(show(command), 24)
-    return f"{what} of term {entry.get('term')}"
+        description = brief(show(command), 24)
+    return f"{description} of term {entry.get('term')}"
 
 
-class Logs:
-    """The whole logs of all servers, with discarded entries restored.
+def common_prefix_length(first: list[Any], second: list[Any]) -> int:
+    """Return how many elements two lists have in common at their beginning."""
+    shorter = min(len(first), len(second))
+    if first[:shorter] == second[:shorter]:  # the usual case, and much faster than the loop
+        return shorter
+    return next(index for index in range(shorter) if first[index] != second[index])
 
-    `prefixes[node][i]` numbers the first i + 1 entries of a log, so that two prefixes are equal if
-    their numbers are. `committed` is the longest committed prefix.
+
+class _Logs:
+    """The memory of a rule about logs: every server's whole log, with discarded entries restored.
+
+    Comparing long logs in every step would be slow. So each distinct prefix gets a number, and two
+    logs agree up to a position exactly if their prefixes there have the same number.
+
+    Attributes:
+        logs: The entries of each server.
+        prefixes: `prefixes[node][i]` is the number of the first i + 1 entries of a server's log.
+        committed: The longest prefix that any server has committed.
+        facts: Whatever else the rule needs to remember.
     """
 
     def __init__(self) -> None:
         self.logs: dict[str, list[Any]] = defaultdict(list)
         self.prefixes: dict[str, list[int]] = defaultdict(list)
         self.committed: list[Any] = []
-        self.facts: dict[Any, Any] = {}  # what a rule keeps beside them
-        self._numbers: dict[tuple[int, str], int] = {}
+        self.facts: dict[Any, Any] = {}
+        # A prefix's number, by the number of the prefix before it and by its last entry.
+        self._prefix_numbers: dict[tuple[int, str], int] = {}
 
     def update(self, step: Step) -> int:
-        """Record a server's log after a step.
-
-        Returns how many entries at its beginning are unchanged.
-        """
+        """Record a server's log after a step, and return how many leading entries are unchanged."""
         node = step.node
-        old = self.logs[step.node]
-        same = len(self.logs[step.node])
+        unchanged = len(self.logs[node])
         if "log" in step.changed or "discarded" in step.changed:
-            log = step.after["log"] or []
-            discarded = step.after["discarded"] or 0
-            if discarded:  # they were committed, so some server had them
-                known = (
-                    one
-                    for one in (self.committed, old, *self.logs.values())
-                    if len(one) >= discarded
-                )
-                log = next(known, old + [None] * discarded)[:discarded] + log
-            if log[:same] != old:
-                same = next(
-                    place for place, entry in enumerate(old) if log[place : place + 1] != [entry]
-                )
-            prefixes = self.prefixes[node][:same]
-            for entry in log[same:]:
-                prefixes.append(
-                    self._numbers.setdefault(
-                        (prefixes[-1] if prefixes else -1, repr(entry)), len(self._numbers)
-                    )
-                )
+            log = self._discarded_entries(node, step.after["discarded"] or 0)
+            log += step.after["log"] or []
+            unchanged = common_prefix_length(self.logs[node], log)
             self.logs[node] = log
-            self.prefixes[node] = prefixes
-        if len(self.committed) < (index := step.after["commit_index"] or 0) <= len(self.logs[node]):
-            self.committed = self.logs[node][:index]
-        return same
+            self._number_prefixes(node, unchanged)
+
+        commit_index = step.after["commit_index"] or 0
+        if len(self.committed) < commit_index <= len(self.logs[node]):
+            self.committed = self.logs[node][:commit_index]
+        return unchanged
+
+    def _discarded_entries(self, node: str, count: int) -> list[Any]:
+        """Copy the first `count` entries, which were committed, from any log that has them."""
+        own_log = self.logs[node]
+        for log in (self.committed, own_log, *self.logs.values()):
+            if len(log) >= count:
+                return log[:count]
+        return own_log + [None] * (count - len(own_log))
+
+    def _number_prefixes(self, node: str, unchanged: int) -> None:
+        numbers = self._prefix_numbers
+        prefixes = self.prefixes[node][:unchanged]
+        for entry in self.logs[node][unchanged:]:
+            previous = prefixes[-1] if prefixes else -1
+            prefixes.append(numbers.setdefault((previous, repr(entry)), len(numbers)))
+        self.prefixes[node] = prefixes
 
 
-LOG = ("log", "discarded", "commit_index")
+_LOG_ATTRIBUTES = ("log", "discarded", "commit_index")
+
 log_matching = Rule(
     "Log Matching",
     "If two logs hold an entry with the same index and term, they are identical up to that index.",
-    memory=Logs,
+    memory=_Logs,
 )
 
 
-@log_matching.on_change(*LOG)
+@log_matching.on_change(*_LOG_ATTRIBUTES)
 def _logs_differ(past: Past, step: Step) -> Finding | None:
-    logs = past.memory
+    memory: _Logs = past.memory
     node = step.node
-    for place in range(logs.update(step), len(logs.logs[node])):
-        term = (logs.logs[node][place] or {}).get("term")
-        prefix = logs.prefixes[node][place]
-        first, other = logs.facts.setdefault((place, term), (prefix, node))
-        if first != prefix:
+    unchanged = memory.update(step)
+    log = memory.logs[node]
+    for position in range(unchanged, len(log)):
+        term = (log[position] or {}).get("term")
+        prefix = memory.prefixes[node][position]
+        first_prefix, other = memory.facts.setdefault((position, term), (prefix, node))
+        if first_prefix != prefix:
             who = f"{other} and {node} have each had" if other != node else f"{node} has twice had"
             diagnosis, hint = mismatch(step)
             text = (
-                f"{who} an entry of term {term} at index {place + 1}, in logs that differ up to "
+                f"{who} an entry of term {term} at index {position + 1}, in logs that differ up to "
                 "that index"
             )
             return Finding(text, [other, node], hint, diagnosis)
@@ -282,234 +329,134 @@ def _logs_differ(past: Past, step: Step) -> Finding | None:
 
 
 leader_append_only = Rule(
-    "Leader Append-Only", "A leader never overwrites or deletes entries in its log.", memory=Logs
+    "Leader Append-Only", "A leader never overwrites or deletes entries in its log.", memory=_Logs
 )
 
 
-@leader_append_only.on_change(*LOG)
+@leader_append_only.on_change(*_LOG_ATTRIBUTES)
 def _leader_rewrites(past: Past, step: Step) -> Finding | None:
-    length = len(past.memory.logs[step.node])
-    leads = step.after["role"] == "leader"
-    if (
-        (same := past.memory.update(step)) < length
-        and leads
-        and not {"role", "term"} & step.changed.keys()
-    ):
-        text = (
-            f"{step.node}, the leader of term {step.after['term']}, changed or deleted its own "
-            f"entry at index {same + 1}"
-        )
-        return Finding(
-            text, [step.node], "A leader only appends. Only the followers' logs are overwritten"
-        )
-    return None
+    old_length = len(past.memory.logs[step.node])
+    unchanged = past.memory.update(step)
+    if unchanged == old_length or step.after["role"] != "leader":
+        return None
+    if "role" in step.changed or "term" in step.changed:
+        return None  # it was not the leader during the whole step
+    text = (
+        f"{step.node}, the leader of term {step.after['term']}, changed or deleted its own "
+        f"entry at index {unchanged + 1}"
+    )
+    hint = "A leader only appends. Only the followers' logs are overwritten"
+    return Finding(text, [step.node], hint)
+
+
+class _LogOfNode(NamedTuple):
+    """The beginning of a server's log at some moment."""
+
+    node: str
+    length: int
+    entries: list[Any]  # this and `prefixes` are not copies, so they may go on beyond `length`
+    prefixes: list[int]
 
 
 leader_completeness = Rule(
     "Leader Completeness",
     "An entry that is committed in a term is in the log of every leader of a later term.",
-    memory=Logs,
+    memory=_Logs,
 )
 
 
-@leader_completeness.on_change(*LOG, "role")
+@leader_completeness.on_change(*_LOG_ATTRIBUTES, "role")
 def _incomplete(past: Past, step: Step) -> Finding | None:
-    logs = past.memory
+    memory: _Logs = past.memory
+    memory.update(step)
+    # For each term: the longest prefix that was committed in it, and its leader's first log.
+    commits: dict[int, _LogOfNode] = memory.facts.setdefault("commits", {})
+    leaders: dict[int, _LogOfNode] = memory.facts.setdefault("leaders", {})
+
     node = step.node
     term = step.after["term"] or 0
-    logs.update(step)
-    # by term
-    commits = logs.facts.setdefault("commits", {})
-    leaders = logs.facts.setdefault("leaders", {})
-    index = min(step.after["commit_index"] or 0, len(logs.logs[node]))
-    pairs: list[tuple[int, int]] = []
+    log = memory.logs[node]
+    commit_index = min(step.after["commit_index"] or 0, len(log))
+
+    # A commit in an old term can come after the election in a later one, so both are checked.
+    terms_to_compare: list[tuple[int, int]] = []
     if step.after["role"] == "leader" and term not in leaders:
-        leaders[term] = node, logs.prefixes[node]
-        pairs += [(since, term) for since in commits if since < term]
-    if index > commits.get(term, (0,))[0]:
-        commits[term] = index, logs.prefixes[node], logs.logs[node], node
-        pairs += [(term, later) for later in leaders if later > term]
-    for since, later in pairs:
-        (index, prefixes, log, who), (leader, held) = commits[since], leaders[later]
-        if held[index - 1 : index] != prefixes[index - 1 : index]:
-            place = next(
-                place for place in range(index) if held[place : place + 1] != [prefixes[place]]
-            )
+        leaders[term] = _LogOfNode(node, len(log), log, memory.prefixes[node])
+        terms_to_compare += [(earlier, term) for earlier in commits if earlier < term]
+    committed_in_term = commits[term].length if term in commits else 0
+    if commit_index > committed_in_term:
+        commits[term] = _LogOfNode(node, commit_index, log, memory.prefixes[node])
+        terms_to_compare += [(term, later) for later in leaders if later > term]
+
+    for earlier, later in terms_to_compare:
+        commit = commits[earlier]
+        leader = leaders[later]
+        position = common_prefix_length(commit.prefixes, leader.prefixes)
+        if position < commit.length:
             text = (
-                f"{who} committed index {place + 1} in term {since} "
-                f"({entry_in_words(log[place])}), but {leader} was elected leader of term {later} "
-                "although its log is missing that entry"
+                f"{commit.node} committed index {position + 1} in term {earlier} "
+                f"({entry_in_words(commit.entries[position])}), but {leader.node} was elected "
+                f"leader of term {later} although its log is missing that entry"
             )
-            return Finding(
-                text,
-                [who, leader],
+            hint = (
                 "Was that entry stored on a majority? If so, why did one of those servers vote "
-                f"for {leader}?",
+                f"for {leader.node}?"
             )
+            return Finding(text, [commit.node, leader.node], hint)
     return None
 
 
 state_machine_safety = Rule(
-    "State Machine Safety", "No two servers apply different entries at the same index.", memory=Logs
+    "State Machine Safety",
+    "No two servers apply different entries at the same index.",
+    memory=_Logs,
 )
 
 
-@state_machine_safety.on_change(*LOG, "last_applied")
+@state_machine_safety.on_change(*_LOG_ATTRIBUTES, "last_applied")
 def _applied_differently(past: Past, step: Step) -> Finding | None:
-    logs = past.memory
+    memory: _Logs = past.memory
+    memory.update(step)
     node = step.node
-    logs.update(step)
-    start = 0 if step.cause == "boot" else step.before["last_applied"] or 0
-    for index, entry in enumerate(
-        logs.logs[node][start : step.after["last_applied"] or 0], start + 1
-    ):
-        first, other = logs.facts.setdefault(index, (node, entry))
-        if other != entry:
+    applied_before = 0 if step.cause == "boot" else step.before["last_applied"] or 0
+    applied_after = step.after["last_applied"] or 0
+    newly_applied = memory.logs[node][applied_before:applied_after]
+    for index, entry in enumerate(newly_applied, start=applied_before + 1):
+        first_node, first_entry = memory.facts.setdefault(index, (node, entry))
+        if first_entry != entry:
             text = (
-                f"at index {index}, {first} applied {entry_in_words(other)}, but {node} applied "
-                f"{entry_in_words(entry)}"
+                f"at index {index}, {first_node} applied {entry_in_words(first_entry)}, but {node} "
+                f"applied {entry_in_words(entry)}"
             )
-            return Finding(text, [first, node])
+            return Finding(text, [first_node, node])
     return None
 
 
 committed_entries_stay = Rule(
     "Durable commits",
     "A server never changes or loses an entry that it knows to be committed.",
-    memory=Logs,
+    memory=_Logs,
 )
 
 
-@committed_entries_stay.on_change(*LOG)
+@committed_entries_stay.on_change(*_LOG_ATTRIBUTES)
 def _committed_entry_lost(past: Past, step: Step) -> Finding | None:
-    logs = past.memory
+    memory: _Logs = past.memory
     node = step.node
-    if (same := logs.update(step)) < logs.facts.get(node, 0):
-        text = (
-            f"{node} knew that index {same + 1} was committed, and then changed or lost that entry"
-        )
-        if step.cause == "boot":
-            hint = "Entries must be on disk before they count towards a majority"
-            if step.after["discarded"]:
-                hint = (
-                    "Which snapshot and log entries did it find on its disk, and which did it keep?"
-                )
-            return Finding(f"{text} after a restart", [node], hint, "not-durable")
-        return Finding(text, [node], "When may a follower delete an entry?", "deleted")
-    logs.facts[node] = max(
-        logs.facts.get(node, 0), min(step.after["commit_index"] or 0, len(logs.logs[node]))
-    )
-    return None
-
-
-# --- clients, compaction and availability (Ongaro 2014, chapters 4 to 6)
-
-sends_clients_on = Rule(
-    "Redirection",
-    "A server that rejects a command because it is not the leader never names itself as the "
-    "leader.",
-)
-
-
-@sends_clients_on.on_reply()
-def _names_itself(past: Past, call: Call) -> Finding | None:
-    if call.reply and call.reply["$"] == "Refused" and call.reply["leader"] == call.node:
-        text = (
-            f"{call.node} rejected {call.client}'s command because it is not the leader, but "
-            "named itself as the leader"
-        )
-        return Finding(text, [call.node])
-    return None
-
-
-at_most_once = Rule(
-    "At most once",
-    "A command takes effect once, however often it is retried.",
-    memory=lambda: defaultdict(set),
-)
-
-
-@at_most_once.on_request("Append")
-def _appends(past: Past, call: Call) -> None:
-    serial = call.request["serial"]
-    past.memory[call.request["value"]].add(call.seq if serial is None else (call.client, serial))
-
-
-@at_most_once.on_reply()
-def _repeated(past: Past, call: Call) -> Finding | None:
-    read = call.reply and call.reply["value"]
-    for element in read if isinstance(read, list) else ():
-        if (times := read.count(element)) > len(past.memory[element]):  # type: ignore[union-attr]
-            text = (
-                f"{element!r} was appended once, but {call.client} reads it {times} times: "
-                f"{show(tuple(read))}"
-            )  # type: ignore[arg-type]
-            return Finding(text, [call.node])
-    return None
-
-
-def log_stays_small(most: int) -> Rule:
-    """The rule that no server keeps more than `most` entries that it has applied (Ongaro 2014,
-    section 5.1).
-    """
-    rule = Rule("Compaction", f"A server keeps at most {most} applied entries in its log.", "cost")
-
-    @rule.on_change("last_applied", "discarded")
-    def _too_long(past: Past, step: Step) -> Finding | None:
-        if (kept := (step.after["last_applied"] or 0) - (step.after["discarded"] or 0)) > most:
-            return Finding(
-                f"{step.node} keeps {kept} applied entries in its log instead of a snapshot",
-                [step.node],
-            )
+    unchanged = memory.update(step)
+    known_committed = memory.facts.get(node, 0)
+    if unchanged >= known_committed:
+        commit_index = min(step.after["commit_index"] or 0, len(memory.logs[node]))
+        memory.facts[node] = max(known_committed, commit_index)
         return None
 
-    return rule
-
-
-leads_with_a_majority = Rule(
-    "Check quorum", "A leader that is partitioned from the majority steps down.", "liveness"
-)
-
-
-@leads_with_a_majority.on_stable(0.7)
-def _leads_alone(past: Past) -> Finding | None:
-    majority = past.majority()
-    for node in past.up if majority else ():
-        if node not in majority and past.state[node]["role"] == "leader":
-            return Finding(
-                f"{node} is still the leader {past.stable_for:.1f} s after it was cut off from "
-                "the majority",
-                [node],
-            )
-    return None
-
-
-undisturbed = Rule(
-    "No disruption", "While a leader can reach a majority, no server starts a new term.", "liveness"
-)
-
-
-@undisturbed.on_change("role", "term")
-def _disrupts(past: Past, step: Step) -> Finding | None:
-    led = past.memory
-    term = step.after["term"]
-    if not led and step.after["role"] == "leader":
-        led.update(term=term, leader=step.node)
-    elif led and term > led["term"]:
-        text = (
-            f"{step.node} moves to term {term}, although {led['leader']} is the leader of term "
-            f"{led['term']} and can reach a majority"
-        )
-        hint = (
-            "Before a server starts a new term, it asks the others whether they have lost their "
-            "leader (pre-vote)"
-        )
-        return Finding(text, [step.node, led["leader"]], hint)
-    return None
-
-
-def leader_of(cluster: Cluster) -> str | None:
-    """The id of the leader with the highest term in `cluster`, or None if no node is a leader."""
-    nodes: Any = cluster.nodes
-    leaders = [(node.term, id) for id, node in nodes.items() if node.role == "leader"]
-    return max(leaders)[1] if leaders else None
+    text = (
+        f"{node} knew that index {unchanged + 1} was committed, and then changed or lost that entry"
+    )
+    if step.cause != "boot":
+        return Finding(text, [node], "When may a follower delete an entry?", "deleted")
+    if step.after["discarded"]:
+        hint = "Which snapshot and log entries did it find on its disk, and which did it keep?"
+    else:
+        hint = "Entries must be on disk before they count towards a majority"
+    return Finding(f"{text} after a restart", [node], hint, "not-durable")

@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    SendRecord,
+    Step,
+    labels_only,
+)
 
 
 class RingElectionNarrator(Narrator):
@@ -18,63 +27,61 @@ class RingElectionNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._stopped: dict[Any, str] = {}  # which numbers go no further, and where
+        self._discarded: set[int] = set()  # the numbers whose discarding has had a caption
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node = step.node
-        mine = self.get(step.node, "number")
-        role = self.change(step, "role")
         labels = {
             flight.id: str(flight.message["number"])
             for flight in step.sent
             if "number" in flight.message
         }
-        if role and role[1] == "leader":
-            return [self.lead(step, mine, labels)]
-        if step.flight is None:
-            if not labels:
-                return None
-            sends = "{} sends its number around the ring."
-            many = "{} send their numbers around the ring."
-            return [
-                Caption(
-                    (sends, node),
-                    ("Only the highest number will make it all the way around.",),
-                    [node],
-                    labels=labels,
-                    many=many,
-                )
-            ]
-        number = step.flight.message.get("number")
-        if number is None or step.flight.name.lower() in ("elected", "leader"):
+        _, new_role = self.change(step, "role") or (None, None)
+        if new_role == "leader":
+            return [self._victory(step, labels)]
+        if step.flight is not None:
+            return self._arrival(step, step.flight, labels)
+        if not labels:
+            return None
+        words = ("{} sends its number around the ring.", step.node)
+        why = ("Only the highest number will make it all the way around.",)
+        many = "{} send their numbers around the ring."
+        return [Caption(words, why, nodes=[step.node], labels=labels, many=many)]
+
+    def _arrival(
+        self, step: Step, arrived: SendRecord, labels: dict[int, str]
+    ) -> Iterable[Caption]:
+        """Caption a number that a node with a higher one does not pass on."""
+        node = step.node
+        number = arrived.message.get("number")
+        if number is None or arrived.name.lower() in ("elected", "leader"):
             return labels_only(labels)
-        passed = any(
-            flight.message.get("number") == number and flight.name == step.flight.name
+
+        labels = {arrived.id: str(number)} | labels
+        own_number = self.get(node, "number")
+        is_lower = isinstance(number, int) and own_number is not None and number < own_number
+        is_forwarded = any(
+            flight.name == arrived.name and flight.message.get("number") == number
             for flight in step.sent
         )
-        arrived = {step.flight.id: str(number)}
-        if (
-            passed
-            or not isinstance(number, int)
-            or number in self._stopped
-            or mine is None
-            or mine <= number
-        ):
-            return labels_only(arrived | labels)
-        self._stopped[number] = node
-        words = "Number {} is discarded at {}.", number, node
-        why = "{}'s own number, {}, is higher.", node, mine
-        return [Caption(words, why, [node], labels=arrived | labels, since=step.flight.time)]
+        if is_forwarded or not is_lower or number in self._discarded:
+            return labels_only(labels)
 
-    def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Caption:
+        self._discarded.add(number)
+        words = ("Number {} is discarded at {}.", number, node)
+        why = ("{}'s own number, {}, is higher.", node, own_number)
+        return [Caption(words, why, nodes=[node], labels=labels, since=arrived.time)]
+
+    def _victory(self, step: Step, labels: dict[int, str]) -> Caption:
         node = step.node
-        home = step.flight is not None and step.flight.message.get("number") == mine
-        why: Phrase = (
-            ("Its number, {}, has travelled all the way around the ring.", mine) if home else ()
-        )
+        own_number = self.get(node, "number")
+        why: Phrase = ()
+        if step.flight is not None and step.message.get("number") == own_number:
+            why = ("Its number, {}, has travelled all the way around the ring.", own_number)
         words = ("{} leads.", node)
         title = ("{} is elected", node)
-        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
+        return Caption(
+            words, why, nodes=[node], weight=HEADLINE, labels=labels, chapter=title, title=title
+        )

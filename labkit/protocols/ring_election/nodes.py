@@ -1,17 +1,17 @@
-"""Election in a ring of one direction: the highest number comes home.
+"""Election in a unidirectional ring: only the highest number travels all the way around.
 
 Ernest Chang and Rosemary Roberts, "An Improved Algorithm for Decentralized Extrema-Finding in
 Circular Configurations of Processes", Communications of the ACM 22(5), 1979. The paper assumes a
-ring that loses nothing and of which no process fails during the election. If all begin at once,
-numbers travel n·H(n) steps on average over all orders of the ring, and n(n+1)/2 at worst; n more
-tell everybody who was elected.
+ring that loses no message, and in which no process fails during the election. If all processes
+begin at once, the election takes n·H(n) messages on average over all orders of the ring, and
+n(n+1)/2 at worst. Announcing the winner takes n more.
 """
 
 from labkit import Message, Node, on
 
 
 class Election(Message):
-    """Somebody with this number stands."""
+    """The process with this number is a candidate."""
 
     number: int
 
@@ -30,18 +30,16 @@ class ChangRoberts(Node):
     """
 
     NUMBERS = ()
-    WAIT = 0.0  # seconds until it stands by itself; None: only when another does
+    WAIT = 0.0  # seconds until it becomes a candidate; None waits for a message from another one
     drawn = {"label": "number"}
 
     def start(self):
-        around = sorted((self.id, *self.peers), key=lambda id: (len(id), id))
-        here = around.index(self.id)
-        self.right = around[(here + 1) % len(around)]
-        place = int(self.id[1:])
-        self.number = self.NUMBERS[place - 1] if self.NUMBERS else place
-        # the leader's number
+        ring = sorted((self.id, *self.peers), key=lambda id: (len(id), id))
+        self.right = ring[(ring.index(self.id) + 1) % len(ring)]
+        position = int(self.id[1:])
+        self.number = self.NUMBERS[position - 1] if self.NUMBERS else position
         self.role = "follower"
-        self.leader = None
+        self.leader = None  # the leader's number
         self.participant = False
         if self.WAIT is not None:
             self.after(self.WAIT, self.stand)
@@ -55,9 +53,7 @@ class ChangRoberts(Node):
 
     @on(Election)
     def election(self, msg, sender):
-        """A higher number is passed on, a lower one is not (its sender stands in vain; but I
-        stand); and whose own number comes home has the highest.
-        """
+        """Forward a higher number, replace a lower one by its own, and win if its own returns."""
         if msg.number > self.number:
             self.participant = True
             self.role = "follower"
@@ -65,12 +61,13 @@ class ChangRoberts(Node):
         elif msg.number < self.number:
             self.stand()
         else:
-            self.role, self.leader = "leader", self.number
+            self.role = "leader"
+            self.leader = self.number
             self.send(self.right, Elected(number=self.number))
 
     @on(Elected)
     def elected(self, msg, sender):
-        """The news goes round once."""
+        """Learn the winner, and pass the announcement on until it is back there."""
         self.participant = False
         if msg.number != self.number:
             self.role = "follower"

@@ -1,6 +1,4 @@
-"""A key-value state machine with client sessions, which applies each command at most once (Ongaro
-2014).
-"""
+"""A key-value store with client sessions, which applies a command at most once (Ongaro 2014)."""
 
 from labkit.protocols.sessions.nodes import (
     Answer,

@@ -77,9 +77,7 @@ def execute(store: dict, command: Command) -> Answer:
         case Put(key, value):
             store[key] = value
         case Append(key, value):
-            old = store.get(key)
-            elements = [] if old is None else old if isinstance(old, list) else [old]
-            store[key] = [*elements, value]
+            store[key] = [*_as_list(store.get(key)), value]
         case Cas(key, old, new):
             if store.get(key) != old:
                 return Done(result=False)
@@ -87,15 +85,29 @@ def execute(store: dict, command: Command) -> Answer:
     return Done()
 
 
+def _as_list(value):
+    if value is None:
+        return []
+    return value if isinstance(value, list) else [value]
+
+
 def execute_once(store: dict, sessions: dict, client: str, command: Command) -> Answer:
-    """Apply `command` to `store`, unless `sessions` shows that `client` has used its serial number:
-    then return the saved answer (thesis, Figure 6.1).
+    """Apply a command, unless it is a duplicate (thesis, Figure 6.1).
+
+    Args:
+        store: The keys and their values.
+        sessions: For each client, the serial number of its last command and the answer to it.
+        client: The client that sent the command.
+        command: The command. One without a serial number is always applied.
+
+    Returns:
+        The answer. A duplicate gets the saved answer to the client's last command.
     """
     serial = getattr(command, "serial", None)
     if serial is None:
         return execute(store, command)
-    last, answer = sessions.get(client, (None, Done()))
-    if last is None or serial > last:
+    last_serial, answer = sessions.get(client, (None, Done()))
+    if last_serial is None or serial > last_serial:
         answer = execute(store, command)
         sessions[client] = (serial, answer)
     return answer

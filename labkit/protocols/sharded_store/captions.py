@@ -24,24 +24,29 @@ class ControllerNarrator(Narrator):
     types = {"configurations": list[Configuration]}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        change = self.change(step, "configurations")
         if step.kind == "crash":
             return None
-        known = [
-            len(self.get(node, "configurations") or ())
-            for node in self.members
-            if node != step.node
-        ]
-        if change is None or step.kind == "start" or len(change[1]) <= max(known, default=0):
+        change = self.change(step, "configurations")
+        if change is None or step.kind == "start":
             return ()
-        old, new = change[1][-2:] if len(change[1]) > 1 else ({"owners": {}}, change[1][-1])
-        moved = [
-            shard for shard, group in new["owners"].items() if old["owners"].get(shard) != group
-        ]
-        words: Phrase = "Configuration {} is decided.", new["number"]
-        why: Phrase = ("{} of {} shards get a new owner.", len(moved), len(new["owners"]))
+
+        # Every replica applies the same change. Only the first one gets a caption.
+        _, configurations = change
+        others = [node for node in self.members if node != step.node]
+        known_elsewhere = [len(self.get(node, "configurations") or ()) for node in others]
+        if len(configurations) <= max(known_elsewhere, default=0):
+            return ()
+
+        number = configurations[-1]["number"]
+        owners = configurations[-1]["owners"]
+        old_owners = configurations[-2]["owners"] if len(configurations) > 1 else {}
+        moved = [shard for shard, group in owners.items() if old_owners.get(shard) != group]
+        words = ("Configuration {} is decided.", number)
+        why = ("{} of {} shards get a new owner.", len(moved), len(owners))
         return [
-            Caption(words, why, [step.node], HEADLINE, chapter=("Configuration {}", new["number"]))
+            Caption(
+                words, why, nodes=[step.node], weight=HEADLINE, chapter=("Configuration {}", number)
+            )
         ]
 
 
@@ -62,78 +67,63 @@ class ShardGroupNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
-        labels = {flight.id: label for flight in step.sent if (label := said(flight.message))}
-        return (
-            self.moved(step, labels)
-            or self.transaction(step, labels)
-            or (labels_only(labels) if labels else ())
-        )
+        labels = {flight.id: label for flight in step.sent if (label := _label(flight.message))}
+        caption = self._shards_moved(step) or self._transaction(step)
+        if caption:
+            caption.labels = labels
+            return [caption]
+        return labels_only(labels) if labels else ()
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].startswith("raft.") else None
 
-    def moved(self, step: Step, labels: dict[int, str]) -> list[Caption]:
-        """The first server of a group to know that its group has more shards now, or fewer."""
+    def _shards_moved(self, step: Step) -> Caption | None:
+        """Caption the first server of a group to learn that the group has gained or lost shards."""
         change = self.change(step, "owns")
+        if change is None:
+            return None
         group = group_of(step.node)
-        others = [
-            self.get(node, "owns")
-            for node in self.members
-            if group_of(node) == group and node != step.node
-        ]
-        if change is None or change[1] in others:
-            return []
-        old = set(change[0] or ())
-        new = set(change[1])
-        if gone := [str(shard) for shard in sorted(old - new)]:
-            why: Phrase = ("No group serves a moving shard until its new owner has all the data.",)
-            words: Phrase = (
-                "Group {} hands off shard {}."
-                if len(gone) == 1
-                else "Group {} hands off shards {}.",
-                group,
-                gone,
-            )
-            return [Caption(words, why, [step.node], labels=labels)]
-        if come := [str(shard) for shard in sorted(new - old)]:
-            words = (
-                "Group {} now owns shard {}." if len(come) == 1 else "Group {} now owns shards {}.",
-                group,
-                come,
-            )
-            return [Caption(words, (), [step.node], labels=labels)]
-        return []
+        fellows = [node for node in self.members if group_of(node) == group and node != step.node]
+        if any(self.get(node, "owns") == change[1] for node in fellows):
+            return None
 
-    def transaction(self, step: Step, labels: dict[int, str]) -> list[Caption]:
-        """A transaction on several shards begins or ends."""
-        heard = step.flight.message if step.flight else {}
+        before = set(change[0] or ())
+        after = set(change[1])
+        if lost := [str(shard) for shard in sorted(before - after)]:
+            if len(lost) == 1:
+                words: Phrase = ("Group {} hands off shard {}.", group, lost)
+            else:
+                words = ("Group {} hands off shards {}.", group, lost)
+            why = ("No group serves a moving shard until its new owner has all the data.",)
+            return Caption(words, why, nodes=[step.node])
+        if gained := [str(shard) for shard in sorted(after - before)]:
+            if len(gained) == 1:
+                words = ("Group {} now owns shard {}.", group, gained)
+            else:
+                words = ("Group {} now owns shards {}.", group, gained)
+            return Caption(words, nodes=[step.node])
+        return None
+
+    def _transaction(self, step: Step) -> Caption | None:
+        """Caption the beginning or the end of a transaction on several shards."""
+        received = step.message
         for flight in step.sent:
-            if (
-                flight.message["$"] == "Prepare"
-                and heard.get("$") == "Transact"
-                and len(heard["commands"]) > 1
-            ):
-                words: Phrase = (
-                    "{} coordinates {}'s transaction.",
-                    step.node,
-                    flight.message["transaction"]["client"],
-                )
-                why: Phrase = ("It asks the owner of each shard to prepare.",)
-                return [Caption(words, why, [step.node, flight.receiver], labels=labels)]
-            if flight.message["$"] == "Outcome" and heard.get("$") == "Done":
-                committed = flight.message["committed"]
-                words = (
-                    "{}'s transaction is committed."
-                    if committed
-                    else "{}'s transaction is aborted.",
-                    flight.receiver,
-                )
-                return [Caption(words, (), [step.node, flight.receiver], labels=labels)]
-        return []
+            sent = flight.message
+            nodes = [step.node, flight.receiver]
+            begins = sent["$"] == "Prepare" and received.get("$") == "Transact"
+            if begins and len(received["commands"]) > 1:
+                client = sent["transaction"]["client"]
+                words = ("{} coordinates {}'s transaction.", step.node, client)
+                return Caption(words, ("It asks the owner of each shard to prepare.",), nodes=nodes)
+            if sent["$"] == "Outcome" and received.get("$") == "Done":
+                if sent["committed"]:
+                    return Caption(("{}'s transaction is committed.", flight.receiver), nodes=nodes)
+                return Caption(("{}'s transaction is aborted.", flight.receiver), nodes=nodes)
+        return None
 
 
-def said(message: Mapping[str, Any]) -> str:
-    """What a message says, in a word or two."""
+def _label(message: Mapping[str, Any]) -> str:
+    """Return the text to write on a message, or "" for none."""
     match message:
         case {"$": "Prepare", "shard": shard}:
             return f"shard {shard}?"

@@ -7,13 +7,23 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.shared_memory.process import MEMORY
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    SendRecord,
+    Step,
+    labels_only,
+    short,
+)
 
-_STEP = re.compile(r"(?P<place>.+)\.(?P<op>\w+)\((?P<value>.*)\)$", re.DOTALL)
+# A process shows its pending operation in the attribute `next`, as in "flag[0].write(True)".
+_OPERATION = re.compile(r"(?P<object>.+)\.(?P<method>\w+)\((?P<arguments>.*)\)$", re.DOTALL)
 
 
 class SharedMemoryNarrator(Narrator):
-    """The memory carries out one step at a time, and tells the process what came of it."""
+    """Processes, and the node that executes their operations on shared memory one at a time."""
 
     minor = ("next", "phase")
 
@@ -37,61 +47,54 @@ class SharedMemoryNarrator(Narrator):
         if step.kind in ("start", "crash"):
             return None
         if step.node != MEMORY:
-            return self.finish(step)
-        answers = [flight for flight in step.sent if flight.receiver in self.run.state]
-        if not answers:
-            return None
-        to = answers[0].receiver
-        value = answers[0].message.get("value")
-        doing = _STEP.match(str(self.run.state[to].get("next", "")))
-        labels = {answers[0].id: short(value, 12) if answers[0].name == "Value" else "done"}
-        # it enters or leaves a critical section, which is told where that is known
-        if doing is None:
-            return labels_only(labels)
-        place = doing["place"]
-        op = doing["op"]
-        if op == "write":
-            words: Phrase = "{} sets {} to {}.", to, place, doing["value"]
-        elif op == "read":
-            words = "{} reads {} and gets {}.", to, place, short(value)
-        else:
-            words = (
-                "{} calls {}.{}({}), which returns {}.",
-                to,
-                place,
-                op,
-                doing["value"],
-                short(value),
-            )
-        since = None if step.flight is None or step.flight.sender != to else step.flight.time
-        if since is not None and step.flight is not None:
-            labels[step.flight.id] = f"{place}?" if op == "read" else f"{place} = {doing['value']}"
-        return [
-            Caption(
-                words,
-                (),
-                [to, MEMORY],
-                labels=labels,
-                since=since,
-                key=f"{op} {place.split('[')[0]}",
-            )
-        ]
+            return self._result(step)
+        replies = [flight for flight in step.sent if flight.receiver in self.run.state]
+        return self._operation(step, replies[0]) if replies else None
 
-    def finish(self, step: Step) -> Iterable[Caption] | None:
-        """A process has done all its steps."""
-        if "result" not in step.changed or step.changed["result"] is None:
+    def _operation(self, step: Step, reply: SendRecord) -> Iterable[Caption]:
+        """Caption the operation that the memory has just executed."""
+        process = reply.receiver
+        value = reply.message.get("value")
+        labels = {reply.id: short(value, 12) if reply.name == "Value" else "done"}
+        operation = _OPERATION.match(str(self.run.state[process].get("next", "")))
+        if operation is None:
+            # It enters or leaves a critical section, for which there is another narrator.
+            return labels_only(labels)
+
+        target, method, arguments = operation.groups()
+        if method == "write":
+            words: Phrase = ("{} sets {} to {}.", process, target, arguments)
+        elif method == "read":
+            words = ("{} reads {} and gets {}.", process, target, short(value))
+        else:
+            template = "{} calls {}.{}({}), which returns {}."
+            words = (template, process, target, method, arguments, short(value))
+
+        since = None
+        if step.flight is not None and step.sender == process:
+            since = step.flight.time
+            labels[step.flight.id] = f"{target}?" if method == "read" else f"{target} = {arguments}"
+        # The same operation on different elements of an array counts as a repetition.
+        key = f"{method} {target.split('[')[0]}"
+        return [Caption(words, nodes=[process, MEMORY], labels=labels, since=since, key=key)]
+
+    def _result(self, step: Step) -> Iterable[Caption] | None:
+        """Caption a process that returns, and compare its result with earlier ones."""
+        result = step.changed.get("result")
+        if result is None:
             return None if "phase" in step.changed else ()
         node = step.node
-        result = step.changed["result"]
-        others = [
-            self.run.state[one].get("result") for one in self.run.state if one not in (node, MEMORY)
+        earlier_results = [
+            state["result"]
+            for other, state in self.run.state.items()
+            if other not in (node, MEMORY) and state.get("result") is not None
         ]
-        known = [other for other in others if other is not None]
-        why: Phrase = (
-            ("This agrees with all earlier results.",)
-            if known and all(other == result for other in known)
-            else ()
-        )
-        if known and not why:
-            why = ("Another process returned {}.", short(known[0]))
-        return [Caption(("{} returns {}.", node, short(result)), why, [node], HEADLINE)]
+        if not earlier_results:
+            why: Phrase = ()
+        elif all(earlier == result for earlier in earlier_results):
+            why = ("This agrees with all earlier results.",)
+        else:
+            why = ("Another process returned {}.", short(earlier_results[0]))
+        return [
+            Caption(("{} returns {}.", node, short(result)), why, nodes=[node], weight=HEADLINE)
+        ]

@@ -12,19 +12,24 @@ from labkit.view.director import (
     Narrator,
     Phrase,
     RunState,
+    SendRecord,
     Step,
     labels_only,
     short,
 )
 
-VOTES = {
-    "Prevote": ("{} prevotes for {} in round {}.", "{} prevotes nil in round {}."),
-    "Precommit": ("{} precommits {} in round {}.", "{} precommits nil in round {}."),
+_VOTE_FOR_VALUE = {
+    "Prevote": "{} prevotes for {} in round {}.",
+    "Precommit": "{} precommits {} in round {}.",
+}
+_VOTE_FOR_NIL = {
+    "Prevote": "{} prevotes nil in round {}.",
+    "Precommit": "{} precommits nil in round {}.",
 }
 
 
 class TendermintNarrator(Narrator):
-    """Validators. What they keep is up to them, so their messages tell the story."""
+    """Validators. Most of their attributes are up to the learner, so this reads their messages."""
 
     names = {"round": ("round",), "locked": ("locked_value",), "decision": ("decision",)}
     needs = ("round", "locked", "decision")
@@ -40,91 +45,81 @@ class TendermintNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        # a node, and a message that it has sent or received
+        # Each node with the fields of a message that it has sent or received. Gossip repeats every
+        # message many times, and only the first time gets a caption.
         self._seen: set[tuple[str, ...]] = set()
-        # node, signer, round: the first proposal that it got
-        self._told: dict[tuple[str, str, int], Any] = {}
+        self._first_proposal: dict[tuple[str, str, int], Any] = {}  # by receiver, signer and round
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return message["$"] in ("Proposal", *VOTES) and message.keys() >= {
-            "round",
-            "value",
-            "signer",
-        }
+        has_fields = message.keys() >= {"round", "value", "signer"}
+        return has_fields and message["$"] in ("Proposal", "Prevote", "Precommit")
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        heard = step.flight
-        sent = [flight for flight in step.sent if self.wants(flight.message)]
-        captions = []
-        if (
-            heard is not None
-            and self.wants(heard.message)
-            and self.is_new(step.node, heard.message)
-        ):
-            captions += self.told(step) if heard.name == "Proposal" else []
-        for flight in sent:
-            if self.is_new(step.node, message := flight.message):
-                labels = {one.id: self.label(message) for one in sent if one.data == flight.data}
-                captions.append(self.signs(step.node, message, labels))
-        if (decided := self.change(step, "decision")) and decided[1] is not None:
-            words: Phrase = "{} decides {}.", step.node, short(decided[1])
-            captions.append(Caption(words, (), [step.node], HEADLINE, chapter=("Decision",)))
-        return captions or (
-            labels_only({}) if sent or (heard and self.wants(heard.message)) else None
-        )
-
-    def is_new(self, node: str, message: Mapping[str, Any]) -> bool:
-        size = len(self._seen)
-        self._seen.add((node, *map(str, message.values())))
-        return len(self._seen) > size
-
-    def label(self, message: Mapping[str, Any]) -> str:
-        return (
-            f"{message['$']} {'nil' if message['value'] is None else short(message['value'], 10)}"
-        )
-
-    def told(self, step: Step) -> list[Caption]:
-        """A proposal arrives.
-
-        Its signature may be forged, so the caption says only in whose name it is.
-        """
-        assert step.flight is not None
-        message = step.message
         node = step.node
-        first = self._told.setdefault((node, message["signer"], message["round"]), message["value"])
-        words = (
-            "{} is told in {}'s name: {} for round {}.",
-            node,
-            message["signer"],
-            short(message["value"]),
-        )
-        why: Phrase = ("Earlier it was told {}.", short(first)) if first != message["value"] else ()
-        labels = {step.flight.id: self.label(message)}
-        return [
-            Caption(
-                (*words, message["round"]),
-                why,
-                [node, step.sender],
-                labels=labels,
-                since=step.flight.time,
-            )
-        ]
+        captions = []
+        received = step.flight if step.flight and self.wants(step.message) else None
+        if received and self._mark_seen(node, received.message) and received.name == "Proposal":
+            captions.append(self._proposal_received(node, received))
 
-    def signs(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
+        sent = [flight for flight in step.sent if self.wants(flight.message)]
+        for flight in sent:
+            message = flight.message
+            if self._mark_seen(node, message):
+                labels = {copy.id: _label(message) for copy in sent if copy.data == flight.data}
+                captions.append(self._message_sent(node, message, labels))
+
+        _, decision = self.change(step, "decision") or (None, None)
+        if decision is not None:
+            words = ("{} decides {}.", node, short(decision))
+            captions.append(Caption(words, nodes=[node], weight=HEADLINE, chapter=("Decision",)))
+
+        if captions:
+            return captions
+        return labels_only({}) if sent or received else None
+
+    def _mark_seen(self, node: str, message: Mapping[str, Any]) -> bool:
+        """Record that a node has seen a message, and return whether it is new to that node."""
+        key = (node, *map(str, message.values()))
+        is_new = key not in self._seen
+        self._seen.add(key)
+        return is_new
+
+    def _proposal_received(self, node: str, flight: SendRecord) -> Caption:
+        """Caption a proposal. It may be forged, so this says only in whose name it came."""
+        proposal = flight.message
+        signer = proposal["signer"]
+        round = proposal["round"]
+        value = proposal["value"]
+        words = ("{} is told in {}'s name: {} for round {}.", node, signer, short(value), round)
+
+        why: Phrase = ()
+        first_value = self._first_proposal.setdefault((node, signer, round), value)
+        if first_value != value:
+            why = ("Earlier it was told {}.", short(first_value))
+        labels = {flight.id: _label(proposal)}
+        return Caption(words, why, nodes=[node, flight.sender], labels=labels, since=flight.time)
+
+    def _message_sent(
+        self, node: str, message: Mapping[str, Any], labels: dict[int, str]
+    ) -> Caption:
+        kind = message["$"]
         round = message["round"]
         value = message["value"]
-        if message["signer"] not in ("", node.removesuffix("'")):
-            words: Phrase = (
-                "{} sends {} in {}'s name.",
-                node,
-                self.label(message),
-                message["signer"],
+        identity = node.removesuffix("'")  # a twin such as n1' signs as its original
+        if message["signer"] not in ("", identity):
+            words: Phrase = ("{} sends {} in {}'s name.", node, _label(message), message["signer"])
+            return Caption(words, nodes=[node], labels=labels)
+        if kind == "Proposal":
+            words = ("{} proposes {} in round {}.", node, short(value), round)
+            return Caption(words, nodes=[node], labels=labels, chapter=("Round {}", round))
+        if value is None:
+            return Caption(
+                (_VOTE_FOR_NIL[kind], node, round), nodes=[node], weight=DETAIL, labels=labels
             )
-        elif message["$"] == "Proposal":
-            words = "{} proposes {} in round {}.", node, short(value), round
-            return Caption(words, (), [node], labels=labels, chapter=("Round {}", round))
-        elif value is None:
-            return Caption((VOTES[message["$"]][1], node, round), (), [node], DETAIL, labels=labels)
-        else:
-            words = VOTES[message["$"]][0], node, short(value), round
-        return Caption(words, (), [node], labels=labels)
+        words = (_VOTE_FOR_VALUE[kind], node, short(value), round)
+        return Caption(words, nodes=[node], labels=labels)
+
+
+def _label(message: Mapping[str, Any]) -> str:
+    value = "nil" if message["value"] is None else short(message["value"], 10)
+    return f"{message['$']} {value}"

@@ -1,9 +1,8 @@
-"""The properties of Tendermint, and the invariants on which their proof rests (Buchman, Kwon and
-Milosevic 2018, sections II and IV).
+"""The properties of Tendermint, and the invariants on which their proof rests.
 
-They are judged from the signed messages that a node has sent and received, also inside other
-messages, and from its attribute `decision`. They apply to correct nodes: those without a twin that
-have a `decision` or were sent `Start`.
+See Buchman, Kwon and Milosevic 2018, sections II and IV. The rules read the signed messages that a
+node has sent and received, also inside other messages, and its attribute `decision`. They apply to
+correct nodes: those without a twin that have a `decision` or were sent `Start`.
 """
 
 from __future__ import annotations
@@ -16,7 +15,12 @@ from labkit.check import Envelope, Finding, Past, Rule, Step
 from labkit.engine.values import messages_in
 
 KINDS = ("Proposal", "Prevote", "Precommit")
-SENDING = 0.1  # seconds for which a node may count a vote of its own that it has yet to send
+# A node that sends in batches may count its own vote this many seconds before it sends it.
+MAX_SEND_DELAY = 0.1
+# A node that is more rounds than this behind f + 1 others has failed to skip ahead.
+MAX_ROUNDS_BEHIND = 2
+# A node signs at most three messages in a round, so this many cover three rounds or more.
+RECENT_STATEMENTS = 9
 
 
 class Statement(NamedTuple):
@@ -30,16 +34,27 @@ class Statement(NamedTuple):
         value = "nil" if self.value is None else repr(self.value)
         return f"a {self.kind.lower()} for {value} in round {self.round}"
 
+    def is_same_step(self, other: Statement) -> bool:
+        """Whether both are of the same kind and round, so that a node may sign only one of them."""
+        return self.kind == other.kind and self.round == other.round
+
 
 Signers = dict[Statement, set[str]]
+# A statement, the node that it names as its signer, and whether the signature is valid.
+_Signature = tuple[Statement, str, bool]
 
 
-class MessageLogs:
-    """What each node in `past` knows. genuine, forged: by node and statement, the signers with
-    valid and with invalid signatures.
+class _MessageLogs:
+    """The signed messages that each node knows. All rules of a run share one of these.
 
-    signed: by node, its own statements. new: those of the current step. unsigned: one that it did
-    not sign properly.
+    Attributes:
+        members: The validators, in the order in which they propose.
+        quorum: 2f + 1 of 3f + 1.
+        genuine: By node and statement, the signers whose valid signatures that node has.
+        forged: Likewise, the names on invalid signatures.
+        signed: By node, its own statements in the order in which it signed them.
+        new: The statements that a correct node has signed in the current step.
+        unsigned: A statement that a correct node has sent in this step without a valid signature.
     """
 
     def __init__(self, past: Past):
@@ -51,56 +66,56 @@ class MessageLogs:
         self.new: list[Statement] = []
         self.unsigned: Statement | None = None
         self._step: Step | None = None
-        self._parsed: dict[Any, list[tuple[Statement, str, bool]]] = {}
+        self._parsed: dict[Any, list[_Signature]] = {}  # gossip repeats each message many times
 
     def read(self, past: Past, step: Step) -> None:
-        """Update the logs with the current `step` of `past`, unless that has been done.
-
-        What a node sends to itself is no evidence: otherwise it could unpack votes that reached it
-        in a disguise, which no pattern withholds.
-        """
+        """Update the logs with the current step, unless another rule has already done so."""
         if step is self._step:
             return
         self._step = step
         self.new = []
         self.unsigned = None
         node = step.node
+
+        # What a node sends to itself is no evidence. Otherwise a program could smuggle votes past
+        # the scenarios in an encoding of its own, and then unpack them in a message to itself.
         if step.message is not None and step.message.sender != node:
-            for said, signer, genuine in self._parse(past, step.message):
-                (self.genuine if genuine else self.forged)[node][said].add(signer)
+            for statement, signer, is_genuine in self._parse(past, step.message):
+                known = self.genuine if is_genuine else self.forged
+                known[node][statement].add(signer)
+
         for envelope in step.sent:
-            for said, signer, genuine in self._parse(past, envelope):
-                if not genuine and signer not in self.forged[node][said]:
-                    self.unsigned = said
-                elif genuine and signer == node and said not in self.signed[node]:
-                    self.genuine[node][said].add(node)
-                    self.signed[node].append(said)
-                    self.new.append(said)
+            for statement, signer, is_genuine in self._parse(past, envelope):
+                if not is_genuine and signer not in self.forged[node][statement]:
+                    self.unsigned = statement  # it is not just relaying another's forgery
+                elif is_genuine and signer == node and statement not in self.signed[node]:
+                    self.genuine[node][statement].add(node)
+                    self.signed[node].append(statement)
+                    self.new.append(statement)
+
         if (self.new or self.unsigned) and not is_correct(past, node):
             self.new = []
             self.unsigned = None
 
-    def _parse(self, past: Past, envelope: Envelope) -> list[tuple[Statement, str, bool]]:
+    def _parse(self, past: Past, envelope: Envelope) -> list[_Signature]:
         try:
             if envelope.message not in self._parsed:
-                self._parsed[envelope.message] = list(_statements(past, envelope))
+                self._parsed[envelope.message] = list(_signatures(past, envelope))
             return self._parsed[envelope.message]
-        except TypeError:  # it holds a list, so it cannot be a key
-            return list(_statements(past, envelope))
+        except TypeError:  # a message that holds a list is not hashable
+            return list(_signatures(past, envelope))
 
-    def has_quorum(self, node: str, said: Statement) -> bool:
-        """Whether `node` holds a quorum of valid signatures on the statement `said`."""
-        return len(self.genuine[node].get(said, ())) >= self.quorum
+    def has_quorum(self, node: str, statement: Statement) -> bool:
+        """Whether a node holds a quorum of valid signatures on a statement."""
+        return len(self.genuine[node].get(statement, ())) >= self.quorum
 
-    def lacks_only_own(self, node: str, said: Statement) -> bool:
-        """Whether a vote of `node` would complete the quorum for `said`, and it has sent none for
-        that step.
-        """
-        voted = any(own[:2] == said[:2] for own in self.signed[node])
-        return not voted and len(self.genuine[node].get(said, ())) == self.quorum - 1
+    def lacks_only_own(self, node: str, statement: Statement) -> bool:
+        """Whether a node has not voted in this step, and its vote would complete the quorum."""
+        has_voted = any(own.is_same_step(statement) for own in self.signed[node])
+        return not has_voted and len(self.genuine[node].get(statement, ())) == self.quorum - 1
 
 
-def _statements(past: Past, envelope: Envelope) -> Iterator[tuple[Statement, str, bool]]:
+def _signatures(past: Past, envelope: Envelope) -> Iterator[_Signature]:
     for fields in messages_in(dict(envelope.fields)):
         kind = fields["$"]
         round = fields.get("round")
@@ -109,26 +124,31 @@ def _statements(past: Past, envelope: Envelope) -> Iterator[tuple[Statement, str
             yield Statement(kind, round, value), str(fields.get("signer")), past.verify(fields)
 
 
-def _logs(past: Past, step: Step | None = None) -> MessageLogs:
-    logs: MessageLogs = past.shared.get("tendermint") or past.shared.setdefault(
-        "tendermint", MessageLogs(past)
-    )
+def _logs(past: Past, step: Step | None = None) -> _MessageLogs:
+    """Return the run's message logs, brought up to date with `step` if there is one."""
+    if "tendermint" not in past.shared:
+        past.shared["tendermint"] = _MessageLogs(past)
+    logs: _MessageLogs = past.shared["tendermint"]
     if step is not None:
         logs.read(past, step)
     return logs
 
 
 def _inputs(past: Past, node: str) -> list[Any]:
-    return [
-        call.request["value"] for call in past.calls if call.node == node and call.kind == "Start"
-    ]
+    starts = [call for call in past.calls if call.node == node and call.kind == "Start"]
+    return [call.request["value"] for call in starts]
+
+
+def _for_values(statements: list[Statement], kind: str) -> list[Statement]:
+    """Select the votes of one kind that are not for nil."""
+    return [vote for vote in statements if vote.kind == kind and vote.value is not None]
 
 
 def is_correct(past: Past, node: str) -> bool:
-    """Whether `node` is a validator in `past` that must follow the protocol."""
-    return node not in past.byzantine and (
-        "decision" in past.state[node] or bool(_inputs(past, node))
-    )
+    """Whether a node is a validator that must follow the protocol."""
+    if node in past.byzantine:
+        return False
+    return "decision" in past.state[node] or bool(_inputs(past, node))
 
 
 agreement = Rule(
@@ -144,14 +164,12 @@ def _disagree(past: Past, step: Step) -> Finding | None:
     if node in past.byzantine or before == value:
         return None
     if before is not None:
-        return Finding(
-            f"{node} had decided {before!r}, and changed that to {value!r}",
-            [node],
-            diagnosis="changed",
-        )
-    other, first = past.memory.setdefault("first", (node, value))
-    if first != value and other not in past.byzantine:
-        return Finding(f"{other} decided {first!r}, and {node} decided {value!r}", [other, node])
+        text = f"{node} had decided {before!r}, and changed that to {value!r}"
+        return Finding(text, [node], diagnosis="changed")
+    other, first_value = past.memory.setdefault("first", (node, value))
+    if first_value != value and other not in past.byzantine:
+        text = f"{other} decided {first_value!r}, and {node} decided {value!r}"
+        return Finding(text, [other, node])
     return None
 
 
@@ -166,21 +184,22 @@ def _equivocates(past: Past, step: Step) -> Finding | None:
     logs = _logs(past, step)
     node = step.node
     if logs.unsigned:
+        text = f"{node} sent {logs.unsigned} without a valid signature"
         hint = "self.sign(msg) returns a signed copy. Send that copy unchanged"
-        return Finding(
-            f"{node} sent {logs.unsigned} without a valid signature", [node], hint, "unsigned"
-        )
-    for said in logs.new:
-        first = next(other for other in logs.signed[node] if other[:2] == said[:2])
-        if first != said:
+        return Finding(text, [node], hint, "unsigned")
+    for statement in logs.new:
+        first = next(own for own in logs.signed[node] if own.is_same_step(statement))
+        if first != statement:
             hint = f"What records that {node} has already taken this step in this round?"
-            return Finding(f"{node} signed {first}, and then {said}", [node], hint, "twice")
+            return Finding(f"{node} signed {first}, and then {statement}", [node], hint, "twice")
     return None
 
 
 def validity(valid: Callable[[str], bool]) -> Rule:
-    """The rule that correct nodes invent no values, and prevote only for those that `valid`
-    accepts.
+    """Return the rule that correct nodes invent no values, and prevote only for valid ones.
+
+    Args:
+        valid: The application's test of a value.
     """
     rule = Rule(
         "Validity",
@@ -189,42 +208,47 @@ def validity(valid: Callable[[str], bool]) -> Rule:
     )
 
     @rule.on_step
-    def _invalid(past: Past, step: Step) -> Finding | None:
+    def _signs_invalid_value(past: Past, step: Step) -> Finding | None:
         logs = _logs(past, step)
         node = step.node
-        for said in logs.new:
-            if said.kind == "Prevote" and said.value is not None and not valid(said.value):
+        for statement in logs.new:
+            value = statement.value
+            if statement.kind == "Prevote" and value is not None and not valid(value):
+                text = f"{node} signed {statement}, but that value is not valid"
                 hint = "A Byzantine proposer can sign any value. Who tests it?"
-                return Finding(
-                    f"{node} signed {said}, but that value is not valid", [node], hint, "invalid"
+                return Finding(text, [node], hint, "invalid")
+            if statement.kind == "Proposal" and not _knows_value(past, node, value):
+                text = (
+                    f"{node} signed {statement}, which is neither its own value nor one that it "
+                    "has heard of"
                 )
-            if said.kind == "Proposal" and said.value not in _inputs(past, node):
-                known = [other for other, signers in logs.genuine[node].items() if signers - {node}]
-                if not any(other.value == said.value for other in known):
-                    text = (
-                        f"{node} signed {said}, which is neither its own value nor one that it "
-                        "has heard of"
-                    )
-                    return Finding(text, [node], diagnosis="invented")
+                return Finding(text, [node], diagnosis="invented")
         return None
 
     @rule.on_change("decision")
-    def _nobodys(past: Past, step: Step) -> Finding | None:
-        """A twin runs the same program, so it invents a value only if a correct node would."""
-        if (value := step.after["decision"]) is None or step.node in past.byzantine:
+    def _decides_invented_value(past: Past, step: Step) -> Finding | None:
+        value = step.after["decision"]
+        if value is None or step.node in past.byzantine:
             return None
         logs = _logs(past, step)
+        # A twin runs the same program, so it invents a value only if a correct node would. A
+        # scripted attacker has no input, and owns whatever it signs.
         for node in past.nodes:
-            if value in (_inputs(past, node) or [said.value for said in logs.signed[node]]):
+            own_values = _inputs(past, node) or [own.value for own in logs.signed[node]]
+            if value in own_values:
                 return None
-        return Finding(
-            f"{step.node} decided {value!r}, which is no node's own value",
-            [step.node],
-            "",
-            "invented",
-        )
+        text = f"{step.node} decided {value!r}, which is no node's own value"
+        return Finding(text, [step.node], diagnosis="invented")
 
     return rule
+
+
+def _knows_value(past: Past, node: str, value: str | None) -> bool:
+    """Whether a value is a node's input, or is in a statement that another node has signed."""
+    if value in _inputs(past, node):
+        return True
+    known = _logs(past).genuine[node]
+    return any(statement.value == value and known[statement] - {node} for statement in known)
 
 
 justified = Rule(
@@ -239,52 +263,53 @@ justified = Rule(
 def _unjustified(past: Past, step: Step) -> Finding | None:
     logs = _logs(past, step)
     node = step.node
-    for said in logs.new:
-        if (
-            said.kind == "Prevote"
-            and said.value is not None
-            and (found := _not_proposed(logs, node, said))
-        ):
-            return found
-        needed = said._replace(kind="Prevote")
-        if (
-            said.kind == "Precommit"
-            and said.value is not None
-            and not logs.has_quorum(node, needed)
-        ):
-            return _unless_sent_soon(
-                past, node, [needed], _no_quorum(logs, node, f"signed {said}", needed)
-            )
-    if (value := step.changed.get("decision")) is None or node in past.byzantine:
+    for vote in logs.new:
+        if vote.value is None:
+            continue
+        if vote.kind == "Prevote" and (finding := _not_proposed(logs, node, vote)):
+            return finding
+        prevote = vote._replace(kind="Prevote")
+        if vote.kind == "Precommit" and not logs.has_quorum(node, prevote):
+            finding = _no_quorum(logs, node, f"signed {vote}", prevote)
+            return _unless_sent_soon(past, node, [prevote], finding)
+
+    decision = step.changed.get("decision")
+    if decision is None or node in past.byzantine:
         return None
-    known = [said for said in (*logs.genuine[node], *logs.forged[node]) if said.kind == "Precommit"]
-    candidates = [said for said in known if said.value == value] or [
-        Statement("Precommit", 0, str(value))
-    ]
-    if any(logs.has_quorum(node, said) for said in candidates):
+    return _unjustified_decision(past, node, decision)
+
+
+def _unjustified_decision(past: Past, node: str, value: Any) -> Finding | None:
+    logs = _logs(past)
+    known = (*logs.genuine[node], *logs.forged[node])
+    precommits = [vote for vote in known if vote.kind == "Precommit" and vote.value == value]
+    if not precommits:
+        precommits = [Statement("Precommit", 0, str(value))]
+    if any(logs.has_quorum(node, vote) for vote in precommits):
         return None
-    claimed = {said: len(logs.genuine[node][said] | logs.forged[node][said]) for said in candidates}
-    best = max(candidates, key=lambda said: (logs.lacks_only_own(node, said), claimed[said]))
-    return _unless_sent_soon(
-        past, node, candidates, _no_quorum(logs, node, f"decided {value!r}", best)
-    )
+
+    def closeness_to_quorum(vote: Statement) -> tuple[bool, int]:
+        signers = logs.genuine[node][vote] | logs.forged[node][vote]
+        return logs.lacks_only_own(node, vote), len(signers)
+
+    closest = max(precommits, key=closeness_to_quorum)
+    finding = _no_quorum(logs, node, f"decided {value!r}", closest)
+    return _unless_sent_soon(past, node, precommits, finding)
 
 
 def _unless_sent_soon(
     past: Past, node: str, votes: list[Statement], finding: Finding
 ) -> Finding | None:
-    """A node that sends in batches may complete a quorum with its own vote, any of `votes`, before
-    the checks have seen that vote.
-    """
+    """Report a missing quorum, unless the node soon sends one of `votes` that completes it."""
     logs = _logs(past)
     awaited = {vote for vote in votes if logs.lacks_only_own(node, vote)}
     if not awaited:
         return finding
-    past.after(SENDING, lambda: finding if awaited.isdisjoint(logs.signed[node]) else None)
+    past.after(MAX_SEND_DELAY, lambda: finding if awaited.isdisjoint(logs.signed[node]) else None)
     return None
 
 
-def _not_proposed(logs: MessageLogs, node: str, vote: Statement) -> Finding | None:
+def _not_proposed(logs: _MessageLogs, node: str, vote: Statement) -> Finding | None:
     proposal = vote._replace(kind="Proposal")
     proposer = logs.members[vote.round % len(logs.members)]
     if proposer in logs.genuine[node][proposal]:
@@ -302,43 +327,40 @@ def _not_proposed(logs: MessageLogs, node: str, vote: Statement) -> Finding | No
     if others := sorted(logs.genuine[node][proposal]):
         hint = f"It received one that {others[0]} signed. Do you check whose turn it is?"
         return Finding(text, [node, others[0]], hint, "not-the-proposer")
-    return Finding(
-        text,
-        [node, proposer],
-        "Which proposal did it vote for, and of which round?",
-        "not-proposed",
-    )
+    hint = "Which proposal did it vote for, and of which round?"
+    return Finding(text, [node, proposer], hint, "not-proposed")
 
 
-def _no_quorum(logs: MessageLogs, node: str, did: str, needed: Statement) -> Finding:
+def _no_quorum(logs: _MessageLogs, node: str, action: str, needed: Statement) -> Finding:
+    """Explain why a node took an `action` without a quorum for the statement that it `needed`."""
     known = logs.genuine[node]
     votes = f"{needed.kind.lower()}s"
     signers = known[needed]
-    forged = logs.forged[node][needed] - known[needed]
-    have = (
-        f"it has {needed} only from {', '.join(sorted(signers))}"
-        if signers
-        else f"it has no {votes} for that value"
-    )
-    text = f"{node} {did}, but {have}, and a quorum is {logs.quorum} of {len(logs.members)}"
+    if signers:
+        evidence = f"it has {needed} only from {', '.join(sorted(signers))}"
+    else:
+        evidence = f"it has no {votes} for that value"
+    text = f"{node} {action}, but {evidence}, and a quorum is {logs.quorum} of {len(logs.members)}"
+
+    forged = logs.forged[node][needed] - signers
     if len(signers | forged) >= logs.quorum:
         hint = (
             f"It also received forged {votes} in the name of {', '.join(sorted(forged))}. Is "
             "every vote verified?"
         )
         return Finding(text, [node], hint, "unverified")
-    anywhere = {
-        one
-        for said, some in known.items()
-        if said._replace(round=needed.round) == needed
-        for one in some
-    }
-    if len(anywhere) >= logs.quorum:
+
+    signers_in_any_round: set[str] = set()
+    for statement in known:
+        if statement.kind == needed.kind and statement.value == needed.value:
+            signers_in_any_round |= known[statement]
+    if len(signers_in_any_round) >= logs.quorum:
         hint = (
             f"It would have a quorum with the {votes} of other rounds. Do you count each round "
             "separately?"
         )
         return Finding(text, [node], hint, "other-rounds")
+
     hint = (
         "How many votes do you require? Do you count each signer once, and only for this kind, "
         "round and value?"
@@ -357,46 +379,59 @@ lock_rule = Rule(
 @lock_rule.on_step
 def _breaks_lock(past: Past, step: Step) -> Finding | None:
     logs = _logs(past, step)
-    node = step.node
-    votes = [said for said in logs.signed[node] if said.value is not None] if logs.new else []
-    for lock in (said for said in reversed(votes) if said.kind == "Precommit"):
-        for vote in (said for said in votes if said.kind == "Prevote" and said.round > lock.round):
-            if vote.value == lock.value or not (vote in logs.new or lock in logs.new):
-                continue
-            quorums = [
-                said.round
-                for said in logs.genuine[node]
-                if logs.has_quorum(node, said)
-                and said == vote._replace(round=said.round)
-                and said.round <= vote.round
-            ]
-            if max(quorums, default=-1) >= lock.round:
-                continue
-            text = f"{node} signed {lock} and {vote}"
-            if lock in logs.new:
-                return Finding(
-                    text, [node], "It precommitted in a round that it had already left", "went-back"
-                )
-            why = f"Another node may have decided {lock.value!r} in round {lock.round}"
-            if quorums:
-                hint = (
-                    f"{why}. The quorum of prevotes for {vote.value!r} is from round "
-                    f"{max(quorums)}, before the lock"
-                )
-                return Finding(text, [node], hint, "older-quorum")
-            hint = (
-                f"{why}. {node} has no quorum of prevotes for {vote.value!r}, so what released "
-                "its lock?"
-            )
-            return Finding(text, [node], hint, "no-quorum")
+    if not logs.new:
+        return None
+    signed = logs.signed[step.node]
+    prevotes = _for_values(signed, "Prevote")
+    for lock in reversed(_for_values(signed, "Precommit")):
+        for vote in prevotes:
+            conflicts = vote.round > lock.round and vote.value != lock.value
+            is_new_pair = vote in logs.new or lock in logs.new
+            if (
+                conflicts
+                and is_new_pair
+                and (finding := _not_unlocked(logs, step.node, lock, vote))
+            ):
+                return finding
     return None
 
 
-def termination(within: float) -> Rule:
-    """The rule that every correct node has decided if the run ends `within` seconds or more after
-    the network's last fault.
+def _not_unlocked(
+    logs: _MessageLogs, node: str, lock: Statement, vote: Statement
+) -> Finding | None:
+    """Report a prevote against a lock, unless a quorum of prevotes has released that lock."""
+    quorum_rounds = [
+        known.round
+        for known in logs.genuine[node]
+        if known.kind == "Prevote" and known.value == vote.value and known.round <= vote.round
+        if logs.has_quorum(node, known)
+    ]
+    if max(quorum_rounds, default=-1) >= lock.round:
+        return None
 
-    A Byzantine node cannot postpone that by crashing.
+    text = f"{node} signed {lock} and {vote}"
+    if lock in logs.new:
+        hint = "It precommitted in a round that it had already left"
+        return Finding(text, [node], hint, "went-back")
+    danger = f"Another node may have decided {lock.value!r} in round {lock.round}"
+    if quorum_rounds:
+        hint = (
+            f"{danger}. The quorum of prevotes for {vote.value!r} is from round "
+            f"{max(quorum_rounds)}, before the lock"
+        )
+        return Finding(text, [node], hint, "older-quorum")
+    hint = (
+        f"{danger}. {node} has no quorum of prevotes for {vote.value!r}, so what released its lock?"
+    )
+    return Finding(text, [node], hint, "no-quorum")
+
+
+def termination(within: float) -> Rule:
+    """Return the rule that every correct node decides once the network is timely.
+
+    Args:
+        within: How long that may take after the last fault, in virtual seconds. The crash of a
+            Byzantine node does not count as a fault, or it could postpone the deadline at will.
     """
     rule = Rule(
         "Termination",
@@ -405,55 +440,99 @@ def termination(within: float) -> Rule:
     )
 
     @rule.on_step
-    def _read(past: Past, step: Step) -> None:
+    def _update_logs(past: Past, step: Step) -> None:
         _logs(past, step)
 
     @rule.on_end
     def _undecided(past: Past) -> Finding | None:
-        since = max(
-            (
-                event.time
-                for event in past.faults
-                if event.node not in past.byzantine or event.kind != "crash"
-            ),
-            default=0.0,
-        )
-        correct = [node for node in past.up if is_correct(past, node)]
-        node = next((node for node in correct if past.state[node]["decision"] is None), None)
-        if node is None or past.period.since is None or past.now - since < within:
+        fault_times = [
+            fault.time
+            for fault in past.faults
+            if not (fault.kind == "crash" and fault.node in past.byzantine)
+        ]
+        if past.period.since is None or past.now - max(fault_times, default=0.0) < within:
             return None
+        correct = [node for node in past.up if is_correct(past, node)]
+        undecided = [node for node in correct if past.state[node]["decision"] is None]
+        if not undecided:
+            return None
+
+        logs = _logs(past)
+        for node in undecided:
+            if finding := _left_behind(logs, node):
+                return finding
+        node = undecided[0]
+        diagnosis, hint = _why_undecided(logs, node, correct)
         text = f"{node} has not decided after {within:g} s of a timely network"
-        return _left_behind(past, correct) or Finding(
-            text, [node], *_why_undecided(_logs(past), node, correct)
-        )
+        return Finding(text, [node], hint, diagnosis)
 
     return rule
 
 
-def _left_behind(past: Past, correct: list[str]) -> Finding | None:
-    logs = _logs(past)
+def _left_behind(logs: _MessageLogs, node: str) -> Finding | None:
+    """Report a node that stays in an early round, although f + 1 nodes are in a much later one."""
+    if not logs.signed[node]:
+        return None
     faulty = len(logs.members) - logs.quorum
-    for node in (
-        node for node in correct if past.state[node]["decision"] is None and logs.signed[node]
-    ):
-        own = max(said.round for said in logs.signed[node])
-        rounds = [
-            said.round for said, signers in logs.genuine[node].items() if len(signers) > faulty
-        ]
-        if (ahead := max(rounds, default=0)) > own + 2:
-            text = (
-                f"{node} has not decided in time. It last voted in round {own}, but others have "
-                f"reached {ahead}"
-            )
-            return Finding(
-                text,
-                [node],
-                "It has their votes. Which rule lets it skip the rounds in between?",
-                "behind",
-            )
-    return None
+    own_round = max(own.round for own in logs.signed[node])
+    known = logs.genuine[node]
+    rounds_reached = [statement.round for statement in known if len(known[statement]) > faulty]
+    latest_round = max(rounds_reached, default=0)
+    if latest_round <= own_round + MAX_ROUNDS_BEHIND:
+        return None
+    text = (
+        f"{node} has not decided in time. It last voted in round {own_round}, but others have "
+        f"reached {latest_round}"
+    )
+    hint = "It has their votes. Which rule lets it skip the rounds in between?"
+    return Finding(text, [node], hint, "behind")
 
 
+def _why_undecided(logs: _MessageLogs, node: str, correct: list[str]) -> tuple[str, str]:
+    """Return a diagnosis and a hint for a node that has not decided."""
+    signed = logs.signed[node]
+    if not signed:
+        hint = (
+            f"{node} has signed nothing. What does it do after Start, and if no proposal arrives?"
+        )
+        return "silent", hint
+
+    # A run that passes this round, in which every node has proposed twice, is not stuck. Messages
+    # of later rounds may still be in flight when it ends.
+    early_rounds = 2 * len(logs.members)
+    for other in correct:
+        for statement, signers in logs.genuine[other].items():
+            if statement.round >= early_rounds:
+                continue
+            if missing := sorted(signers - logs.genuine[node][statement]):
+                hint = (
+                    f"{other} has {statement} from {missing[0]}, which never reached {node}. Who "
+                    "forwards it?"
+                )
+                return "gossip", hint
+
+    last = signed[-1]
+    if last.round < early_rounds:
+        hint = f"The last thing that it signed is {last}. Which rule or timeout should apply next?"
+        return "stuck", hint
+
+    skipped_most_rounds = 2 * len({own.round for own in signed}) < last.round
+    precommitted_recently = any(own.kind == "Precommit" for own in signed[-RECENT_STATEMENTS:])
+    if skipped_most_rounds or not precommitted_recently:
+        hint = (
+            f"It has reached round {last.round} without finishing the rounds. What makes it leave "
+            "one?"
+        )
+        return "hurried", hint
+    hint = (
+        f"It has reached round {last.round}. What do the proposers propose, and may a locked node "
+        "prevote for that?"
+    )
+    return "endless-rounds", hint
+
+
+# Without this rule, a program could sit out the rounds in which a scenario attacks it, and would
+# need no lock.
 progress = Rule(
     "Progress",
     "If no message is delayed and no node is locked, the first round with a correct proposer "
@@ -464,71 +543,28 @@ progress = Rule(
 
 @progress.on_end
 def _wasted_round(past: Past) -> Finding | None:
-    """Without this rule, a program could sit out the rounds in which a test attacks it, and would
-    need no lock.
-    """
     logs = _logs(past)
     correct = [node for node in past.nodes if is_correct(past, node)]
-    if any(event.kind != "add" for event in past.faults) or all(
-        past.state[id]["decision"] is None for id in correct
-    ):
+    had_faults = any(fault.kind != "add" for fault in past.faults)  # "add" starts a twin
+    nobody_decided = all(past.state[node]["decision"] is None for node in correct)
+    if had_faults or nobody_decided:
         return None
-    first, proposer = next(
-        (round, node) for round, node in enumerate(logs.members) if node in correct
-    )
+
+    proposer = next(node for node in logs.members if node in correct)
+    round = logs.members.index(proposer)
     for node in correct:
-        for said in (
-            said
-            for said in logs.signed[node]
-            if said.kind == "Precommit" and said.value is not None
-        ):
-            if said.round < first or (
-                said.round == first and any(logs.has_quorum(id, said) for id in correct)
+        for precommit in _for_values(logs.signed[node], "Precommit"):
+            if precommit.round < round:
+                return None  # a node was already locked
+            if precommit.round == round and any(
+                logs.has_quorum(peer, precommit) for peer in correct
             ):
                 return None
     text = (
-        f"round {first} decides nothing, although its proposer {proposer} is correct and no "
+        f"round {round} decides nothing, although its proposer {proposer} is correct and no "
         "message is delayed"
     )
     hint = (
         "Does a node skip that round, or vote nil in it? Is a timeout too short, or set too early?"
     )
     return Finding(text, [proposer], hint, "wasted-round")
-
-
-def _why_undecided(logs: MessageLogs, node: str, correct: list[str]) -> tuple[str, str]:
-    """A hint and a diagnosis."""
-    if not logs.signed[node]:
-        return (
-            f"{node} has signed nothing. What does it do after Start, and if no proposal arrives?",
-            "silent",
-        )
-    last = logs.signed[node][-1]
-    for other in correct:
-        for said, signers in logs.genuine[other].items():
-            if said.round < 2 * len(logs.members) and (
-                missing := sorted(signers - logs.genuine[node][said])
-            ):
-                return (
-                    f"{other} has {said} from {missing[0]}, which never reached {node}. Who "
-                    "forwards it?",
-                    "gossip",
-                )
-    if last.round < 2 * len(logs.members):
-        return (
-            f"The last thing that it signed is {last}. Which rule or timeout should apply next?",
-            "stuck",
-        )
-    if len({said.round for said in logs.signed[node]}) * 2 < last.round or not any(
-        said.kind == "Precommit" for said in logs.signed[node][-9:]
-    ):
-        return (
-            f"It has reached round {last.round} without finishing the rounds. What makes it leave "
-            "one?",
-            "hurried",
-        )
-    hint = (
-        f"It has reached round {last.round}. What do the proposers propose, and may a locked node "
-        "prevote for that?"
-    )
-    return hint, "endless-rounds"

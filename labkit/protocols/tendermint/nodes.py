@@ -24,7 +24,7 @@ class Start(Message):
 class Proposal(Signed):
     """The value of a round's proposer.
 
-    valid_round: an earlier round in which a quorum prevoted for it, or -1.
+    `valid_round` is an earlier round in which a quorum prevoted for the value, or -1.
     """
 
     round: int
@@ -50,7 +50,7 @@ class Tendermint(Node):
     """A validator. Its `decision` is None until it has decided."""
 
     drawn = {"label": "prevoted", "badge": "round"}
-    # seconds; timeouts grow with the round, until they exceed the network's delay
+    # In seconds. A timeout grows with each round, until it exceeds the network's delay.
     TIMEOUT = 0.1
     INCREASE = 0.02
 
@@ -65,8 +65,8 @@ class Tendermint(Node):
         self._members = sorted([self.id, *self.peers], key=lambda id: (len(id), id))
         self._faulty = (len(self._members) - 1) // 3
         self._quorum = len(self._members) - self._faulty  # 2f + 1 of 3f + 1
-        self._log = {}  # round: its messages, in order of arrival
-        self._scheduled = set()
+        self._log = {}  # round -> its messages, in order of arrival
+        self._scheduled = set()  # the pairs of round and step whose timeout has been started
 
     def valid(self, value):
         """The application's test of a value. Override it."""
@@ -84,7 +84,7 @@ class Tendermint(Node):
             self.start_round(0)
             self.apply_rules()
 
-    # --- the message log and gossip
+    # --- The message log and gossip
 
     @on(Proposal, Prevote, Precommit)
     def receive_signed(self, msg, sender):
@@ -94,7 +94,7 @@ class Tendermint(Node):
             self.apply_rules()
 
     def gossip(self, msg):
-        """What one correct node has received, all will receive."""
+        """Log and broadcast a message, so that all nodes get what one correct node has received."""
         self._log.setdefault(msg.round, []).append(msg)
         self.broadcast(msg)
 
@@ -108,22 +108,16 @@ class Tendermint(Node):
         ]
 
     def has_quorum(self, kind, round, value=...):
-        """Whether a quorum has signed this kind of vote in this round: for this value, or by
-        default for any.
-        """
-        votes = (
-            msg
-            for msg in self._log.get(round, ())
-            if isinstance(msg, kind) and value in (..., msg.value)
-        )
+        """Whether a quorum has signed this kind of vote in a round, for `value` or else for any."""
+        votes = [msg for msg in self._log.get(round, ()) if isinstance(msg, kind)]
+        if value is not ...:
+            votes = [msg for msg in votes if msg.value == value]
         return len({msg.signer for msg in votes}) >= self._quorum
 
-    # --- actions
+    # --- Actions
 
     def start_round(self, round):
-        """StartRound: the proposer of `round` proposes its valid value or its input; the others set
-        a timeout.
-        """
+        """Propose as the round's proposer, or else wait for a proposal (StartRound)."""
         self.round = round
         self.step = "propose"
         if self.proposer(round) == self.id:
@@ -150,9 +144,7 @@ class Tendermint(Node):
             self.after(self.TIMEOUT + self.round * self.INCREASE, self.timeout, self.round, step)
 
     def timeout(self, round, step):
-        """When `step` of the current `round` times out, vote nil; after the precommit step, start
-        the next round.
-        """
+        """Vote nil if a step has timed out. After the precommit step, start the next round."""
         if round != self.round or self.decision is not None:
             return
         if step == "precommit":
@@ -163,7 +155,7 @@ class Tendermint(Node):
             self.precommit(None)
         self.apply_rules()
 
-    # --- the upon rules, in an order in which none enables an earlier one
+    # --- The "upon" rules, in an order in which none enables an earlier one
 
     def apply_rules(self):
         """Evaluate each "upon" rule against the message log, until this node has decided."""
@@ -176,15 +168,16 @@ class Tendermint(Node):
             self.upon_precommits_for_value()
 
     def upon_later_round(self):
-        """Among f + 1 nodes in a later round, at least one is correct."""
+        """Skip to a later round that f + 1 nodes have reached, since one of them is correct."""
         for round in sorted(self._log, reverse=True):
-            if round > self.round and len({msg.signer for msg in self._log[round]}) > self._faulty:
+            if round <= self.round:
+                return
+            signers = {msg.signer for msg in self._log[round]}
+            if len(signers) > self._faulty:
                 self.start_round(round)
 
     def upon_proposal(self):
-        """The two rules for a proposal: of a new value, and of one that had a quorum of prevotes in
-        `valid_round`.
-        """
+        """Prevote on a proposal of a new value, or of one that had a quorum in `valid_round`."""
         for msg in self.proposals(self.round):
             earlier = msg.valid_round
             justified = earlier == -1 or (
@@ -195,19 +188,17 @@ class Tendermint(Node):
                 self.prevote(msg.value if allowed and self.valid(msg.value) else None)
 
     def upon_prevotes_for_value(self):
-        """Upon a quorum of prevotes for a proposal, note it as valid; in the prevote step, lock and
-        precommit it.
-        """
+        """Note a proposal with a quorum of prevotes as valid. In the prevote step, precommit it."""
+        if self.step == "propose":
+            return
         for msg in self.proposals(self.round):
-            if (
-                self.step != "propose"
-                and self.valid(msg.value)
-                and self.has_quorum(Prevote, self.round, msg.value)
-            ):
+            if self.valid(msg.value) and self.has_quorum(Prevote, self.round, msg.value):
                 if self.step == "prevote":
-                    self.locked_value, self.locked_round = msg.value, self.round
+                    self.locked_value = msg.value
+                    self.locked_round = self.round
                     self.precommit(msg.value)
-                self.valid_value, self.valid_round = msg.value, self.round
+                self.valid_value = msg.value
+                self.valid_round = self.round
 
     def upon_other_prevotes(self):
         """The two rules for a quorum of prevotes that are nil, or that disagree."""
@@ -225,9 +216,6 @@ class Tendermint(Node):
         """A quorum of precommits decides, in whichever round."""
         for round in self._log:
             for msg in self.proposals(round):
-                if (
-                    self.decision is None
-                    and self.valid(msg.value)
-                    and self.has_quorum(Precommit, round, msg.value)
-                ):
+                if self.valid(msg.value) and self.has_quorum(Precommit, round, msg.value):
                     self.decision = msg.value
+                    return

@@ -8,7 +8,7 @@ nobody commits while another is still uncertain, and the participants can settle
 when the coordinator has crashed.
 
 Limitations: a silent node counts as crashed. If the network splits, or a message takes longer than
-the timeout, both sides decide by themselves, and not always alike. The termination protocol has a
+the timeout, each side decides by itself, and they may disagree. The termination protocol has a
 single round, so it does not tolerate the crash of a participant while it runs.
 """
 
@@ -40,9 +40,7 @@ class Abort(Message):
 
 
 class StateRequest(Message):
-    """Termination protocol: a participant asks for the other's state, because the coordinator is
-    silent.
-    """
+    """Asks the other participant for its state, because the coordinator is silent."""
 
 
 class State(Message):
@@ -60,7 +58,7 @@ class Coordinator(Node):
         if not await self.ask_all(CanCommit()):
             self.broadcast(Abort())
             return
-        # one that doesn't answer has crashed, and will learn the decision later
+        # A participant that does not answer has crashed, and will learn the decision later.
         await self.ask_all(PreCommit())
         self.broadcast(DoCommit())
 
@@ -82,7 +80,7 @@ class Coordinator(Node):
 class Participant(Node):
     """One of two participants. Its state is "uncertain" after it has voted yes."""
 
-    PATIENCE = 0.5  # seconds without a decision, after which the coordinator counts as crashed
+    DECISION_TIMEOUT = 0.5  # seconds without a decision until the coordinator counts as crashed
 
     def start(self):
         self.state = "waiting"
@@ -92,7 +90,7 @@ class Participant(Node):
         """Phase 1: vote yes, become uncertain, and set the timer of the termination protocol."""
         self.state = "uncertain"
         self.coordinator = sender
-        self.after(self.PATIENCE, self.terminate)
+        self.after(self.DECISION_TIMEOUT, self.terminate)
         return Yes()
 
     @on(PreCommit)
@@ -109,26 +107,27 @@ class Participant(Node):
             self.state = "committed" if isinstance(msg, DoCommit) else "aborted"
 
     async def terminate(self):
-        """Termination protocol: ask the other participant for its state, and decide without the
-        coordinator.
-        """
+        """Decide without the coordinator, from the state of the other participant."""
         if self.state not in ("uncertain", "ready"):
             return
         other = next(peer for peer in self.peers if peer != self.coordinator)
         try:
-            theirs = (await self.call(other, StateRequest(), timeout=0.1)).state
+            reply = await self.call(other, StateRequest(), timeout=Coordinator.TIMEOUT)
+            theirs = reply.state
         except TimeoutError:
             theirs = "crashed"
         if self.state in ("uncertain", "ready"):
             self.state = self.decide(theirs)
 
     def decide(self, theirs):
-        """Commit if either participant has reached "ready", because then neither has aborted.
+        """Return the final state, given the other participant's state or "crashed".
 
-        Otherwise abort, because neither has committed. theirs: the other participant's state, or
-        "crashed" if it did not reply.
+        If either has reached "ready", neither has aborted, so it is safe to commit. Otherwise
+        neither has committed, so it is safe to abort.
         """
-        return "committed" if {"ready", "committed"} & {self.state, theirs} else "aborted"
+        if {"ready", "committed"} & {self.state, theirs}:
+            return "committed"
+        return "aborted"
 
     @on(StateRequest)
     def state_request(self, msg, sender):

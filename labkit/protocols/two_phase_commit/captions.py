@@ -17,30 +17,21 @@ from labkit.view.director import (
     short,
 )
 
-
-def fresh(change: tuple[Any, Any] | None) -> dict[str, Any]:
-    """What is new in a record of transactions."""
-    old, new = change or ({}, {})
-    if not isinstance(new, Mapping):
-        return {}
-    return {
-        str(key): value
-        for key, value in new.items()
-        if not isinstance(old, Mapping) or old.get(key) != value
-    }
-
-
-# the id under which a coordinator is recognised whatever its attributes
+# In a transfer between banks, the node with this id is the coordinator, whatever its attributes.
 COORDINATOR = "coordinator"
+
+_VOTING_RULE = (
+    "A single no vote aborts the transaction. A {} that votes yes must wait for the decision."
+)
 
 
 @dataclass
-class Ballot:
-    """What a coordinator has asked, and who has answered."""
+class _Poll:
+    """The vote on one transaction."""
 
     coordinator: str
-    said: str  # what is to be written
-    asked: int
+    subject: str  # the transaction in a few words, such as "x = 7"
+    participants: int
     yes: list[str] = field(default_factory=list)
     no: list[str] = field(default_factory=list)
 
@@ -58,149 +49,164 @@ class TwoPhaseCommitNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._ballots: dict[str, Ballot] = {}  # by transaction
-        self._asked: set[str] = set()  # participants that asked what was decided
+        self._polls: dict[str, _Poll] = {}  # by transaction
+        self._inquiring: set[str] = set()  # the participants that have asked for a decision
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return super().knows(node, attributes) and isinstance(
-            self.get(node, "log", attributes), Mapping
-        )
+        if not super().knows(node, attributes):
+            return False
+        return isinstance(self.get(node, "log", attributes), Mapping)
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "transaction" in message
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"decisionrequest": "decision requests", "acknowledged": ""}.get(
-            message["$"].lower()
-        )
+        names = {"decisionrequest": "decision requests", "acknowledged": ""}
+        return names.get(message["$"].lower())
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="decision")
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {ballot.coordinator: (ballot.yes, ballot.asked) for ballot in self._ballots.values()}
+        return {poll.coordinator: (poll.yes, poll.participants) for poll in self._polls.values()}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node = step.node
-        labels = {flight.id: self.label(flight.message) for flight in step.sent}
         if step.kind == "crash":
-            return self.crash(step)
+            return self._crash(step)
         if step.kind == "invoke" and step.sent and "key" in step.sent[0].message:
-            to = step.sent[0].receiver
-            said = self.label(step.sent[0].message).removesuffix("?")
-            return [
-                Caption(
-                    ("{} asks {} to write {}.", node, to, said),
-                    (),
-                    [node, to],
-                    labels=labels,
-                    chapter=("{}", said),
-                )
-            ]
-        if step.kind in ("start", "invoke"):
+            caption: Caption | None = self._client_request(step)
+        elif step.kind in ("start", "invoke"):
             return None
-        requests = [
-            flight
-            for flight in step.sent
-            if "key" in flight.message and "transaction" in flight.message
-        ]
-        if requests:
-            return [self.begin(step, requests[0].message, len(requests), labels)]
-        heard = step.flight.message if step.flight else {}
-        if step.flight is not None and "yes" in heard and "transaction" in heard:
-            ballot = self._ballots.get(str(heard["transaction"]))
-            voters = [] if ballot is None else ballot.yes if heard["yes"] else ballot.no
-            if step.flight.sender not in voters:
-                voters.append(step.flight.sender)
-        decided = fresh(self.change(step, "decision"))
-        if decided and any(flight.message.get("decision") for flight in step.sent):
-            return [self.decide(step, *next(iter(decided.items())), labels)]
-        asks = [flight for flight in step.sent if flight.name.lower() == "decisionrequest"]
-        if asks:
-            self._asked.add(node)
-            words: Phrase = "{} asks the others for the decision.", node
-            why: Phrase = ("It has voted yes, so it can neither commit nor abort on its own.",)
-            return [Caption(words, why, [node], labels=labels)]
-        if decided and node in self._asked and step.flight is not None:
-            self._asked.discard(node)
-            number, decision = next(iter(decided.items()))
-            words = (
-                "{} learns that transaction {} {}.",
-                node,
-                number,
-                "commits" if decision == "commit" else "aborts",
-            )
-            told = {step.flight.id: str(decision)}
-            return [
-                Caption(
-                    words,
-                    ("{} knew the decision.", step.flight.sender),
-                    [node, step.flight.sender],
-                    labels=told | labels,
-                )
-            ]
-        return labels_only(labels)
+        else:
+            caption = self._protocol_step(step)
 
-    def label(self, message: Mapping[str, Any]) -> str:
+        labels = {flight.id: self._label(flight.message) for flight in step.sent}
+        if caption is None:
+            return labels_only(labels)
+        caption.labels |= labels
+        return [caption]
+
+    def _protocol_step(self, step: Step) -> Caption | None:
+        node = step.node
+        sent = [flight.message for flight in step.sent]
+        vote_requests = [message for message in sent if {"key", "transaction"} <= message.keys()]
+        if vote_requests:
+            return self._first_phase(node, vote_requests)
+        self._count_vote(step)
+
+        decided = self._new_decision(step)
+        if decided and any(message.get("decision") for message in sent):
+            return self._second_phase(node, *decided)
+        if any(flight.name.lower() == "decisionrequest" for flight in step.sent):
+            self._inquiring.add(node)
+            why = ("It has voted yes, so it can neither commit nor abort on its own.",)
+            return Caption(("{} asks the others for the decision.", node), why, nodes=[node])
+        if decided and node in self._inquiring and step.flight is not None:
+            self._inquiring.discard(node)
+            transaction, decision = decided
+            verb = "commits" if decision == "commit" else "aborts"
+            words = ("{} learns that transaction {} {}.", node, transaction, verb)
+            labels = {step.flight.id: str(decision)}
+            return Caption(
+                words,
+                ("{} knew the decision.", step.sender),
+                nodes=[node, step.sender],
+                labels=labels,
+            )
+        return None
+
+    def _new_decision(self, step: Step) -> tuple[str, Any] | None:
+        """Return a transaction that the node has decided in this step, with the decision."""
+        before, after = self.change(step, "decision") or ({}, {})
+        if not isinstance(after, Mapping):
+            return None
+        for transaction, decision in after.items():
+            if not isinstance(before, Mapping) or before.get(transaction) != decision:
+                return str(transaction), decision
+        return None
+
+    def _count_vote(self, step: Step) -> None:
+        vote = step.message
+        if not {"yes", "transaction"} <= vote.keys():
+            return
+        if poll := self._polls.get(str(vote["transaction"])):
+            voters = poll.yes if vote["yes"] else poll.no
+            if step.sender not in voters:
+                voters.append(step.sender)
+
+    def _label(self, message: Mapping[str, Any]) -> str:
         if "yes" in message:
             return "yes" if message["yes"] else "no"
         if "key" in message:
-            return f"{short(message['key'], 8)} = {short(message.get('value'), 8)}?"
-        return str(
-            message.get(
-                "decision", {"decisionrequest": "decision?"}.get(message["$"].lower(), "done")
-            )
-        )
+            return f"{_describe_write(message)}?"
+        if "decision" in message:
+            return str(message["decision"])
+        return "decision?" if message["$"].lower() == "decisionrequest" else "done"
 
-    def begin(
-        self, step: Step, message: Mapping[str, Any], asked: int, labels: dict[int, str]
-    ) -> Caption:
-        node = step.node
-        said = self.label(message).removesuffix("?")
-        self._ballots[str(message["transaction"])] = Ballot(node, said, asked)
-        words: Phrase = "{} asks the participants to prepare {}.", node, said
-        why: Phrase = (
-            "A single no vote aborts the transaction. A participant that votes yes must wait for "
-            "the decision.",
-        )
-        return Caption(words, why, [node], labels=labels, chapter=("{}", said))
+    def _client_request(self, step: Step) -> Caption:
+        coordinator = step.sent[0].receiver
+        write = _describe_write(step.sent[0].message)
+        words = ("{} asks {} to write {}.", step.node, coordinator, write)
+        return Caption(words, nodes=[step.node, coordinator], chapter=("{}", write))
 
-    def decide(self, step: Step, number: str, decision: str, labels: dict[int, str]) -> Caption:
-        ballot = self._ballots.pop(number, Ballot(step.node, number, 0))
-        commits = "commit" in str(decision)
+    def _first_phase(self, node: str, requests: list[dict[str, Any]]) -> Caption:
+        write = _describe_write(requests[0])
+        self._polls[str(requests[0]["transaction"])] = _Poll(node, write, len(requests))
+        words = ("{} asks the participants to prepare {}.", node, write)
+        why = (_VOTING_RULE.format("participant"),)
+        return Caption(words, why, nodes=[node], chapter=("{}", write))
+
+    def _second_phase(self, node: str, transaction: str, decision: Any) -> Caption:
+        poll = self._polls.pop(transaction, _Poll(node, transaction, participants=0))
         why: Phrase = ()
-        if commits and len(ballot.yes) == ballot.asked:
-            why = ("All {} participants voted yes.", ballot.asked)
-        elif not commits and ballot.no:
-            why = ("{} voted no.", ballot.no)
-        elif not commits and len(ballot.yes) < ballot.asked:
-            why = ("Not all votes arrived before the timeout.",)
-        words: Phrase = ("Transaction {} commits." if commits else "Transaction {} aborts.", number)
-        title = ("{} is committed" if commits else "{} is aborted", ballot.said)
-        nodes = [step.node, *ballot.yes]
+        if "commit" in str(decision):
+            words = ("Transaction {} commits.", transaction)
+            title = ("{} is committed", poll.subject)
+            if len(poll.yes) == poll.participants:
+                why = ("All {} participants voted yes.", poll.participants)
+        else:
+            words = ("Transaction {} aborts.", transaction)
+            title = ("{} is aborted", poll.subject)
+            if poll.no:
+                why = ("{} voted no.", poll.no)
+            elif len(poll.yes) < poll.participants:
+                why = ("Not all votes arrived before the timeout.",)
+        chapter = ("{}", poll.subject)
         return Caption(
-            words, why, nodes, HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title
+            words, why, nodes=[node, *poll.yes], weight=HEADLINE, chapter=chapter, title=title
         )
 
-    def crash(self, step: Step) -> Iterable[Caption] | None:
-        """Without its coordinator, a participant that has voted yes is in doubt."""
-        self._ballots = {
-            number: one for number, one in self._ballots.items() if one.coordinator != step.node
+    def _crash(self, step: Step) -> Iterable[Caption] | None:
+        """Caption the crash of a coordinator, which leaves those who voted yes in doubt."""
+        node = step.node
+        self._polls = {
+            transaction: poll
+            for transaction, poll in self._polls.items()
+            if poll.coordinator != node
         }
-        if self.name(step.node, "votes", step.before) is None:
+        is_coordinator = self.name(node, "votes", step.before) is not None
+        if not is_coordinator:
             return None
-        logs = {node: self.get(node, "log") for node in self.run.state}
-        doubt = [
-            node for node, log in logs.items() if isinstance(log, Mapping) and "yes" in log.values()
+
+        in_doubt = [other for other in self.run.state if self._is_in_doubt(other)]
+        why: Phrase = ()
+        if len(in_doubt) > 1:
+            why = ("{} voted yes and cannot decide without the coordinator.", in_doubt)
+        words = ("{}, the coordinator, crashes.", node)
+        chapter = ("{} crashes", node)
+        return [
+            Caption(
+                words, why, nodes=[node, *in_doubt], weight=HEADLINE, kind="fault", chapter=chapter
+            )
         ]
-        why: Phrase = (
-            ("{} voted yes and cannot decide without the coordinator.", doubt)
-            if len(doubt) > 1
-            else ()
-        )
-        words = ("{}, the coordinator, crashes.", step.node)
-        chapter = ("{} crashes", step.node)
-        return [Caption(words, why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
+
+    def _is_in_doubt(self, node: str) -> bool:
+        log = self.get(node, "log")
+        return isinstance(log, Mapping) and "yes" in log.values()
+
+
+def _describe_write(message: Mapping[str, Any]) -> str:
+    return f"{short(message['key'], 8)} = {short(message.get('value'), 8)}"
 
 
 class BankTransferNarrator(Narrator):
@@ -218,8 +224,8 @@ class BankTransferNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._ballots: dict[str, Ballot] = {}  # by transaction
-        self._asked: set[tuple[str, str]] = set()
+        self._polls: dict[str, _Poll] = {}  # by transaction
+        self._inquiries: set[tuple[str, str]] = set()  # each bank with a transaction it asked about
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return super().knows(node, attributes) or node == COORDINATOR
@@ -231,123 +237,122 @@ class BankTransferNarrator(Narrator):
         return self.shows(node, "cells", of="accounts", open="in_doubt")
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {ballot.coordinator: (ballot.yes, ballot.asked) for ballot in self._ballots.values()}
+        return {poll.coordinator: (poll.yes, poll.participants) for poll in self._polls.values()}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
-        labels = {flight.id: said_of(flight.message) for flight in step.sent}
-        sent = {flight.name: flight for flight in reversed(step.sent)}
-        heard = step.flight.message if step.flight else {}
         if step.kind == "crash":
-            return self.crash(step) if node == COORDINATOR else None
+            return self._crash(step) if node == COORDINATOR else None
+        if step.kind == "ok" and step.message.get("$") == "Outcome":
+            if step.message["committed"]:
+                return [Caption(("{} learns that the transfer committed.", node), nodes=[node])]
+            return [Caption(("{} learns that the transfer aborted.", node), nodes=[node])]
+
+        labels = {flight.id: _label_for_banks(flight.message) for flight in step.sent}
+        # The first message of each class that the node has sent.
+        sent = {flight.name: flight.message for flight in reversed(step.sent)}
         if step.kind == "invoke" and "Transfer" in sent:
-            said = said_of(sent["Transfer"].message)
-            words: Phrase = "{} requests a transfer of {}.", node, said
-            return [Caption(words, (), [node, COORDINATOR], labels=labels, chapter=("{}", said))]
-        if step.kind == "ok" and heard.get("$") == "Outcome":
-            words = (
-                "{} learns that the transfer committed."
-                if heard["committed"]
-                else "{} learns that the transfer aborted.",
-                node,
-            )
-            return [Caption(words, (), [node])]
-        messages = [heard, *(flight.message for flight in step.sent)]
-        if step.kind in ("start", "invoke") or not any(
-            "transaction" in message for message in messages
-        ):
+            amount = _label_for_banks(sent["Transfer"])
+            words = ("{} requests a transfer of {}.", node, amount)
+            return [
+                Caption(words, nodes=[node, COORDINATOR], labels=labels, chapter=("{}", amount))
+            ]
+
+        is_relevant = any(map(self.wants, [step.message, *sent.values()]))
+        if step.kind in ("start", "invoke") or not is_relevant:
             return None
-        if heard.get("$") == "Vote":
-            ballot = self._ballots.get(str(heard["transaction"]))
-            if ballot is not None and step.flight is not None:
-                (ballot.yes if heard["yes"] else ballot.no).append(step.flight.sender)
-        if "Prepare" in sent and str(sent["Prepare"].message["transaction"]) not in self._ballots:
-            return [self.begin(step, sent["Prepare"].message, labels)]
-        if "Decision" in sent and str(sent["Decision"].message["transaction"]) in self._ballots:
-            return [self.decide(step, sent["Decision"].message, labels)]
-        if "DecisionRequest" in sent:
-            return self.doubt(step, str(sent["DecisionRequest"].message["transaction"]), labels)
-        if "Vote" in sent and not sent["Vote"].message["yes"]:
-            words = "{} votes no on transaction {}.", node, sent["Vote"].message["transaction"]
-            return [Caption(words, (), [node], labels=labels)]
-        return labels_only(labels)
-
-    def begin(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
-        name = str(message["transaction"])
-        said = said_of(message)
-        banks = list(message["changes"])
-        self._ballots[name] = Ballot(step.node, said, len(banks))
-        words: Phrase = "{} asks {} to prepare transaction {}.", step.node, banks, name
-        why: Phrase = (
-            "A single no vote aborts the transaction. A bank that votes yes must wait for the "
-            "decision.",
-        )
-        return Caption(words, why, [step.node, *banks], labels=labels, chapter=("{}", said))
-
-    def decide(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
-        name = str(message["transaction"])
-        commit = message["commit"]
-        ballot = self._ballots.pop(name)
-        why: Phrase = ()
-        if commit and len(set(ballot.yes)) == ballot.asked:
-            why = ("All banks voted yes.",)
-        elif not commit and ballot.no:
-            why = ("{} voted no.", ballot.no[0])
-        elif not commit and len(set(ballot.yes)) < ballot.asked:
-            why = ("Not all votes arrived before the timeout.",)
-        words: Phrase = (
-            "Transaction {} is committed." if commit else "Transaction {} is aborted.",
-            name,
-        )
-        title = ("Transfer of {} committed" if commit else "Transfer of {} aborted", ballot.said)
-        return Caption(
-            words,
-            why,
-            [step.node],
-            HEADLINE,
-            labels=labels,
-            chapter=("{}", ballot.said),
-            title=title,
-        )
-
-    def doubt(self, step: Step, name: str, labels: dict[int, str]) -> Iterable[Caption]:
-        if (step.node, name) in self._asked:
+        self._count_vote(step)
+        caption = self._protocol_step(node, sent)
+        if caption is None:
             return labels_only(labels)
-        self._asked.add((step.node, name))
-        words: Phrase = "{} asks for the decision on transaction {}.", step.node, name
-        return [
-            Caption(
-                words,
-                ("It has voted yes, so it cannot decide on its own.",),
-                [step.node],
-                labels=labels,
-            )
-        ]
+        caption.labels = labels
+        return [caption]
 
-    def crash(self, step: Step) -> Iterable[Caption] | None:
-        """Without the coordinator, somebody may stay in doubt."""
-        self._ballots.clear()
-        doubt = [node for node in self.run.state if self.get(node, "in_doubt")]
-        if not doubt:
+    def _count_vote(self, step: Step) -> None:
+        vote = step.message
+        if vote.get("$") == "Vote" and (poll := self._polls.get(str(vote["transaction"]))):
+            voters = poll.yes if vote["yes"] else poll.no
+            voters.append(step.sender)
+
+    def _protocol_step(self, node: str, sent: dict[str, dict[str, Any]]) -> Caption | None:
+        if "Prepare" in sent and str(sent["Prepare"]["transaction"]) not in self._polls:
+            return self._first_phase(node, sent["Prepare"])
+        if "Decision" in sent and str(sent["Decision"]["transaction"]) in self._polls:
+            return self._second_phase(node, sent["Decision"])
+        if "DecisionRequest" in sent:
+            return self._inquiry(node, str(sent["DecisionRequest"]["transaction"]))
+        if "Vote" in sent and not sent["Vote"]["yes"]:
+            words = ("{} votes no on transaction {}.", node, sent["Vote"]["transaction"])
+            return Caption(words, nodes=[node])
+        return None
+
+    def _first_phase(self, node: str, prepare: Mapping[str, Any]) -> Caption:
+        transaction = str(prepare["transaction"])
+        amount = _label_for_banks(prepare)
+        banks = list(prepare["changes"])
+        self._polls[transaction] = _Poll(node, amount, len(banks))
+        words = ("{} asks {} to prepare transaction {}.", node, banks, transaction)
+        why = (_VOTING_RULE.format("bank"),)
+        return Caption(words, why, nodes=[node, *banks], chapter=("{}", amount))
+
+    def _second_phase(self, node: str, decision: Mapping[str, Any]) -> Caption:
+        transaction = str(decision["transaction"])
+        poll = self._polls.pop(transaction)
+        yes_votes = len(set(poll.yes))
+        why: Phrase = ()
+        if decision["commit"]:
+            words = ("Transaction {} is committed.", transaction)
+            title = ("Transfer of {} committed", poll.subject)
+            if yes_votes == poll.participants:
+                why = ("All banks voted yes.",)
+        else:
+            words = ("Transaction {} is aborted.", transaction)
+            title = ("Transfer of {} aborted", poll.subject)
+            if poll.no:
+                why = ("{} voted no.", poll.no[0])
+            elif yes_votes < poll.participants:
+                why = ("Not all votes arrived before the timeout.",)
+        return Caption(
+            words, why, nodes=[node], weight=HEADLINE, chapter=("{}", poll.subject), title=title
+        )
+
+    def _inquiry(self, node: str, transaction: str) -> Caption | None:
+        """Caption a bank that asks for a decision, but not when it asks again."""
+        if (node, transaction) in self._inquiries:
             return None
-        why: Phrase = ("{} are in doubt: they voted yes and do not know the decision.", doubt)
-        if len(doubt) == 1:
-            why = ("{} is in doubt: it voted yes and does not know the decision.", doubt[0])
+        self._inquiries.add((node, transaction))
+        words = ("{} asks for the decision on transaction {}.", node, transaction)
+        return Caption(words, ("It has voted yes, so it cannot decide on its own.",), nodes=[node])
+
+    def _crash(self, step: Step) -> Iterable[Caption] | None:
+        """Caption the crash of the coordinator, if it leaves a bank in doubt."""
+        self._polls.clear()
+        in_doubt = [node for node in self.run.state if self.get(node, "in_doubt")]
+        if not in_doubt:
+            return None
+        if len(in_doubt) == 1:
+            why: Phrase = (
+                "{} is in doubt: it voted yes and does not know the decision.",
+                in_doubt[0],
+            )
+        else:
+            why = ("{} are in doubt: they voted yes and do not know the decision.", in_doubt)
+        words = ("The coordinator crashes.",)
         chapter = ("{} crashes", step.node)
         return [
             Caption(
-                ("The coordinator crashes.",),
+                words,
                 why,
-                [step.node, *doubt],
-                HEADLINE,
-                "fault",
+                nodes=[step.node, *in_doubt],
+                weight=HEADLINE,
+                kind="fault",
                 chapter=chapter,
             )
         ]
 
 
-def said_of(message: Mapping[str, Any]) -> str:
-    """What a message between banks says, in a few words."""
+def _label_for_banks(message: Mapping[str, Any]) -> str:
+    """Return the text to write on a message of a transfer."""
     if "changes" in message:
         amounts = [amount for changes in message["changes"].values() for amount in changes.values()]
         return f"{sum(amount for amount in amounts if amount > 0)} euros"

@@ -6,18 +6,15 @@ Hadzilacos and Nathan Goodman, "Concurrency Control and Recovery in Database Sys
 and Ron Obermarck, "Transaction Management in the R* Distributed Database Management System", TODS
 1986, section 3 (presumed abort).
 
-Limitations: while the coordinator is down, nobody can begin a transaction, and participants that
-have voted Yes may have to wait for it, with their keys locked. What a node knows is on its disk,
-and lost with that.
+Limitations: while the coordinator is down, no transaction can begin, and participants that have
+voted Yes may have to wait for it with their keys locked. A node that loses its disk loses its log.
 """
 
 from labkit import Message, Node, on
 
 
 class Transact(Message):
-    """A client asks for a transaction: every participant is to write this value to this key, or
-    none of them.
-    """
+    """A client's transaction: either every participant writes this value to this key, or none."""
 
     key: str
     value: str
@@ -30,7 +27,7 @@ class Outcome(Message):
 
 
 class VoteRequest(Message):
-    """First phase: can you commit? (VOTE-REQ)"""
+    """First phase: asks a participant whether it can commit (VOTE-REQ)."""
 
     transaction: int
     key: str
@@ -74,13 +71,12 @@ class Coordinator(Node):
 
         A transaction without a log record is presumed aborted (R*, section 3.1).
         """
-        # transaction: "commit", or "end" once all have acknowledged it
-        self.log = self.disk.get("log", {})
-        self.last = self.disk.get("last", 0)
-        self.votes = {}  # transaction: who has voted Yes so far
-        self.unacknowledged = {}
+        self.log = self.disk.get("log", {})  # transaction -> "commit", or "end" once acknowledged
+        self.last = self.disk.get("last", 0)  # the number of the latest transaction
+        self.votes = {}  # transaction -> the participants that have voted Yes so far
+        self.unacknowledged = {}  # transaction -> the participants that may not know it committed
         self.decision = {}
-        self._waiting = {}
+        self._waiting = {}  # transaction -> the deferred reply to its client
         for transaction, record in self.log.items():
             self.decision[transaction] = "commit"
             if record == "commit":
@@ -88,7 +84,7 @@ class Coordinator(Node):
         self.every(self.RESEND, self.tell_again)
 
     def write_log(self, transaction, record):
-        """A record of the distributed transaction log, on stable storage at once (forced)."""
+        """Force a record of the distributed transaction log to stable storage."""
         self.log = self.log | {transaction: record}
         self.disk["log"] = self.log
 
@@ -145,10 +141,10 @@ class Coordinator(Node):
     def acknowledged(self, msg, sender):
         """Once all participants have acknowledged, none will ask about this transaction again."""
         if msg.transaction in self.unacknowledged:
-            left = self.unacknowledged[msg.transaction] - {sender}
-            self.unacknowledged = self.unacknowledged | {msg.transaction: left}
-            if not left:
-                self.unacknowledged = {t: who for t, who in self.unacknowledged.items() if who}
+            remaining = self.unacknowledged[msg.transaction] - {sender}
+            self.unacknowledged = self.unacknowledged | {msg.transaction: remaining}
+            if not remaining:
+                del self.unacknowledged[msg.transaction]
                 self.write_log(msg.transaction, "end")
 
     def tell_again(self):
@@ -178,11 +174,9 @@ class Participant(Node):
     ASK = (0.1, 0.3)  # seconds that a participant stays uncertain before it asks, and asks again
 
     def start(self):
-        """Recovery: if the log has a Yes but no decision for a transaction, this participant is
-        uncertain and must ask for the decision (BHG, section 7.4, recovery).
-        """
-        self.log = self.disk.get("log", {})  # transaction: "yes", "commit" or "abort"
-        self.writes = self.disk.get("writes", {})  # transaction: the key and the value to write
+        """Recover, and ask for the decision on each uncertain transaction (BHG, section 7.4)."""
+        self.log = self.disk.get("log", {})  # transaction -> "yes", "commit" or "abort"
+        self.writes = self.disk.get("writes", {})  # transaction -> the key and the value to write
         self.store = self.disk.get("store", {})
         self.decision = {
             transaction: record for transaction, record in self.log.items() if record != "yes"
@@ -198,14 +192,13 @@ class Participant(Node):
         return [transaction for transaction, record in self.log.items() if record == "yes"]
 
     def write_log(self, transaction, record):
-        """A record of the distributed transaction log, on stable storage at once (forced)."""
+        """Force a record of the distributed transaction log to stable storage."""
         self.log = self.log | {transaction: record}
         self.disk["log"] = self.log
 
     @on(VoteRequest)
     def vote_request(self, msg, sender):
-        """First phase: what is to be written and the Yes are on stable storage before the vote
-        leaves.
+        """First phase: vote, after putting the write and a Yes on stable storage.
 
         A participant that votes No has decided to abort.
         """
@@ -213,9 +206,8 @@ class Participant(Node):
         if record is None:
             record = "yes" if self.can_commit(msg) else "abort"
             if record == "yes":
-                self.writes = self.disk["writes"] = self.writes | {
-                    msg.transaction: [msg.key, msg.value]
-                }
+                self.writes = self.writes | {msg.transaction: [msg.key, msg.value]}
+                self.disk["writes"] = self.writes
                 self.after(self.random.uniform(*self.ASK), self.ask, msg.transaction)
                 self.write_log(msg.transaction, "yes")
             else:
@@ -251,10 +243,10 @@ class Participant(Node):
         return min([self.id, *self.peers], key=lambda id: (len(id), id))
 
     def ask(self, transaction):
-        """Timeout action: while uncertain about `transaction`, keep asking all nodes (the
-        cooperative termination protocol).
+        """Timeout action: ask all nodes for the decision, for as long as it is uncertain.
 
-        If only uncertain participants answer, all of them are blocked.
+        This is the cooperative termination protocol. If only uncertain participants are reachable,
+        all of them are blocked.
         """
         if self.log.get(transaction) == "yes":
             self.broadcast(DecisionRequest(transaction=transaction))

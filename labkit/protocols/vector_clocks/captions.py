@@ -8,13 +8,11 @@ from typing import Any
 from labkit.view.director import Caption, Narrator, Phrase, Step, short
 
 
-def numbers(clock: Any) -> str:
-    """A clock as it is written in books: "[1, 0, 2]"."""
-    return (
-        f"[{', '.join(str(count) for count in clock.values())}]"
-        if isinstance(clock, Mapping)
-        else str(clock)
-    )
+def _format_clock(clock: Any) -> str:
+    """Write a clock as textbooks do: "[1, 0, 2]"."""
+    if not isinstance(clock, Mapping):
+        return str(clock)
+    return f"[{', '.join(str(count) for count in clock.values())}]"
 
 
 class VectorClockNarrator(Narrator):
@@ -26,8 +24,10 @@ class VectorClockNarrator(Narrator):
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         clock = self.get(node, "clock", attributes)
-        vector = isinstance(clock, Mapping) and set(clock) <= set(self.run.nodes)
-        return vector and not {"delivered", "shown"} & attributes.keys()
+        is_vector = isinstance(clock, Mapping) and set(clock) <= set(self.run.nodes)
+        # In causal broadcast, the deliveries matter more than the clocks.
+        is_causal_broadcast = "delivered" in attributes or "shown" in attributes
+        return is_vector and not is_causal_broadcast
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="clock")
@@ -36,56 +36,39 @@ class VectorClockNarrator(Narrator):
         change = self.change(step, "clock")
         if change is None or step.kind == "start":
             return None
-        node, (old, new) = step.node, change
-        labels = {flight.id: self.label(flight.message) for flight in step.sent}
-        if step.flight is None:
-            if not step.sent:
-                return [
-                    Caption(
-                        ("{}'s clock advances to {}.", node, numbers(new)),
-                        ("Every event increments the clock.",),
-                        [node],
-                    )
-                ]
-            words: Phrase = (
-                "{} sends {} to {}.",
-                node,
-                self.text(step.sent[0].message),
-                step.sent[0].receiver,
-            )
-            why: Phrase = ("The message carries its clock: {}.", numbers(new))
-            return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
-        stamp = self.get(node, "clock", step.flight.message)
-        labels[step.flight.id] = self.label(step.flight.message)
-        words = "{}'s clock advances to {}.", node, numbers(new)
-        return [
-            Caption(
-                words,
-                self.because(node, old, stamp, new),
-                [node, step.flight.sender],
-                labels=labels,
-            )
-        ]
+        node = step.node
+        old_clock, clock = change
+        labels = {flight.id: self._label(flight.message) for flight in step.sent}
+        words: Phrase = ("{}'s clock advances to {}.", node, _format_clock(clock))
+        if step.flight is not None:
+            labels[step.flight.id] = self._label(step.message)
+            stamp = self.get(node, "clock", step.message)
+            why = self._explain_merge(node, old_clock, stamp, clock)
+            return [Caption(words, why, nodes=[node, step.sender], labels=labels)]
+        if not step.sent:
+            return [Caption(words, ("Every event increments the clock.",), nodes=[node])]
 
-    def because(self, node: str, old: Any, stamp: Any, new: Any) -> Phrase:
-        """How the new time comes about, where it follows the rule."""
-        if not isinstance(old, Mapping) or not isinstance(stamp, Mapping):
-            return ()
-        higher = {one: max(old.get(one, 0), stamp.get(one, 0)) for one in new}
-        if {one: count for one, count in new.items() if one != node} != {
-            one: higher[one] for one in higher if one != node
-        }:
-            return ()
-        return (
-            "It takes the element-wise maximum of {} and {}, then increments its own entry.",
-            numbers(old),
-            numbers(stamp),
-        )
+        sent = step.sent[0]
+        words = ("{} sends {} to {}.", node, self._quote(sent.message), sent.receiver)
+        why = ("The message carries its clock: {}.", _format_clock(clock))
+        return [Caption(words, why, nodes=[node, sent.receiver], labels=labels)]
 
-    def text(self, message: Mapping[str, Any]) -> str:
+    def _explain_merge(self, node: str, old_clock: Any, stamp: Any, clock: Any) -> Phrase:
+        """State the rule for a receipt, but only if the program has followed it."""
+        if not isinstance(old_clock, Mapping) or not isinstance(stamp, Mapping):
+            return ()
+        for other, count in clock.items():
+            if other != node and count != max(old_clock.get(other, 0), stamp.get(other, 0)):
+                return ()
+        template = "It takes the element-wise maximum of {} and {}, then increments its own entry."
+        return (template, _format_clock(old_clock), _format_clock(stamp))
+
+    def _quote(self, message: Mapping[str, Any]) -> str:
         return f"“{short(message['text'], 16)}”" if "text" in message else "a message"
 
-    def label(self, message: Mapping[str, Any]) -> str:
-        stamp = next((message[name] for name in self.names["clock"] if name in message), None)
+    def _label(self, message: Mapping[str, Any]) -> str:
         text = short(message.get("text", ""), 12)
-        return f"{text} {numbers(stamp)}".strip() if stamp is not None else text or message["$"]
+        stamps = [message[name] for name in self.names["clock"] if name in message]
+        if stamps and stamps[0] is not None:
+            return f"{text} {_format_clock(stamps[0])}".strip()
+        return text or message["$"]

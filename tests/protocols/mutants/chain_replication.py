@@ -64,14 +64,14 @@ class StaysTail(Server):
 
 
 class CopiesNoSessions(Server):
-    """A new server gets the store without the sessions: as the head, it would apply retries again."""
+    """A new server gets the store without the sessions, so as the head it applies retries again."""
 
     def copy(self):
         self.send(self.successor, Copy(number=self.number, store=self.store, sessions={}))
 
 
 class ReturnsToItsPlace(Server):
-    """After a crash, a server goes on at its old place in the chain, as if it had missed nothing."""
+    """After a crash, a server resumes its old place in the chain, as if it had missed nothing."""
 
     def start(self):
         self.disk.clear()

@@ -1,7 +1,7 @@
 """Mutants of the eventually perfect failure detector."""
 
 from labkit.authoring.variants import Mutant
-from labkit.protocols.failure_detector import EventuallyPerfect
+from tests.protocols.nodes.failure_detector import EventuallyPerfect
 
 
 class NeverSuspects(EventuallyPerfect):

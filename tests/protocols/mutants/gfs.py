@@ -48,7 +48,7 @@ class NeverClones(Master):
 
 
 class KeepsTheVersion(Master):
-    """A new lease doesn't bring a new version: nobody can tell that a server has missed something."""
+    """A new lease has no new version, so a stale replica cannot be recognized."""
 
     async def advance(self, handle):
         return self.replicas.get(handle) or await super().advance(handle)

@@ -66,7 +66,7 @@ class CountsFromTheAnswer(Worker):
 
 
 class ReadsTheClock(Worker):
-    """A holder checks its lease against the time of day, which jumps, instead of a monotonic clock."""
+    """A holder checks its lease against the time of day, which can jump."""
 
     def acquire(self):
         super().acquire()

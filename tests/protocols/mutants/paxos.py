@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from labkit.authoring.variants import Mutant
-from labkit.protocols.paxos import Accepted, Paxos, Promise
+from tests.protocols.nodes.paxos import Accepted, Paxos, Promise
 
 
 class IgnoresWhatWasAccepted(Paxos):
-    """A proposer proposes its own value, whatever the promises tell of proposals accepted before."""
+    """A proposer proposes its own value, whatever the promises report."""
 
     def value_to_propose(self):
         return self.wish
@@ -32,7 +32,7 @@ class TakesTheLowestBallot(Paxos):
 
 
 class ForgetsItsPromise(Paxos):
-    """The promise is not on stable storage: after a restart, the acceptor accepts an old proposal."""
+    """The promise is not on stable storage, so a restarted acceptor accepts an old proposal."""
 
     def start(self):
         self.disk.pop("promised", None)
@@ -68,7 +68,7 @@ class ReusesNumbers(Paxos):
 
 
 class SharesNumbers(Paxos):
-    """Two proposers may choose the same number, and each believes that the promises are for itself."""
+    """Two proposers may choose the same number, and each counts the promises as its own."""
 
     def next_number(self):
         return max(self.tried, self.promised) + 1

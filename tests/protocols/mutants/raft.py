@@ -48,7 +48,7 @@ class DiscardsFirst(Small):
 
 
 class AsksNobody(Small):
-    """There is no pre-vote, and everybody votes at any time: whoever comes back deposes the leader."""
+    """There is no pre-vote and servers vote at any time, so a returning one deposes the leader."""
 
     def start_election(self):
         self.stand(permitted=True)

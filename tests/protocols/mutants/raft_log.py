@@ -17,7 +17,7 @@ class ForgetsItsVote(RaftLog):
 
 
 class ForgetsItsTerm(RaftLog):
-    """Neither term nor vote are on stable storage: a server that restarts begins again at term 0."""
+    """Neither term nor vote is on stable storage, so a restarted server begins at term 0."""
 
     def enter_term(self, term, voted_for=None):
         super().enter_term(term, voted_for)

@@ -7,7 +7,7 @@ from labkit.protocols.three_phase_commit import Participant
 
 
 class DecidesAlone(Participant):
-    """When the coordinator is gone, a participant goes by its own state and does not ask the other."""
+    """Without the coordinator, a participant decides by its own state alone."""
 
     async def terminate(self):
         self.state = {"ready": "committed", "uncertain": "aborted"}.get(self.state, self.state)

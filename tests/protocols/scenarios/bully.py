@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from labkit.authoring import Adversary, Crashes, Exercise, NodeLoss, Scenario, SystemModel, scenario
-from labkit.protocols.bully.invariants import highest_leads, one_leader
+from labkit.protocols.bully.invariants import highest_leads
+from tests.protocols.invariants.bully import one_leader
 
 SETTLE = 1.0
 DELAY = 0.025

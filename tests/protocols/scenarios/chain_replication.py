@@ -16,9 +16,9 @@ from labkit.authoring import (
     scenario,
 )
 from labkit.check import answers_linearizable, clients_served
-from labkit.protocols.chain_replication.invariants import chain_is_whole, update_propagation
-from labkit.protocols.raft.invariants import at_most_once
 from labkit.protocols.sessions import Append, Get, Put, Refused
+from tests.protocols.invariants.chain_replication import chain_is_whole, update_propagation
+from tests.protocols.invariants.raft import at_most_once
 
 SERVERS = "n[2-9]"  # by id, because a mutant has another class name
 

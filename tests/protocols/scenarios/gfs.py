@@ -22,7 +22,7 @@ from labkit.authoring import (
     scenario,
 )
 from labkit.protocols.gfs import MASTER, Application, Program
-from labkit.protocols.gfs.invariants import (
+from tests.protocols.invariants.gfs import (
     HEALED,
     every_chunk_is_safe,
     what_is_written_stays,

@@ -15,7 +15,7 @@ from labkit.authoring import (
     SystemModel,
     scenario,
 )
-from labkit.protocols.gossip.invariants import convergence, monotonicity
+from tests.protocols.invariants.gossip import convergence, monotonicity
 
 # seconds: among eight nodes, forty rounds miss one with a probability far below one in a million
 SPREAD = 4.0

@@ -22,9 +22,9 @@ from labkit.authoring import (
     scenario,
 )
 from labkit.check import answers_linearizable, clients_served
-from labkit.protocols.multi_paxos.invariants import one_command_each
-from labkit.protocols.raft.invariants import at_most_once, sends_clients_on
 from labkit.protocols.sessions import Append, Cas, Get, Put, Refused
+from tests.protocols.invariants.multi_paxos import one_command_each
+from tests.protocols.invariants.raft import at_most_once, sends_clients_on
 
 SERVED = 2.0  # seconds of a stable period within which a client is served
 

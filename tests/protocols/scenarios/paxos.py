@@ -18,7 +18,7 @@ from labkit.authoring import (
     requests_answered,
     scenario,
 )
-from labkit.protocols.paxos.invariants import agreement, validity
+from tests.protocols.invariants.paxos import agreement, validity
 
 WAIT = 15.0  # seconds: a proposer's back-off grows with every attempt
 # seconds per message: as long as a proposer's first timeout, so that proposals overlap

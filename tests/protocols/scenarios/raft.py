@@ -20,8 +20,8 @@ from labkit.authoring import (
 from labkit.check import answers_linearizable, by_name, clients_served
 from labkit.protocols import raft
 from labkit.protocols.raft import AddServer, ChangeMembers, RemoveServer, TransferLeadership
-from labkit.protocols.raft.invariants import leads_with_a_majority, log_stays_small, undisturbed
 from labkit.protocols.sessions import Command, Done, Get, Put
+from tests.protocols.invariants.raft import leads_with_a_majority, log_stays_small, undisturbed
 from tests.protocols.scenarios import raft_log
 from tests.protocols.scenarios.raft_log import (
     CLIENTS,

@@ -26,7 +26,6 @@ from labkit.authoring import (
 from labkit.check import answers_linearizable, clients_served
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.raft.invariants import (
-    at_most_once,
     committed_entries_stay,
     elected_by_members,
     election_safety,
@@ -35,11 +34,11 @@ from labkit.protocols.raft.invariants import (
     leader_within,
     log_matching,
     one_vote_per_term,
-    sends_clients_on,
     state_machine_safety,
     terms_only_grow,
 )
 from labkit.protocols.sessions import Append, Cas, Command, Get, Put, Refused
+from tests.protocols.invariants.raft import at_most_once, sends_clients_on
 
 CLIENTS = ("c1", "c2", "c3")
 RECOVERY = 4.0  # seconds in which every client is served after the last fault

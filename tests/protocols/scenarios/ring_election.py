@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labkit.authoring import Adversary, Delays, Exercise, Pauses, Scenario, SystemModel, scenario
 from labkit.protocols import ring_election
-from labkit.protocols.ring_election.invariants import elected_within, unique_leader
+from tests.protocols.invariants.ring_election import elected_within, unique_leader
 
 WITHIN = 2.0  # seconds
 SHUFFLED = (4, 1, 7, 2, 6, 3, 5)

@@ -26,12 +26,8 @@ from labkit.authoring import (
 from labkit.check import clients_served
 from labkit.protocols.sessions import Append, Cas, Command, Get, Refused
 from labkit.protocols.sharded_store import SHARDS, Join, Leave, Move, Transact, shard_of
-from labkit.protocols.sharded_store.invariants import (
-    SETTLED,
-    all_owned,
-    one_owner,
-    strictly_serializable,
-)
+from labkit.protocols.sharded_store.invariants import one_owner
+from tests.protocols.invariants.sharded_store import SETTLED, all_owned, strictly_serializable
 
 FAULTY = 2.5  # seconds in which faults occur and shards move
 # seconds: a transaction may have to wait for the locks of all ten others, one after the other

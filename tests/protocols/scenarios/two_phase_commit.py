@@ -19,7 +19,7 @@ from labkit.authoring import (
     requests_answered,
     scenario,
 )
-from labkit.protocols.two_phase_commit.invariants import (
+from tests.protocols.invariants.two_phase_commit import (
     all_decide,
     commit_needs_all_votes,
     decisions_stand,

@@ -12,8 +12,8 @@ from labkit.authoring import (
     SystemModel,
     scenario,
 )
-from labkit.protocols.vector_clocks import Process
-from labkit.protocols.vector_clocks.invariants import exact_clocks
+from tests.protocols.invariants.vector_clocks import exact_clocks
+from tests.protocols.nodes.vector_clocks import Process
 
 MODEL = SystemModel(
     clusters=(2, 3, 5), faults=(MessageLoss(), Duplicates(), Delays()), asynchronous=True

@@ -1,8 +1,9 @@
-"""What links a program to the Google File System: the client code of sections 2.3 and 3.
+"""The client library of the Google File System (sections 2.3 and 3).
 
-A client asks the master where a chunk is, and speaks to the chunk servers itself. These functions
-are programs of clients: they yield pauses and requests (receiver, message, timeout). `Files` runs
-them for a notebook's cell.
+A client asks the master where a chunk is, and then talks to the chunk servers directly. Each
+operation is a generator, so that a lab can interleave many of them. It yields either a pause in
+seconds or a request `(receiver, message, timeout)`, and is sent the finished operation. `Files`
+runs these generators for a notebook's cell.
 """
 
 from __future__ import annotations
@@ -37,16 +38,16 @@ PAUSE = 0.05  # seconds, before a client tries again
 
 
 def ask(to: str, request: Message, timeout: float = 0.5) -> Program:
-    """The answer, or None if there was none."""
+    """Send one request. Return the reply, or None after an error or `timeout` seconds."""
     operation = yield to, request, timeout
     return operation.reply if operation.outcome == "ok" else None
 
 
-def insist(to: str, request: Message, *answers: type[Message]) -> Program:
-    """Ask until there is an answer of one of these types, or something doesn't exist."""
+def ask_until(to: str, request: Message, reply_type: type[Message]) -> Program:
+    """Repeat a request until the reply has the given type, and return that reply."""
     while True:
         answer = yield from ask(to, request)
-        if isinstance(answer, answers):
+        if isinstance(answer, reply_type):
             return answer
         if isinstance(answer, Error) and answer.code == ABSENT:
             raise FileNotFoundError(answer.text)
@@ -54,7 +55,7 @@ def insist(to: str, request: Message, *answers: type[Message]) -> Program:
 
 
 class Application:
-    """A program that uses files. `id` is its client's."""
+    """The file operations of the client `id`, as generators."""
 
     def __init__(self, id: str):
         self.id = id
@@ -65,9 +66,9 @@ class Application:
 
         As in a record append, no line spans two chunks.
         """
-        yield from insist(MASTER, Delete(name), Done)
-        yield from insist(MASTER, Create(name), Done)
-        for index, piece in enumerate(pieces(text)):
+        yield from ask_until(MASTER, Delete(name), Done)
+        yield from ask_until(MASTER, Create(name), Done)
+        for index, piece in enumerate(split_into_chunks(text)):
             yield from self.mutate(name, index, piece, 0)
 
     def append(self, name: str, record: str) -> Program:
@@ -75,19 +76,30 @@ class Application:
 
         Returns the chunk and the offset.
         """
-        yield from insist(MASTER, Create(name), Done)
+        yield from ask_until(MASTER, Create(name), Done)
         return (yield from self.mutate(name, -1, record, None))
 
     def mutate(self, name: str, index: int, data: str, offset: int | None) -> Program:
-        """Write `data` at `offset` (None: append) in chunk `index` of `name`: Figure 2, retried
-        until it succeeds.
+        """Write to a chunk as in Figure 2, retrying until it succeeds.
+
+        Args:
+            name: The file.
+            index: The chunk's position in the file, or -1 for the last chunk.
+            data: The text to write.
+            offset: Where to write in the chunk, or None for a record append.
+
+        Returns:
+            The index of the chunk and the offset at which the data was written.
         """
         while True:
-            chunk = yield from insist(MASTER, Locate(name, index, write=True), Chunk)
-            primary, *others = chunk.servers
-            id = f"{self.id}.{next(self._numbers)}"
-            if (yield from ask(primary, Push(id, data, others))) == Done():
-                answer = yield from ask(primary, Write(chunk.handle, chunk.version, id, offset))
+            chunk = yield from ask_until(MASTER, Locate(name, index, write=True), Chunk)
+            primary, *secondaries = chunk.servers
+            data_id = f"{self.id}.{next(self._numbers)}"
+            pushed = yield from ask(primary, Push(data_id, data, secondaries))
+            if pushed == Done():
+                answer = yield from ask(
+                    primary, Write(chunk.handle, chunk.version, data_id, offset)
+                )
                 if isinstance(answer, Written):
                     return chunk.index, answer.offset
                 if isinstance(answer, Full):
@@ -100,7 +112,7 @@ class Application:
         texts: list[str] = []
         while True:
             try:
-                chunk = yield from insist(MASTER, Locate(name, len(texts)), Chunk)
+                chunk = yield from ask_until(MASTER, Locate(name, len(texts)), Chunk)
             except FileNotFoundError as error:
                 if not texts and "no file" in str(error):
                     raise
@@ -114,16 +126,16 @@ class Application:
                 yield PAUSE
 
 
-def pieces(text: str) -> list[str]:
-    """Split a text into pieces that each fit into a chunk."""
-    found = [""]
+def split_into_chunks(text: str) -> list[str]:
+    """Split a text into pieces that each fit into a chunk, between lines where possible."""
+    chunks = [""]
     for line in text.splitlines(keepends=True):
         for start in range(0, len(line), CHUNK):
             part = line[start : start + CHUNK]
-            if len(found[-1]) + len(part) > CHUNK:
-                found.append("")
-            found[-1] += part
-    return found
+            if len(chunks[-1]) + len(part) > CHUNK:
+                chunks.append("")
+            chunks[-1] += part
+    return chunks
 
 
 class Files:
@@ -138,22 +150,24 @@ class Files:
         self.application = Application(id)
 
     def run(self, program: Program) -> Any:
-        """Run the cluster until this program of a client has ended; returns what it returns."""
-        result: Any = None
+        """Run the cluster until a client's generator has ended, and return its result."""
+        operation = None
         try:
             while True:
-                wish = program.send(result)
-                if isinstance(wish, tuple):
-                    to, request, timeout = wish
-                    result = self.client.invoke(to, request, timeout=timeout)
-                    self.cluster.run(
-                        until=lambda _: result.outcome != "pending", limit=2 * timeout + 1
-                    )  # noqa: B023
+                action = program.send(operation)
+                if isinstance(action, tuple):
+                    operation = self._perform(*action)
                 else:
-                    self.cluster.run(wish)
-                    result = None
+                    self.cluster.run(action)
+                    operation = None
         except StopIteration as end:
             return end.value
+
+    def _perform(self, to: str, request: Message, timeout: float) -> Any:
+        operation = self.client.invoke(to, request, timeout=timeout)
+        # The timeout ends the operation, so any limit well above it will do.
+        self.cluster.run(until=lambda _: operation.outcome != "pending", limit=2 * timeout + 1)
+        return operation
 
     def write(self, name: str, text: str) -> None:
         """Create or replace the file `name` with `text`."""
@@ -188,13 +202,15 @@ class Files:
         if mode == "r":
             return io.StringIO(self.read(name))
         if mode == "w":
-            return _Written(self, name)
+            return _WritableFile(self, name)
         raise ValueError(
             f'invalid mode {mode!r}: open a file with "r" or "w", or add a record with append'
         )
 
 
-class _Written(io.StringIO):
+class _WritableFile(io.StringIO):
+    """A buffer that replaces the contents of a file when it is closed."""
+
     def __init__(self, files: Files, name: str):
         super().__init__()
         self._files = files

@@ -1,9 +1,9 @@
 """MapReduce: the work goes where the data is.
 
 Jeffrey Dean and Sanjay Ghemawat, "MapReduce: Simplified Data Processing on Large Clusters", OSDI
-2004, section 3. Each chunk of a file is mapped on a server that has it (3.4, locality). What comes
-out stays there, in as many parts as there are reduce tasks, each of which fetches its part from
-everywhere. If a server is lost, what it had mapped is mapped again (3.3).
+2004, section 3. Each chunk of a file is mapped on a server that stores it (3.4, locality). The
+output stays on that server, in one partition for each reduce task. A reduce task fetches its
+partition from every server. If a server is lost, its map tasks are run again (3.3).
 """
 
 import asyncio
@@ -11,40 +11,55 @@ import zlib
 from typing import Any
 
 from labkit import Error, Message, RemoteError, on
-from labkit.protocols.gfs.nodes.messages import ABSENT, MASTER, PAD, RETRY, Done, Locate, Machine
+from labkit.protocols.gfs.nodes.messages import (
+    ABSENT,
+    MASTER,
+    PAD,
+    RETRY,
+    RPC_TIMEOUT,
+    Done,
+    Locate,
+    Machine,
+)
 from labkit.protocols.gfs.nodes.servers import ChunkServer
 
 COORDINATOR = "coordinator"
-PARTS = 3  # reduce tasks
+PARTS = 3  # the number of reduce tasks, and so of partitions
 
 
 class Run(Message):
-    """Do the job with this file."""
+    """Asks the coordinator to run the job on a file."""
 
     file: str
 
 
 class Result(Message):
+    """The reduced value of each key."""
+
     found: dict[str, Any]
 
 
 class Map(Message):
+    """Asks a worker to map a chunk that it stores."""
+
     handle: int
 
 
 class Fetch(Message):
-    """Asks for one part of what was made of a chunk."""
+    """Asks a worker for one partition of a chunk's map output."""
 
     handle: int
     part: int
 
 
 class Pairs(Message):
+    """A partition of map output: the values of each key."""
+
     values: dict[str, list[Any]]
 
 
 class Reduce(Message):
-    """Put together this part of what the servers have made of these chunks."""
+    """Asks a worker to reduce a partition. `sources` names the server that mapped each chunk."""
 
     part: int
     sources: dict[int, str]
@@ -54,25 +69,27 @@ class Worker(ChunkServer):
     """A chunk server that also runs map and reduce tasks. A subclass supplies the two functions."""
 
     def map(self, text):
-        """Makes pairs of a key and a value from the text of one chunk."""
+        """Yield pairs of a key and a value for the text of one chunk."""
         raise NotImplementedError
 
     def reduce(self, key, values):
-        """Makes one result of all values that belong to a key."""
+        """Combine all values of a key into one result."""
         raise NotImplementedError
 
     def start(self):
-        self.mapped = {}  # handle: its pairs, in parts
+        self.mapped = {}  # handle -> the chunk's map output, by partition
         super().start()
 
     @on(Map)
     def do_map(self, msg, sender):
         if msg.handle not in self.chunks:
             return Error(RETRY, f"{self.id} doesn't have chunk {msg.handle}")
-        parts = [{} for _ in range(PARTS)]
+        partitions = [{} for _ in range(PARTS)]
         for key, value in self.map(self.chunks[msg.handle].replace(PAD, "")):
-            parts[zlib.crc32(str(key).encode()) % PARTS].setdefault(key, []).append(value)
-        self.mapped = self.mapped | {msg.handle: parts}
+            # Unlike `hash`, a CRC is the same in every process.
+            part = zlib.crc32(str(key).encode()) % PARTS
+            partitions[part].setdefault(key, []).append(value)
+        self.mapped = self.mapped | {msg.handle: partitions}
         return Done()
 
     @on(Fetch)
@@ -83,59 +100,66 @@ class Worker(ChunkServer):
 
     @on(Reduce)
     async def do_reduce(self, msg, sender):
-        values = {}
+        values_by_key = {}
         for handle, server in msg.sources.items():
-            pairs = self.fetch(Fetch(handle, msg.part), self.id) if server == self.id else None
-            pairs = pairs or await self.ask(server, Fetch(handle, msg.part))
+            request = Fetch(handle, msg.part)
+            if server == self.id:
+                pairs = self.fetch(request, self.id)
+            else:
+                pairs = await self.ask(server, request)
             if not isinstance(pairs, Pairs):
-                return Error(RETRY, server)
-            for key, some in pairs.values.items():
-                values.setdefault(key, []).extend(some)
-        return Result({key: self.reduce(key, some) for key, some in sorted(values.items())})
+                return Error(RETRY, server)  # the coordinator runs this server's map tasks again
+            for key, values in pairs.values.items():
+                values_by_key.setdefault(key, []).extend(values)
+        return Result({key: self.reduce(key, values_by_key[key]) for key in sorted(values_by_key)})
 
 
 class Coordinator(Machine):
+    """Assigns the map and reduce tasks of a job, and repeats those that fail."""
+
     def start(self):
-        self.mapped = {}  # handle: the server that has mapped this chunk
-        self.reduced = {}  # part: its result
+        self.mapped = {}  # handle -> the server that has mapped the chunk
+        self.reduced = {}  # partition -> its result
 
     @on(Run)
     async def run(self, msg, sender):
-        """Map what isn't mapped, then reduce; until every part is there."""
+        """Run the missing map tasks and then the missing reduce tasks, until all have succeeded."""
         self.mapped = {}
         self.reduced = {}
         while chunks := await self.chunks(msg.file):
-            await asyncio.gather(
-                *(self.map(chunk) for chunk in chunks if chunk.handle not in self.mapped)
-            )
+            unmapped = [chunk for chunk in chunks if chunk.handle not in self.mapped]
+            await asyncio.gather(*(self.map(chunk) for chunk in unmapped))
             if len(self.mapped) == len(chunks):
-                await asyncio.gather(
-                    *(self.reduce(part) for part in range(PARTS) if part not in self.reduced)
-                )
+                unreduced = [part for part in range(PARTS) if part not in self.reduced]
+                await asyncio.gather(*(self.reduce(part) for part in unreduced))
             if len(self.reduced) == PARTS:
                 break
         return Result({key: value for part in self.reduced.values() for key, value in part.items()})
 
     async def chunks(self, file):
-        found = []
+        """Ask the master for one chunk of a file after another, until there is none."""
+        chunks = []
         while True:
             try:
-                found.append(await self.call(MASTER, Locate(file, len(found)), timeout=0.2))
+                chunks.append(
+                    await self.call(MASTER, Locate(file, len(chunks)), timeout=RPC_TIMEOUT)
+                )
             except TimeoutError:
                 continue
             except RemoteError as error:
                 if error.code == ABSENT:
-                    return found
+                    return chunks
 
     async def map(self, chunk):
-        """On a server that has the chunk, and not always on the first."""
-        for place in range(len(chunk.servers)):
-            server = chunk.servers[(chunk.handle + place) % len(chunk.servers)]
+        """Map a chunk on one of its servers, starting at different ones to spread the load."""
+        for attempt in range(len(chunk.servers)):
+            server = chunk.servers[(chunk.handle + attempt) % len(chunk.servers)]
             if await self.ask(server, Map(chunk.handle)):
                 self.mapped = self.mapped | {chunk.handle: server}
                 return
 
     async def reduce(self, part):
+        """Reduce a partition. If a server fails, forget its map output, so that it is redone."""
         servers = sorted(set(self.mapped.values()))
         worker = servers[part % len(servers)]
         try:

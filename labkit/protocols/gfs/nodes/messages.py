@@ -2,31 +2,36 @@
 
 from labkit import Message, Node, RemoteError
 
-CHUNK = 64  # characters
-# stands where a replica has missed something, and at the end of a chunk that was too full
-PAD = "\0"
+CHUNK = 64  # the size of a chunk, in characters
+PAD = "\0"  # fills the gap where a replica missed a write, and the rest of a chunk that is closed
 MASTER = "master"  # "Clients use only the canonical name of the master" (section 5.1.3)
-# codes of errors: there is no such thing; not now
-ABSENT = 20
-RETRY = 11
+RPC_TIMEOUT = 0.2  # seconds for one round trip between two servers
+
+# Error codes.
+ABSENT = 20  # the file or chunk does not exist
+RETRY = 11  # the request may succeed later
 
 
 class Create(Message):
+    """Asks the master to create a file, unless it exists."""
+
     name: str
 
 
 class Delete(Message):
+    """Asks the master to delete a file, if it exists."""
+
     name: str
 
 
 class Done(Message):
-    pass
+    """The reply to a request that succeeded and has no result."""
 
 
 class Locate(Message):
-    """Where is this chunk of the file? -1 means the last one.
+    """Asks the master where a chunk of a file is. An index of -1 means the last chunk.
 
-    For writing, the one after the last is made.
+    A writer may name the index after the last one, which creates that chunk.
     """
 
     name: str
@@ -35,7 +40,7 @@ class Locate(Message):
 
 
 class Chunk(Message):
-    """Who has it. If it's for writing, the first server is the primary."""
+    """The location of a chunk. In a reply to a writer, the first server is the primary."""
 
     index: int
     handle: int
@@ -44,7 +49,7 @@ class Chunk(Message):
 
 
 class Push(Message):
-    """Data on its way along a chain of servers. Nothing is written yet."""
+    """Data for a later write, which the receiver buffers and forwards to the servers in `then`."""
 
     id: str
     data: str
@@ -52,9 +57,7 @@ class Push(Message):
 
 
 class Write(Message):
-    """Asks the primary to write what was pushed; at this offset, or (None) at the end: a record
-    append.
-    """
+    """Asks the primary to write pushed data. An offset of None means a record append."""
 
     handle: int
     version: int
@@ -63,15 +66,17 @@ class Write(Message):
 
 
 class Written(Message):
+    """Every replica has the data at this offset."""
+
     offset: int
 
 
 class Full(Message):
-    """The record doesn't fit: try the next chunk."""
+    """The record does not fit, so the client must try the next chunk."""
 
 
 class Apply(Message):
-    """The primary tells its secondaries what to write, and where. It numbers these orders."""
+    """The primary tells a secondary what to write, and where. `serial` orders these writes."""
 
     handle: int
     version: int
@@ -81,28 +86,32 @@ class Apply(Message):
 
 
 class Read(Message):
+    """Asks a chunk server for a chunk, in this version or a later one."""
+
     handle: int
     version: int
 
 
 class Data(Message):
+    """The contents of a chunk."""
+
     text: str
 
 
 class HeartBeat(Message):
-    """A chunk server lives, and has these chunks, in these versions."""
+    """A chunk server tells the master that it is alive, and the version of each of its chunks."""
 
     chunks: dict[int, int]
 
 
 class Garbage(Message):
-    """Chunks that nobody needs any more, up to these versions."""
+    """Tells a chunk server to delete these chunks, unless it has a newer version."""
 
     chunks: dict[int, int]
 
 
 class Advance(Message):
-    """Your replica gets a new version, if it has at least the old one."""
+    """Tells a chunk server to give its replica a new version, if it has at least the old one."""
 
     handle: int
     old: int
@@ -110,7 +119,7 @@ class Advance(Message):
 
 
 class Lease(Message):
-    """For so many seconds, you are the primary of this chunk."""
+    """Makes the receiver the primary of a chunk for some seconds."""
 
     handle: int
     version: int
@@ -119,7 +128,7 @@ class Lease(Message):
 
 
 class Clone(Message):
-    """Copy this chunk from another server."""
+    """Tells a chunk server to copy a chunk from another server."""
 
     handle: int
     version: int
@@ -127,7 +136,9 @@ class Clone(Message):
 
 
 class Machine(Node):
-    async def ask(self, server, msg, timeout=0.2):
+    """The base class of the master, the chunk servers and the coordinator of MapReduce."""
+
+    async def ask(self, server, msg, timeout=RPC_TIMEOUT):
         """Call `server` and return its reply; None after an error or `timeout` seconds."""
         try:
             return await self.call(server, msg, timeout=timeout)

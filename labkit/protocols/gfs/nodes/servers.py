@@ -1,4 +1,4 @@
-"""The Google File System: a master that knows where everything is, and chunk servers that have it.
+"""The Google File System: a master with the metadata, and chunk servers with the data.
 
 Sanjay Ghemawat, Howard Gobioff and Shun-Tak Leung, "The Google File System", SOSP 2003. Data flows
 from the client along a chain of servers, control from the primary to its secondaries (sections 3.1
@@ -9,9 +9,9 @@ Three things are smaller here. A chunk holds 64 characters instead of 64 MB, so 
 A chunk server reports all its chunks in each heartbeat. And the master keeps its whole state on the
 disk, where the paper has an operation log.
 
-One thing is stricter. A lease may arrive late, so the master can't be sure that it has ended. It is
-the version that stops an old primary: a write needs every replica of its version, and no replica is
-cloned before it has a newer one.
+One thing is stricter. A lease may arrive late, so the master cannot be sure that it has ended.
+Instead, versions stop an old primary: a write needs every replica of its version, and a replica
+gets a newer version before it is cloned.
 
 It does not tolerate a master that never comes back, or a chunk whose last good replica is lost
 before it has been cloned.
@@ -28,6 +28,7 @@ from labkit.protocols.gfs.nodes.messages import (
     MASTER,
     PAD,
     RETRY,
+    RPC_TIMEOUT,
     Advance,
     Apply,
     Chunk,
@@ -54,20 +55,22 @@ class Master(Machine):
 
     COPIES = 3
     LEASE = 0.6  # seconds; in the paper, 60
-    SILENCE = 0.35  # seconds without a heartbeat, after which a server counts as lost
+    SILENCE = 0.35  # seconds after which a server counts as lost: three missed heartbeats
+    SCAN_INTERVAL = 0.1  # seconds between two searches for lost servers and missing replicas
 
     async def start(self):
-        # files: each name with the handles of its chunks. versions: by handle; a replica with a
-        # lower one is stale
+        # `files` has the chunk handles of each file, and `versions` the current version of each
+        # chunk. A replica with a lower version is stale.
         self.files, self.versions = self.disk.get("namespace", ({}, {}))
-        self.replicas = {}  # handle: the servers that have it. They tell; it isn't kept on the disk
-        self._heard = {}
-        self._leases = {}  # handle: the primary, then the secondaries
+        # The servers of each chunk. They report it in their heartbeats, so it is not kept on disk.
+        self.replicas = {}
+        self._heard = {}  # server -> the time of its last heartbeat
+        self._leases = {}  # handle -> the primary, followed by the secondaries
         for handle in self.versions:
-            self.note_lease(handle, [])  # an old one may still last
-        self._busy = set()
+            self.note_lease(handle, [])  # a lease from before a crash may still be valid
+        self._busy = set()  # the chunks whose replicas or versions are being changed
         while True:
-            await self.sleep(0.1)
+            await self.sleep(self.SCAN_INTERVAL)
             await self.scan()
 
     def save(self):
@@ -76,10 +79,11 @@ class Master(Machine):
 
     def draw_number(self, key):
         """The next value of the durable counter `key`, which increases even across crashes."""
-        self.disk[key] = number = self.disk.get(key, 0) + 1
+        number = self.disk.get(key, 0) + 1
+        self.disk[key] = number
         return number
 
-    # --- the namespace
+    # --- The namespace
 
     @on(Create)
     def create(self, msg, sender):
@@ -134,7 +138,7 @@ class Master(Machine):
         self.save()
         return self.files[name]
 
-    # --- leases and versions
+    # --- Leases and versions
 
     def alive(self, server):
         """Whether a heartbeat from `server` has arrived within `SILENCE`."""
@@ -161,11 +165,13 @@ class Master(Machine):
         return granted
 
     async def grant(self, handle):
-        """Give the chunk `handle` a new version, then a primary. Returns whether that succeeded."""
+        """Give a chunk a new version, and then a primary. Returns whether that succeeded."""
         members = await self.advance(handle)
-        if not members or not await self.ask(
-            members[0], Lease(handle, self.versions[handle], members[1:], self.LEASE)
-        ):
+        if not members:
+            return False
+        primary, *secondaries = members
+        lease = Lease(handle, self.versions[handle], secondaries, self.LEASE)
+        if not await self.ask(primary, lease):
             return False
         self.note_lease(handle, members)
         return True
@@ -186,26 +192,26 @@ class Master(Machine):
         Returns their servers.
         """
         old = self.versions.get(handle, 0)
-        members = (self.replicas.get(handle, []) if old else self.emptiest())[: self.COPIES]
+        candidates = self.replicas.get(handle, []) if old else self.emptiest()
+        members = candidates[: self.COPIES]
         while members and handle in self.versions:
             new = self.draw_number("version")
             answers = await asyncio.gather(
                 *(self.ask(server, Advance(handle, old, new)) for server in members)
             )
-            # A silent server may have advanced too. And the message that makes an empty chunk may
-            # come again.
+            # Another round is needed if a server was silent, because it may have this version too.
+            # A new chunk (version 0) also needs one: a duplicate of the message that creates it
+            # would make an empty replica of the same version.
             if all(answers) and old and handle in self.versions:
-                self.versions, self.replicas = (
-                    self.versions | {handle: new},
-                    self.replicas | {handle: members},
-                )
+                self.versions = self.versions | {handle: new}
+                self.replicas = self.replicas | {handle: members}
                 self.save()
                 return members
             members = list(compress(members, answers))
             old = new
         return []
 
-    # --- replicas
+    # --- Replicas
 
     @on(HeartBeat)
     def heard(self, msg, sender):
@@ -243,10 +249,8 @@ class Master(Machine):
         for servers in self.replicas.values():
             for server in servers:
                 count[server] = count.get(server, 0) + 1
-        return sorted(
-            (server for server in count if self.alive(server)),
-            key=lambda server: (count[server], server),
-        )
+        live_servers = [server for server in count if self.alive(server)]
+        return sorted(live_servers, key=lambda server: (count[server], server))
 
     async def scan(self):
         """Forget servers that are lost.
@@ -262,77 +266,86 @@ class Master(Machine):
             for handle, servers in self.replicas.items()
             if self.is_free(handle)
         }
-        wrong = [handle for handle, count in counts.items() if count not in (0, self.COPIES)]
-        if wrong:
-            handle = min(wrong, key=counts.get)
+        # A chunk without any replica cannot be repaired.
+        repairable = [handle for handle, count in counts.items() if count not in (0, self.COPIES)]
+        if repairable:
+            handle = min(repairable, key=counts.get)
             self._busy.add(handle)
             if counts[handle] < self.COPIES:
                 await self.clone(handle)
             else:
-                await self.advance(handle)  # which makes the spare ones stale
+                await self.advance(handle)  # the surplus replicas keep the old version
             self._busy.discard(handle)
 
     async def clone(self, handle):
         """Copy the chunk `handle` to one more server, if it has too few replicas."""
-        have = self.replicas.get(handle, [])
-        free = [server for server in self.emptiest() if server not in have]
-        if have and free and len(have) < self.COPIES:
-            version = await self.seal(handle, have[0])
-            if version and await self.ask(free[0], Clone(handle, version, have[0])):
-                self.remember(free[0], handle)
+        holders = self.replicas.get(handle, [])
+        candidates = [server for server in self.emptiest() if server not in holders]
+        if holders and candidates and len(holders) < self.COPIES:
+            source = holders[0]
+            target = candidates[0]
+            version = await self.seal(handle, source)
+            if version and await self.ask(target, Clone(handle, version, source)):
+                self.remember(target, handle)
 
     async def seal(self, handle, server):
-        """Move the replica of `handle` on `server` to a version without a lease, which stops
-        writes.
+        """Stop writes to a server's replica, by moving it to a version that has no lease.
 
-        Returns it.
+        Returns that version, or None if the server did not confirm it.
         """
         new = self.draw_number("version")
-        return new if await self.ask(server, Advance(handle, self.versions[handle], new)) else None
+        confirmed = await self.ask(server, Advance(handle, self.versions[handle], new))
+        return new if confirmed else None
 
 
 def checksum(version, text):
-    """It covers the version too: a spoilt one could make a stale replica look new."""
+    """Return a chunk's checksum.
+
+    It covers the version too, because a corrupt version could make a stale replica look current.
+    """
     return zlib.crc32(f"{version} {text}".encode())
 
 
 class ChunkServer(Machine):
     """Stores chunk replicas, and orders the writes to those for which it holds a lease."""
 
+    HEARTBEAT_INTERVAL = 0.1  # seconds
+    # Pushed data whose write never comes must not pile up, so the oldest is evicted (section 3.1).
+    MAX_PUSHED = 20
+
     def start(self):
-        self.chunks = {}  # handle: its text
-        self.versions = {}
-        self._pushed = {}  # data that came along the chain, and isn't written yet
-        self._leases = {}  # handle: the lease, while this server is its primary
-        self._locks = {}
-        self._serials = {}  # handle: the number of the last order
+        self.chunks = {}  # handle -> the chunk's text
+        self.versions = {}  # handle -> the replica's version
+        self._pushed = {}  # id -> data that was pushed, and is not written yet
+        self._leases = {}  # handle -> the lease, while this server is the primary
+        self._locks = {}  # handle -> the lock that serializes the chunk's writes
+        self._serials = {}  # handle -> the serial number of the last write
         for handle in self.disk:
             self.load(handle)
-        self.every(0.1, self.beat)
+        self.every(self.HEARTBEAT_INTERVAL, self.beat)
         self.beat()
 
     def beat(self):
         """Report the stored chunks and their versions to the master."""
         self.send(MASTER, HeartBeat(self.versions))
 
-    # --- the disk
+    # --- The disk
 
     def load(self, handle):
-        """Load the chunk `handle` from the disk, unless its checksum shows corruption (section
-        5.2).
-        """
+        """Load a chunk from the disk, unless its checksum shows corruption (section 5.2)."""
         try:
-            version, text, stored = self.disk[handle]
+            version, text, stored_checksum = self.disk[handle]
         except OSError:
             return
-        if checksum(version, text) == stored:
+        if checksum(version, text) == stored_checksum:
             self.chunks[handle] = text
             self.versions[handle] = version
 
     def store(self, handle, version, text):
         """Store this `version` and `text` of the chunk `handle` durably, with a checksum."""
         self.disk[handle] = version, text, checksum(version, text)
-        self.chunks, self.versions = self.chunks | {handle: text}, self.versions | {handle: version}
+        self.chunks = self.chunks | {handle: text}
+        self.versions = self.versions | {handle: version}
 
     def put(self, handle, offset, data):
         """Write `data` at `offset` in the chunk `handle`, padding any gap before it."""
@@ -343,16 +356,12 @@ class ChunkServer(Machine):
     def collect(self, msg, sender):
         """Garbage collection: delete the replicas that the master reports as orphaned or stale."""
         for handle, version in msg.chunks.items():
-            if self.versions.get(handle, version + 1) <= version:
+            if handle in self.versions and self.versions[handle] <= version:
                 del self.disk[handle]
-                self.chunks = {
-                    other: text for other, text in self.chunks.items() if other != handle
-                }
-                self.versions = {
-                    other: version for other, version in self.versions.items() if other != handle
-                }
+                self.chunks = _without(self.chunks, handle)
+                self.versions = _without(self.versions, handle)
 
-    # --- reading and writing
+    # --- Reading and writing
 
     @on(Read)
     def read(self, msg, sender):
@@ -363,17 +372,19 @@ class ChunkServer(Machine):
 
     @on(Push)
     async def push(self, msg, sender):
-        """Buffer the data, and forward it along the chain of replicas, so that each machine sends
-        it only once.
-        """
+        """Buffer data and forward it along the chain, so that each server sends it only once."""
         self._pushed[msg.id] = msg.data
-        if len(self._pushed) > 20:
-            del self._pushed[next(iter(self._pushed))]
-        if not msg.then or await self.ask(
-            msg.then[0], Push(msg.id, msg.data, msg.then[1:]), 0.2 * len(msg.then)
-        ):
+        if len(self._pushed) > self.MAX_PUSHED:
+            oldest = next(iter(self._pushed))
+            del self._pushed[oldest]
+        if not msg.then:
             return Done()
-        return Error(RETRY, f"{msg.then[0]} doesn't have the data")
+
+        successor, *rest = msg.then
+        timeout = RPC_TIMEOUT * len(msg.then)  # the reply waits for the whole rest of the chain
+        if await self.ask(successor, Push(msg.id, msg.data, rest), timeout):
+            return Done()
+        return Error(RETRY, f"{successor} doesn't have the data")
 
     @on(Write)
     async def write(self, msg, sender):
@@ -389,11 +400,12 @@ class ChunkServer(Machine):
             offset = len(self.chunks[msg.handle]) if msg.offset is None else msg.offset
             fits = offset + len(data) <= CHUNK
             if not fits:
-                # pads the chunk, here and at the secondaries
+                # An empty write at the end pads the chunk, here and at the secondaries.
                 offset = CHUNK
                 data = ""
             self.put(msg.handle, offset, data)
-            self._serials[msg.handle] = serial = self._serials.get(msg.handle, 0) + 1
+            serial = self._serials.get(msg.handle, 0) + 1
+            self._serials[msg.handle] = serial
             order = Apply(msg.handle, version, serial, msg.id if fits else "", offset)
             if not await self.forward(order, lease.secondaries):
                 return Error(RETRY, "not every replica has it")
@@ -405,9 +417,7 @@ class ChunkServer(Machine):
 
     @on(Apply)
     def apply(self, msg, sender):
-        """Apply a write, unless its version is wrong, its data is missing, or a later write came
-        first.
-        """
+        """Apply a write from the primary, if it has the right version and comes in order."""
         data = self._pushed.pop(msg.id, None) if msg.id else ""
         if self.versions.get(msg.handle) != msg.version or data is None:
             return Error(RETRY, f"{self.id} cannot apply this write")
@@ -417,7 +427,7 @@ class ChunkServer(Machine):
         self.put(msg.handle, msg.offset, data)
         return Done()
 
-    # --- what the master asks for
+    # --- The master's requests
 
     @on(Advance)
     def advance(self, msg, sender):
@@ -455,3 +465,7 @@ class ChunkServer(Machine):
         if self.versions.get(msg.handle, 0) < msg.version:
             self.store(msg.handle, msg.version, answer.text)
         return Done()
+
+
+def _without(mapping, key):
+    return {other: value for other, value in mapping.items() if other != key}

@@ -1,10 +1,9 @@
-"""Load balancing: customers who come at random, a balancer, and servers with a queue each.
+"""Load balancing: customers who arrive at random, a balancer, and servers with a queue each.
 
-Customers arrive as a Poisson process (the time between two of them is exponential) and each brings
-work, exponential too: with one server this is the queue M/M/1 (Leonard Kleinrock, "Queueing
-Systems", volume 1, 1975, chapter 3). The work comes with the request, from the crowd's own random
-numbers, so that two policies compared under the same seed serve the same customers. How to choose a
-server is in `policies`.
+Customers arrive as a Poisson process, and their service times are exponential. With one server this
+is the M/M/1 queue (Leonard Kleinrock, "Queueing Systems", volume 1, 1975, chapter 3). The crowd
+draws each service time and puts it into the request, so two policies that are compared under the
+same seed serve the same customers. The policies are in the module `policies`.
 """
 
 from collections import deque
@@ -14,43 +13,41 @@ from labkit.protocols.load_balancing.nodes.policies import RoundRobin
 
 
 class Request(Message):
-    """A customer wants something. `work`: seconds that it takes at a server."""
+    """A customer's request. `work` is its service time, in seconds."""
 
     number: int
     work: float
 
 
 class Response(Message):
-    """It is done."""
+    """The request has been served."""
 
     number: int
 
 
 class Busy(Message):
-    """It will not be done: too many wait already."""
+    """The request was refused, because the queue is full."""
 
     number: int
 
 
 class Failed(Message):
-    """The server could not do it."""
+    """The server could not serve the request."""
 
     number: int
 
 
 class Crowd(Node):
-    """An open-loop source of requests: they arrive at random, whether or not earlier ones have been
-    answered.
-    """
+    """An open-loop source of requests: they arrive whether or not earlier ones were answered."""
 
-    RATE = 8.0  # customers a second
-    WORK = 0.5  # seconds of work that one brings, on average
+    RATE = 8.0  # customers per second
+    WORK = 0.5  # the mean service time, in seconds
     BALANCER = "balancer"
 
     def start(self):
         self.asked = self.served = self.refused = self.failed = 0
-        self._since = {}  # number -> when it was asked
-        self._took = deque()
+        self._since = {}  # request number -> when it was sent
+        self._took = deque()  # the latency of each served request
         self.after(self.between(), self.arrive)
 
     def between(self):
@@ -62,9 +59,7 @@ class Crowd(Node):
         return self.random.expovariate(1 / self.WORK)
 
     def arrive(self):
-        """Issue a request, and schedule the next arrival whether or not it is answered (an open
-        loop).
-        """
+        """Issue a request, and schedule the next arrival."""
         self.asked += 1
         self._since[self.asked] = self.now
         self.ask(Request(number=self.asked, work=self.work()))
@@ -95,7 +90,7 @@ class Crowd(Node):
 
     @property
     def took(self):
-        """How long each customer waited who was served, in seconds."""
+        """The latency of each request that was served, in seconds."""
         return self._took
 
 
@@ -109,10 +104,10 @@ class Server(Node):
     drawn = {"badge": "queue"}
 
     def start(self):
-        self.queue = 0  # requests that wait
-        self.active = 0  # that are being served: 0 or 1
+        self.queue = 0  # how many requests are waiting
+        self.active = 0  # how many are being served: 0 or 1
         self.done = 0
-        self._line = deque()
+        self._line = deque()  # the waiting requests, with their senders
 
     @on(Request)
     def request(self, msg, sender):
@@ -124,7 +119,7 @@ class Server(Node):
         return None
 
     def work(self):
-        """Take the next one, if there is one and nobody is being served."""
+        """Start on the next request, if one is waiting and the server is idle."""
         if self._line and not self.active:
             msg, sender = self._line.popleft()
             self.active = 1
@@ -140,10 +135,10 @@ class Server(Node):
 
 
 class Balancer(Node):
-    """Passes each request on to a server, as its policy chooses, and the answer back to who asked.
+    """Forwards each request to the server that its policy chooses, and the answer to the client.
 
-    The servers are the nodes whose names begin with "s". `open` counts for each the requests that
-    it has not answered: all that a balancer knows of a server's load without asking.
+    The servers are the nodes whose names begin with "s". `open` counts each server's unanswered
+    requests, which is all that a balancer knows about their load without asking them.
     """
 
     def start(self):
@@ -151,7 +146,7 @@ class Balancer(Node):
         self.open = dict.fromkeys(self.servers, 0)
         self._policy = self.choose_policy()
         self.policy = type(self._policy).__name__
-        self._asked = {}  # number -> who asked
+        self._asked = {}  # request number -> its client
 
     def choose_policy(self):
         return RoundRobin(self.servers, self.random)
@@ -169,12 +164,12 @@ class Balancer(Node):
     @on(Response, Busy, Failed)
     def answered(self, msg, sender):
         self.open[sender] -= 1
-        if msg.number in self._asked:  # else it was asked twice, and has been answered
+        if msg.number in self._asked:  # otherwise it was sent twice, and is already answered
             self.send(self._asked.pop(msg.number), msg)
 
 
 def by(policy):
-    """A balancer's class with this policy: `by(TwoChoices)`."""
+    """Return a balancer class that uses the given policy, as in `by(TwoChoices)`."""
 
     class Chosen(Balancer):
         def choose_policy(self):
@@ -185,10 +180,16 @@ def by(policy):
 
 
 def shop(balancer=Balancer, servers=4, crowd=Crowd, server=Server):
-    """The nodes of a shop, as `Cluster(nodes=...)` takes them: a crowd, a balancer, and servers s1,
-    s2, ... `server` is the class of all, or a list with the class of each.
+    """Return the nodes of a shop, for `Cluster(nodes=...)`.
+
+    Args:
+        balancer: The class of the node "balancer".
+        servers: The number of servers, which are named s1, s2, ...
+        crowd: The class of the node "crowd".
+        server: The class of all servers, or a list with the class of each.
     """
-    classes = server if isinstance(server, list) else [server] * servers
-    return {"crowd": crowd, "balancer": balancer} | {
-        f"s{n}": each for n, each in enumerate(classes, 1)
-    }
+    server_classes = server if isinstance(server, list) else [server] * servers
+    nodes = {"crowd": crowd, "balancer": balancer}
+    for number, server_class in enumerate(server_classes, start=1):
+        nodes[f"s{number}"] = server_class
+    return nodes

@@ -1,10 +1,10 @@
-"""A balancer that notices when a server fails: by asking (active health checks), and by what
-becomes of requests (passive ones, also called outlier ejection).
+"""A balancer that detects failing servers, by active and by passive health checks.
 
-The rules are those of common balancers: HAProxy's `rise` and `fall` for active checks; Envoy's
-outlier detection for passive ones: after so many failures in a row a server is ejected, each time
-for longer, and never more than a part of all servers. Why both: Peng Huang et al., "Gray Failure:
-The Achilles' Heel of Cloud-Scale Systems", HotOS 2017.
+Active checks probe each server, with HAProxy's `rise` and `fall` rules. Passive checks watch the
+outcome of real requests, like Envoy's outlier detection: a server is ejected after several failures
+in a row, for longer each time, and only a share of the servers may be ejected at once. Peng Huang
+et al., "Gray Failure: The Achilles' Heel of Cloud-Scale Systems", HotOS 2017, explains why both are
+needed.
 """
 
 from labkit import Message, on
@@ -12,11 +12,11 @@ from labkit.protocols.load_balancing.nodes.balancing import Balancer, Busy, Fail
 
 
 class Ping(Message):
-    """Are you there?"""
+    """An active health check."""
 
 
 class Pong(Message):
-    """Yes."""
+    """The reply to a health check."""
 
 
 class Checkable(Server):
@@ -37,36 +37,34 @@ class BlackHole(Checkable):
 
 
 class Watchful(Balancer):
-    """A balancer that uses only healthy servers, and retries on another when a request fails or
-    times out.
-    """
+    """A balancer that uses only healthy servers, and retries a failed request on another one."""
 
-    PROBE = None  # seconds between two active checks; None: none
-    # checks in a row that must fail until a server is down, and succeed until it is up
-    FALL = 2
-    RISE = 2
-    # seconds for a request, until another server is asked: more than the most that any takes
-    TIMEOUT = 1.0
-    OUTLIER = None  # failures in a row until a server is ejected; None: never
-    EJECTION = 3.0  # seconds for the first time, twice as much for the second, and so on
+    PROBE = None  # seconds between two active checks, or None for no such checks
+    FALL = 2  # failed checks in a row after which a server is down
+    RISE = 2  # successful checks in a row after which it is up again
+    TIMEOUT = 1.0  # seconds until a request is retried; it must exceed the longest normal latency
+    OUTLIER = None  # failed requests in a row after which a server is ejected, or None for never
+    EJECTION = 3.0  # seconds of a server's first ejection; the nth one lasts n times as long
     AT_MOST = 0.5  # the share of the servers that may be ejected
 
     def start(self):
         super().start()
-        self.down = []  # by active checks
-        self.ejected = []  # by passive ones
-        self._checks = dict.fromkeys(self.servers, 0)  # > 0: successes in a row, < 0: failures
-        self._failures = dict.fromkeys(self.servers, 0)
+        self.down = []  # the servers that failed their active checks
+        self.ejected = []  # the servers that failed too many requests
+        # Each server's streak of active checks: positive for successes, negative for failures.
+        self._checks = dict.fromkeys(self.servers, 0)
+        self._failures = dict.fromkeys(self.servers, 0)  # failed requests in a row
         self._ejections = dict.fromkeys(self.servers, 0)
-        self._waiting = {}  # number -> request, server, timer
-        self._silent = set()  # asked by Ping, no answer yet
+        self._waiting = {}  # request number -> the request, its server and its timer
+        self._silent = set()  # the servers that have not answered the latest probe
         if self.PROBE:
             self.every(self.PROBE, self.probe)
 
     def pass_on(self, msg, without=()):
-        """To a server that seems well. If none does, better any than none ("panic mode")."""
-        out = {*self.down, *self.ejected, *without}
-        self._policy.servers = [id for id in self.servers if id not in out] or list(self.servers)
+        """Forward a request to a healthy server, or to any if there is none ("panic mode")."""
+        excluded = {*self.down, *self.ejected, *without}
+        healthy = [server for server in self.servers if server not in excluded]
+        self._policy.servers = healthy or list(self.servers)
         server = self._policy.choose(self.open)
         self.open[server] += 1
         timer = self.after(self.TIMEOUT, self.timed_out, msg.number, server)
@@ -75,39 +73,39 @@ class Watchful(Balancer):
 
     @on(Response, Busy)
     def answered(self, msg, sender):
-        self.settle(msg.number, sender, well=True)
+        self.settle(msg.number, sender, succeeded=True)
         if msg.number in self._asked:
             self.send(self._asked.pop(msg.number), msg)
 
     @on(Failed)
     def failed(self, msg, sender):
-        self.try_another(self.settle(msg.number, sender, well=False), sender)
+        self.try_another(self.settle(msg.number, sender, succeeded=False), sender)
 
     def timed_out(self, number, server):
-        self.try_another(self.settle(number, server, well=False), server)
+        self.try_another(self.settle(number, server, succeeded=False), server)
 
     def try_another(self, request, server):
-        """Unless somebody has answered it meanwhile."""
+        """Retry a request on another server, unless it has been answered meanwhile."""
         if request is not None and request.number in self._asked:
             self.pass_on(request, without=(server,))
 
-    def settle(self, number, server, well):
-        """A server has answered, failed, or run out of time.
+    def settle(self, number, server, succeeded):
+        """Record that a server has answered a request, failed it, or timed out.
 
-        Returns the request if it was still that server's.
+        Returns the request, or None if it has meanwhile been passed to another server.
         """
-        request, asked, timer = self._waiting.get(number, (None, None, None))
-        if asked != server:
-            return None  # too late: another one was asked meanwhile
+        request, current_server, timer = self._waiting.get(number, (None, None, None))
+        if current_server != server:
+            return None
         timer.cancel()
         del self._waiting[number]
         self.open[server] -= 1
-        self._failures[server] = 0 if well else self._failures[server] + 1
+        self._failures[server] = 0 if succeeded else self._failures[server] + 1
         if self.OUTLIER and self._failures[server] >= self.OUTLIER:
             self.eject(server)
         return request
 
-    # --- passive: outlier ejection
+    # --- Passive checks: outlier ejection
 
     def eject(self, server):
         if server not in self.ejected and len(self.ejected) + 1 <= self.AT_MOST * len(self.servers):
@@ -117,16 +115,16 @@ class Watchful(Balancer):
             self.after(self.EJECTION * self._ejections[server], self.let_in_again, server)
 
     def let_in_again(self, server):
-        """On trial: its next failure ejects it again, for longer."""
+        """End an ejection on probation: the server's next failure ejects it again."""
         self.ejected = [id for id in self.ejected if id != server]
         self._failures[server] = self.OUTLIER - 1
 
-    # --- active: health checks
+    # --- Active checks
 
     def probe(self):
         for server in self.servers:
             if server in self._silent:
-                self.checked(server, well=False)
+                self.checked(server, succeeded=False)
         self._silent = set(self.servers)
         for server in self.servers:
             self.send(server, Ping())
@@ -135,14 +133,18 @@ class Watchful(Balancer):
     def pong(self, msg, sender):
         if sender in self._silent:
             self._silent.discard(sender)
-            self.checked(sender, well=True)
+            self.checked(sender, succeeded=True)
 
-    def checked(self, server, well):
-        row = self._checks[server]
-        row = self._checks[server] = max(row, 0) + 1 if well else min(row, 0) - 1
-        if row == -self.FALL and server not in self.down:
+    def checked(self, server, succeeded):
+        if succeeded:
+            streak = max(self._checks[server], 0) + 1
+        else:
+            streak = min(self._checks[server], 0) - 1
+        self._checks[server] = streak
+
+        if streak == -self.FALL and server not in self.down:
             self.down = [*self.down, server]
             self.note(f"{server} is down")
-        elif row == self.RISE and server in self.down:
+        elif streak == self.RISE and server in self.down:
             self.down = [id for id in self.down if id != server]
             self.note(f"{server} is up again")

@@ -1,14 +1,12 @@
 """Policies of a load balancer: which server gets the next request?
 
-Each is made with the servers' names and a source of random numbers, and asked `choose(open)`, where
-`open` says how many requests each server has not answered yet.
+A policy is created with the servers' names and a source of random numbers. `choose(open)` returns a
+server, given the number of unanswered requests at each one.
 """
 
 
 class Random:
-    """Any server. It needs to know nothing, so many balancers can do it without speaking to each
-    other.
-    """
+    """Picks a server at random. It needs no state, so balancers need not coordinate."""
 
     def __init__(self, servers, random):
         self.servers = list(servers)
@@ -19,7 +17,7 @@ class Random:
 
 
 class RoundRobin(Random):
-    """One after the other, and again from the first."""
+    """Picks the servers in turn."""
 
     turn = -1
 
@@ -29,7 +27,7 @@ class RoundRobin(Random):
 
 
 class LeastConnections(Random):
-    """The server with the fewest open requests; of several, any.
+    """Picks the server with the fewest open requests, breaking ties at random.
 
     Also called join the shortest queue.
     """
@@ -40,13 +38,14 @@ class LeastConnections(Random):
 
 
 class TwoChoices(Random):
-    """The power of two choices: look at two servers drawn at random and take the one with fewer
-    open requests (Azar, Broder, Karlin and Upfal, "Balanced Allocations", 1999; Mitzenmacher, "The
-    Power of Two Choices in Randomized Load Balancing", 2001).
+    """Draws two servers at random, and picks the one with fewer open requests.
+
+    See Azar, Broder, Karlin and Upfal, "Balanced Allocations", 1999, and Mitzenmacher, "The Power
+    of Two Choices in Randomized Load Balancing", 2001.
     """
 
     CHOICES = 2
 
     def choose(self, open):
-        drawn = self.random.sample(self.servers, min(self.CHOICES, len(self.servers)))
-        return min(drawn, key=open.__getitem__)
+        candidates = self.random.sample(self.servers, min(self.CHOICES, len(self.servers)))
+        return min(candidates, key=lambda server: open[server])

@@ -1,5 +1,4 @@
-"""Customers who do not wait for ever: timeouts, retries with backoff and jitter, and a budget for
-retries.
+"""Clients with timeouts, retries with backoff and jitter, and a retry budget.
 
 Marc Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015 (full jitter); Alejandro
 Forero Cuervo, "Handling Overload", chapter 21 of "Site Reliability Engineering", O'Reilly 2016
@@ -19,19 +18,19 @@ class Impatient(Crowd):
     """
 
     PATIENCE = 1.0  # seconds to wait for an answer
-    RETRIES = 3  # how often to ask again, before giving up
-    BACKOFF = 0.0  # seconds: before the retry number n wait a random time up to BACKOFF * 2 ** n
-    BUDGET = None  # retries for each first try, on average; None: no limit
-    BURST = 10.0  # retries that may be saved up
+    RETRIES = 3  # how often to retry before giving up
+    BACKOFF = 0.0  # retry number n waits a random time of up to BACKOFF * 2 ** n seconds
+    BUDGET = None  # the retries that each first attempt earns, or None for no limit
+    BURST = 10.0  # the most retries that can be saved up
 
     def start(self):
         super().start()
         self.sent = self.gave_up = 0
-        self._saved = self.BURST
-        self._open = {}  # number -> request, attempt, timer
+        self._saved = self.BURST  # the retries that the budget still allows
+        self._open = {}  # request number -> the request, the attempt's number and its timer
 
     def ask(self, request):
-        """A first try: it pays a share of a retry into the budget."""
+        """Make the first attempt, which adds a fraction of a retry to the budget."""
         if self.BUDGET is not None:
             self._saved = min(self._saved + self.BUDGET, self.BURST)
         self.attempt(request, 0)
@@ -43,9 +42,7 @@ class Impatient(Crowd):
         self.send(self.BALANCER, request)
 
     def no_answer(self, request, attempt):
-        """Nobody answered, or nobody had time: ask again, unless that has been tried often enough,
-        or the budget is empty.
-        """
+        """Retry after a timeout or a refusal, unless the retries or the budget are used up."""
         self._open.pop(request.number, None)
         if attempt >= self.RETRIES or not self.may_retry():
             self._since.pop(request.number, None)
@@ -64,14 +61,15 @@ class Impatient(Crowd):
 
     @on(Response)
     def response(self, msg, sender):
-        """An answer to somebody who has given up, or is just about to ask again, is of no use."""
+        """Count a response, unless its client has given up or is waiting to retry."""
         if msg.number in self._open:
-            self._open.pop(msg.number)[2].cancel()
+            _, _, timer = self._open.pop(msg.number)
+            timer.cancel()
             super().response(msg, sender)
 
     @on(Busy)
     def busy(self, msg, sender):
-        """Refused at once is better than kept waiting: it counts as a failed try all the same."""
+        """Treat a refusal as a failed attempt, without waiting for the timeout."""
         if msg.number in self._open:
             request, attempt, timer = self._open.pop(msg.number)
             timer.cancel()

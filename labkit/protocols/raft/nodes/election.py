@@ -16,18 +16,14 @@ class RequestVote(Message):
 
 
 class Vote(Message):
-    """The answer: `granted` means that the candidate received this vote (Figure 2, RequestVote RPC,
-    results).
-    """
+    """The answer to a request for a vote (Figure 2, RequestVote RPC, results)."""
 
     term: int
     granted: bool
 
 
 class AppendEntries(Message):
-    """From the leader to all: with no entries it is a heartbeat (Figure 2, AppendEntries RPC,
-    arguments).
-    """
+    """A leader's heartbeat: a request without entries (Figure 2, AppendEntries RPC, arguments)."""
 
     term: int
     leader: str
@@ -43,15 +39,13 @@ class Appended(Message):
 class RaftElection(Node):
     """A server of a Raft cluster. It is a follower, a candidate or the leader of its term."""
 
-    # seconds: drawn anew each time, so that split votes are rare (section 5.2, 9.3)
+    # In seconds. Each timeout is drawn anew, so that split votes are rare (sections 5.2 and 9.3).
     ELECTION_TIMEOUT = (0.150, 0.300)
-    # seconds: several heartbeats fit into the shortest election timeout (section 5.6)
+    # In seconds. Several heartbeats fit into the shortest election timeout (section 5.6).
     HEARTBEAT = 0.050
 
     def start(self):
-        """On boot: every server starts as a follower, with the term and the vote that it had
-        promised before (section 5.1, 5.2).
-        """
+        """Boot as a follower, with the term and the vote from stable storage (section 5.2)."""
         self.role = "follower"
         self.term = self.disk.get("term", 0)
         self.voted_for = self.disk.get("voted_for")
@@ -63,7 +57,7 @@ class RaftElection(Node):
         """Section 5.2: "election timeouts are chosen randomly from a fixed interval"."""
         return self.random.uniform(*self.ELECTION_TIMEOUT)
 
-    # --- rules for all servers
+    # --- Rules for all servers
 
     def enter_term(self, term, voted_for=None):
         """Set `term` and `voted_for`.
@@ -76,7 +70,9 @@ class RaftElection(Node):
         self.disk["voted_for"] = voted_for
 
     def observe_term(self, term):
-        """Figure 2: "If RPC request or response contains term T > currentTerm: set currentTerm = T,
+        """Step down if a message has a higher term.
+
+        Figure 2: "If RPC request or response contains term T > currentTerm: set currentTerm = T,
         convert to follower".
         """
         if term > self.term:
@@ -93,12 +89,10 @@ class RaftElection(Node):
         if not self.election_timer.pending:
             self.election_timer.reset(self.election_timeout())
 
-    # --- candidates
+    # --- Candidates
 
     def start_election(self):
-        """Section 5.2: increment the term, vote for yourself, reset the election timer, ask all
-        others for their votes.
-        """
+        """Begin a new term, vote for itself, and ask all others for their votes (section 5.2)."""
         self.enter_term(self.term + 1, voted_for=self.id)
         self.role = "candidate"
         self.votes = {self.id}
@@ -112,9 +106,7 @@ class RaftElection(Node):
 
     @on(RequestVote)
     def request_vote(self, msg, sender):
-        """Figure 2, RequestVote, receiver: grant the vote if it is still free in this term, or
-        already this candidate's.
-        """
+        """Grant the vote, unless another candidate has it in this term (Figure 2, RequestVote)."""
         self.observe_term(msg.term)
         granted = msg.term == self.term and self.voted_for in (None, msg.candidate)
         if granted:
@@ -139,7 +131,7 @@ class RaftElection(Node):
         """Whether `servers` are more than half of the cluster."""
         return len(servers) > (len(self.peers) + 1) / 2
 
-    # --- the leader
+    # --- The leader
 
     def become_leader(self):
         """Section 5.2: send heartbeats at once and then periodically, to prevent new elections."""
@@ -149,9 +141,7 @@ class RaftElection(Node):
         self.heartbeat_timer = self.every(self.HEARTBEAT, self.send_heartbeats)
 
     def send_heartbeats(self):
-        """Figure 2: "send initial empty AppendEntries RPCs (heartbeat) to each server; repeat
-        during idle periods".
-        """
+        """Send an empty AppendEntries to each server (Figure 2, rules for leaders)."""
         self.broadcast(AppendEntries(term=self.term, leader=self.id))
 
     @on(AppendEntries)
@@ -161,8 +151,9 @@ class RaftElection(Node):
         return Appended(term=self.term, success=followed)
 
     def follow(self, msg):
-        """Rule 1, for any request of a leader: refuse an older term; otherwise reset the election
-        timer.
+        """Accept a request's sender as the leader, unless its term is old (rule 1).
+
+        Returns whether the sender was accepted.
         """
         self.observe_term(msg.term)
         if msg.term < self.term:

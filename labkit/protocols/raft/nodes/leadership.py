@@ -1,8 +1,8 @@
-"""Raft: elections that do not disturb a leader that works, on top of `snapshots`.
+"""Raft: elections that do not disrupt a working leader, on top of `snapshots`.
 
-Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014: servers ask
-before they begin a new term (pre-vote, section 9.6), nobody votes who hears a leader (4.2.3), a
-leader without a majority steps down (6.2), and it can hand over to another (3.10).
+Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014. A server asks
+before it begins a new term (pre-vote, section 9.6), and does not vote while it hears from a leader
+(4.2.3). A leader without a majority steps down (6.2), and a leader can hand over to another (3.10).
 """
 
 from labkit import Message, on
@@ -17,14 +17,14 @@ class RequestPreVote(raft_log.RequestVote):
 
 
 class PreVote(Message):
-    """The answer to `RequestPreVote`: whether the server would grant its vote, and in which term."""
+    """Says whether the server would grant its vote, and in which term."""
 
     term: int
     granted: bool
 
 
 class RequestVote(raft_log.RequestVote):
-    """With the flag of section 4.2.3: "I have permission to disrupt the leader - it told me to!"."""
+    """A request with a flag (4.2.3): "I have permission to disrupt the leader - it told me to!"."""
 
     permitted: bool = False
 
@@ -39,30 +39,26 @@ class TransferLeadership(Message):
 
 
 class TimeoutNow(Message):
-    """From the leader to its successor: start an election, without waiting for a timeout (section
-    3.10).
-    """
+    """Tells the leader's successor to start an election at once (section 3.10)."""
 
     term: int
 
 
 class RaftWithPreVote(snapshots.RaftWithSnapshots):
-    """A server that asks before it begins a new term, and believes in a leader that it has just
-    heard from.
-    """
+    """A server with pre-vote, which ignores candidates while it hears from a leader."""
 
     def start(self):
-        """A server may have heard from a leader just before it crashed, so it boots as if it had."""
-        self.successor = None  # whom this leader hands over to
+        """Boot as if a leader had just been heard, because that may have been so before a crash."""
+        self.successor = None  # the server to which this leader is handing over
         self._pre_votes = set()
-        self._permitted = False  # to disrupt the leader, by itself
-        self._heard = set()  # who has answered the leader since it last checked
-        self._handover = None
+        self._permitted = False  # whether the leader has asked for this server's candidacy
+        self._heard = set()  # the followers that have answered since the last quorum check
+        self._handover = None  # the deferred reply to `TransferLeadership`
         self.quorum_timer = self.handover_timer = None
         self.leader_timer = self.after(self.ELECTION_TIMEOUT[0], self.miss_leader)
         super().start()
 
-    # --- a leader that works is left in peace (section 4.2.3)
+    # --- A working leader is not disrupted (section 4.2.3)
 
     def follow(self, msg):
         """After hearing from a current leader, refuse votes for the minimum election timeout."""
@@ -84,7 +80,9 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     @on(RequestVote)
     def request_vote(self, msg, sender):
-        """Section 4.2.3: "if a server receives a RequestVote request within the minimum election
+        """Ignore a candidate while there is a leader.
+
+        Section 4.2.3: "if a server receives a RequestVote request within the minimum election
         timeout of hearing from a current leader, it does not update its term or grant its vote".
         """
         if self.has_leader() and not msg.permitted:
@@ -101,10 +99,12 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             permitted=self._permitted,
         )
 
-    # --- pre-vote (section 9.6)
+    # --- Pre-vote (section 9.6)
 
     def start_election(self):
-        """Section 9.6: "a candidate only increments its term if it first learns from a majority of
+        """Ask for pre-votes before the election itself.
+
+        Section 9.6: "a candidate only increments its term if it first learns from a majority of
         the cluster that they would be willing to grant the candidate their votes".
         """
         self.leader = None
@@ -121,7 +121,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     @on(RequestPreVote)
     def request_pre_vote(self, msg, sender):
-        """Neither the term nor the vote changes: this is a question.
+        """Say whether this server would vote, without changing its term or its vote.
 
         Section 9.6: the answer is yes "if the candidate's log is sufficiently up-to-date, and the
         voters have not received heartbeats from a valid leader".
@@ -146,19 +146,18 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
     def stand(self, permitted=False):
         """Start the election itself (section 5.2 of the paper).
 
-        permitted: the leader has asked for it.
+        `permitted` says whether the leader has asked for it.
         """
         self._pre_votes = set()
         self._permitted = permitted
         super().start_election()
 
-    # --- a leader without a majority steps down (section 6.2)
+    # --- A leader without a majority steps down (section 6.2)
 
     def become_leader(self):
-        """Pre-votes for the next term may still be on their way: a leader doesn't stand against
-        itself.
-        """
+        """Start checking for a quorum."""
         super().become_leader()
+        # Pre-votes for the next term may still arrive, and must not start an election now.
         self._pre_votes = set()
         self._heard = set()
         self._handed_over = False
@@ -171,7 +170,9 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         super().become_follower()
 
     def check_quorum(self):
-        """Section 6.2: "a leader in Raft steps down if an election timeout elapses without a
+        """Step down unless a majority has answered since the last check.
+
+        Section 6.2: "a leader in Raft steps down if an election timeout elapses without a
         successful round of heartbeats to a majority of its cluster".
         """
         heard = self._heard
@@ -186,7 +187,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             self._heard.add(sender)
             self.hand_over()
 
-    # --- leadership transfer (section 3.10)
+    # --- Leadership transfer (section 3.10)
 
     @on(TransferLeadership)
     def transfer_leadership(self, msg, sender):
@@ -195,7 +196,8 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             return Refused(leader=self.leader)
         if msg.to not in self.peers or self.successor is not None:
             return Done(result=msg.to == self.id)
-        self.successor, self._handover = msg.to, self.later()
+        self.successor = msg.to
+        self._handover = self.later()
         self.handover_timer = self.after(self.ELECTION_TIMEOUT[1], self.end_transfer)
         self.hand_over()
         return self._handover

@@ -5,8 +5,8 @@ Version)", 2014. Sections 5.3 (log replication), 5.4 (safety) and 8 (clients), F
 method for each rule. Client sessions are in `labkit.protocols.sessions`. Later layers add log
 compaction (7), membership changes (6) and fast reads (8).
 
-Limitations: without a majority that can talk, clients wait; and a server that loses its disk may
-vote twice, or lack what it has acknowledged.
+Limitations: without a connected majority, clients wait. A server that loses its disk may vote
+twice, or lack entries that it has acknowledged.
 """
 
 from labkit import Message, on
@@ -16,30 +16,33 @@ from labkit.protocols.sessions import Append, Cas, Command, Done, Get, Put, Refu
 
 
 class Entry(Message):
-    """A log entry: a command for the state machine, its client, and the term in which the leader
-    received it (5.3).
+    """A log entry (section 5.3).
+
+    Attributes:
+        term: The term in which the leader received the command.
+        command: A command for the key-value store, or a string or list for another state machine.
+            It is None in the entry with which a leader begins its term (section 8).
+        client: The client that sent the command.
+        members: In place of a command, a new configuration of the cluster (section 6).
     """
 
     term: int
-    # None begins a term (section 8); str, list: other state machines
     command: Command | str | list | None = None
     client: str = ""
-    # in place of a command: who belongs to the cluster now (section 6)
     members: list[list[str]] | None = None
 
 
 class RequestVote(raft.RequestVote):
-    """Now the candidate also tells how far its log reaches (Figure 2, RequestVote RPC, arguments)."""
+    """A request for a vote, with the end of the candidate's log (Figure 2, RequestVote RPC)."""
 
     last_log_index: int
     last_log_term: int
 
 
 class AppendEntries(raft.AppendEntries):
-    """Entries to store, and the one that comes before them (Figure 2, AppendEntries RPC,
-    arguments).
+    """Entries to store, and the entry that precedes them (Figure 2, AppendEntries RPC, arguments).
 
-    `number`: the leader counts its messages from 1 in each term, and the answer repeats it.
+    The leader numbers its messages from 1 in each term, and the answer repeats that `number`.
     """
 
     prev_log_index: int
@@ -50,10 +53,12 @@ class AppendEntries(raft.AppendEntries):
 
 
 class Appended(raft.Appended):
-    """`match_index`: up to where the follower's log is known to be the leader's; of a refusal, up
-    to where it may be (Figure 2, AppendEntries RPC, results; section 5.3, last paragraphs).
+    """A follower's answer (Figure 2, AppendEntries RPC, results; section 5.3, last paragraphs).
 
-    `number`: that of the request, or 0 if the request was from an earlier term.
+    Attributes:
+        match_index: After a success, the index up to which the follower's log matches the leader's.
+            After a refusal, the highest index up to which it might match.
+        number: The number of the request, or 0 if the request was from an earlier term.
     """
 
     match_index: int
@@ -66,7 +71,7 @@ class RaftLog(raft.RaftElection):
     Indexes count from 1, as in the paper.
     """
 
-    BATCH = 100  # entries in one message, at most
+    BATCH = 100  # the most entries in one message
 
     def start(self):
         """Load the log from stable storage.
@@ -78,7 +83,7 @@ class RaftLog(raft.RaftElection):
         self.store = {}
         self.sessions = {}
         self.leader = None
-        self._waiting = {}  # index: the client's answer, to be given when this entry is applied
+        self._waiting = {}  # index -> the deferred reply, sent when that entry is applied
         self.load()
         super().start()
 
@@ -86,7 +91,7 @@ class RaftLog(raft.RaftElection):
         """Load the log from stable storage."""
         self.log = self.disk.get("log", [])
 
-    # --- the log
+    # --- The log
 
     def last_log_index(self):
         """The index of the last entry, counted from 1; 0 if the log is empty."""
@@ -105,7 +110,7 @@ class RaftLog(raft.RaftElection):
         self.log = log
         self.disk["log"] = log
 
-    # --- elections: who may lead (section 5.4.1)
+    # --- Elections: who may lead (section 5.4.1)
 
     def enter_term(self, term, voted_for=None):
         """Set `term` and `voted_for`.
@@ -126,7 +131,9 @@ class RaftLog(raft.RaftElection):
 
     @on(RequestVote)
     def request_vote(self, msg, sender):
-        """Section 5.4.1: "the voter denies its vote if its own log is more up-to-date than that of
+        """Refuse a candidate whose log is behind.
+
+        Section 5.4.1: "the voter denies its vote if its own log is more up-to-date than that of
         the candidate".
         """
         self.observe_term(msg.term)
@@ -135,21 +142,23 @@ class RaftLog(raft.RaftElection):
         return super().request_vote(msg, sender)
 
     def is_up_to_date(self, msg):
-        """Section 5.4.1: the log with the later last term is more up-to-date; of two that end with
-        the same term, the longer.
+        """Whether a candidate's log is at least as up-to-date as this one (section 5.4.1).
+
+        The log with the later last term is more up-to-date. If the terms are equal, the longer is.
         """
         last = self.last_log_index()
         return (msg.last_log_term, msg.last_log_index) >= (self.term_at(last), last)
 
     def become_leader(self):
-        """Figure 2, volatile state on leaders; section 8: begin the term with an entry of one's
-        own, since only that lets the entries of earlier terms be committed.
+        """Initialize the leader's volatile state (Figure 2), and append a first entry.
+
+        Entries of earlier terms can be committed only together with one of this term (section 8).
         """
         self.leader = self.id
         self.next_index = dict.fromkeys(self.peers, self.last_log_index() + 1)
         self.match_index = dict.fromkeys(self.peers, 0)
-        self._number = 0
-        # follower: the number of the message with the entries that it was sent last
+        self._number = 0  # the number of the last message sent in this term
+        # For each follower, the number of the message whose entries it has not yet answered.
         self._unanswered = {}
         self.save_log([*self.log, self.first_entry()])
         super().become_leader()
@@ -164,7 +173,7 @@ class RaftLog(raft.RaftElection):
         self._waiting = {}
         super().become_follower()
 
-    # --- clients (section 8)
+    # --- Clients (section 8)
 
     @on(Get, Put, Append, Cas)
     def command(self, msg, sender):
@@ -183,13 +192,14 @@ class RaftLog(raft.RaftElection):
         Returns the deferred reply (`later`, or a new one), sent once it is applied.
         """
         self.save_log([*self.log, entry])
-        self._waiting[self.last_log_index()] = later = later or self.later()
+        later = later or self.later()
+        self._waiting[self.last_log_index()] = later
         for peer in self.peers:
             self.replicate(peer)
         self.advance_commit_index()
         return later
 
-    # --- log replication (section 5.3)
+    # --- Log replication (section 5.3)
 
     def send_heartbeats(self):
         for peer in self.peers:
@@ -201,11 +211,11 @@ class RaftLog(raft.RaftElection):
             self.send_entries(peer, [])
 
     def replicate(self, peer):
-        """Figure 2, leaders: "If last log index >= nextIndex for a follower: send AppendEntries RPC
-        with log entries starting at nextIndex". Until `peer` has answered, it gets only heartbeats,
-        so that a follower that is down is not sent the log repeatedly.
+        """Send a follower the entries that it lacks, and return whether there were any.
 
-        Returns whether anything was sent.
+        Figure 2, leaders: "If last log index >= nextIndex for a follower: send AppendEntries RPC
+        with log entries starting at nextIndex". Until the follower has answered, it gets only
+        heartbeats, so that one that is down is not sent the log repeatedly.
         """
         first = self.place(self.next_index[peer])
         if peer in self._unanswered or first == len(self.log):
@@ -218,18 +228,16 @@ class RaftLog(raft.RaftElection):
         """Figure 2, AppendEntries RPC, arguments: send `entries` to `peer`."""
         self._number += 1
         prev = self.next_index[peer] - 1
-        self.send(
-            peer,
-            AppendEntries(
-                term=self.term,
-                leader=self.id,
-                prev_log_index=prev,
-                prev_log_term=self.term_at(prev),
-                entries=entries,
-                leader_commit=self.commit_index,
-                number=self._number,
-            ),
+        request = AppendEntries(
+            term=self.term,
+            leader=self.id,
+            prev_log_index=prev,
+            prev_log_term=self.term_at(prev),
+            entries=entries,
+            leader_commit=self.commit_index,
+            number=self._number,
         )
+        self.send(peer, request)
 
     def follow(self, msg):
         """Section 8: AppendEntries identifies the leader, to which clients are redirected."""
@@ -253,23 +261,21 @@ class RaftLog(raft.RaftElection):
         return Appended(term=self.term, success=success, match_index=match_index, number=msg.number)
 
     def refuse_stale(self):
-        """Rule 1: the answer to a request from an earlier term tells the current term, and repeats
-        nothing of the request.
+        """Return the answer to a request from an earlier term (rule 1).
 
-        Its sender may lead again by now, and would take it for an answer to a request of this term.
+        It does not repeat the request's number. The sender may lead again by now, and would take
+        that for an answer to a request of its new term.
         """
         return Appended(term=self.term, success=False, match_index=0, number=0)
 
     def matches(self, index, term):
-        """Rule 2: whether the log contains an entry at `index` (prevLogIndex) with this `term`
-        (prevLogTerm).
-        """
+        """Whether the log contains an entry with this index and term (rule 2)."""
         return self.last_log_index() >= index and self.term_at(index) == term
 
     def before_conflict(self, index):
-        """The last index before the conflicting term at `index`, so that the leader can "bypass all
-        of the conflicting entries in that term" (section 5.3).
+        """Return the last index before the term of the conflicting entry at `index`.
 
+        So the leader can "bypass all of the conflicting entries in that term" (section 5.3).
         Committed entries never conflict.
         """
         if index > self.last_log_index():
@@ -280,22 +286,19 @@ class RaftLog(raft.RaftElection):
         return index
 
     def store_entries(self, prev, entries):
-        """Rules 3 and 4, for the `entries` after index `prev`: delete a conflicting entry and all
-        that follow it, and append the new ones.
+        """Store the entries that follow index `prev`, replacing any that conflict (rules 3 and 4).
 
         Matching entries stay, because a delayed message must not shorten the log.
         """
-        for number, entry in enumerate(entries):
-            index = prev + 1 + number
+        for offset, entry in enumerate(entries):
+            index = prev + 1 + offset
             if index > self.last_log_index() or self.term_at(index) != entry.term:
-                self.save_log([*self.log[: self.place(index)], *entries[number:]])
+                self.save_log([*self.log[: self.place(index)], *entries[offset:]])
                 return
 
     @on(Appended)
     def appended(self, msg, sender):
-        """Figure 2, leaders: on success, update nextIndex and matchIndex; on failure, go back and
-        try again.
-        """
+        """Advance nextIndex and matchIndex, or after a refusal go back and retry (Figure 2)."""
         self.observe_term(msg.term)
         if not self.is_current(msg):
             return
@@ -306,20 +309,20 @@ class RaftLog(raft.RaftElection):
             self.next_index[sender] = self.match_index[sender] + 1
             self.advance_commit_index()
         else:
-            back = min(self.next_index[sender] - 1, msg.match_index + 1)
-            self.next_index[sender] = max(self.match_index[sender] + 1, back)
+            retry_index = min(self.next_index[sender] - 1, msg.match_index + 1)
+            self.next_index[sender] = max(self.match_index[sender] + 1, retry_index)
         self.replicate(sender)
 
     def is_current(self, answer):
-        """Whether this server leads, and this is the answer to a request that it sent in its
-        current term.
-        """
+        """Whether this server leads, and `answer` is to a request of its current term."""
         return self.role == "leader" and answer.term == self.term and answer.number > 0
 
-    # --- commitment (section 5.4.2)
+    # --- Commitment (section 5.4.2)
 
     def advance_commit_index(self):
-        """Figure 2, leaders: "If there exists an N such that N > commitIndex, a majority of
+        """Commit as much of the log as a majority has.
+
+        Figure 2, leaders: "If there exists an N such that N > commitIndex, a majority of
         matchIndex[i] >= N, and log[N].term == currentTerm: set commitIndex = N".
         """
         for n in sorted({self.last_log_index(), *self.match_index.values()}, reverse=True):
@@ -328,8 +331,9 @@ class RaftLog(raft.RaftElection):
                 return
 
     def may_commit(self, n):
-        """Entries of earlier terms are committed along with one of this term, never by counting
-        (Figure 8).
+        """Whether the entry at index `n` is of this term and on a majority.
+
+        Entries of earlier terms are never committed by counting their replicas (Figure 8).
         """
         return self.term_at(n) == self.term and self.is_majority(self.holders(n))
 

@@ -42,20 +42,20 @@ class ChangeMembers(Message):
 class RaftWithMembership(leadership.RaftWithPreVote):
     """A server whose cluster may change.
 
-    `members` has one group of servers; during a change by joint consensus two, the old and the new
-    one, and a majority is then one of each.
+    `members` is a list with one group of servers. During a change by joint consensus it has two,
+    the old and the new one, and a quorum then needs a majority of each.
     """
 
-    ROUNDS = 10  # in which a new server may catch up
+    ROUNDS = 10  # the most rounds in which a new server may catch up (section 4.2.1)
 
     def start(self):
-        self.joining = []  # new servers, which do not count yet
-        # the members to come, and the answer to whoever asked for them
-        self._change = self._changed = None
+        self.joining = []  # new servers that are catching up, and do not vote yet
+        self._change = None  # the next value of `members`, while new servers catch up
+        self._changed = None  # the deferred reply to the request for the change
         self.round_timer = None
         super().start()
 
-    # --- who belongs to the cluster (section 4.1)
+    # --- The configuration (section 4.1)
 
     @property
     def peers(self):
@@ -85,9 +85,7 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         self.members_index, self.members = self.configuration(self.last_log_index())
 
     def save_log(self, log):
-        """Section 4.1: "each server always uses the latest configuration found in its log",
-        committed or not.
-        """
+        """Save the log, and adopt its latest configuration, even if uncommitted (section 4.1)."""
         super().save_log(log)
         self.members_index, self.members = self.configuration(self.last_log_index())
 
@@ -106,31 +104,30 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return replace(super().snapshot(), members=self.configuration(self.last_applied)[1])
 
     def first_entry(self):
-        """Section 4.4: the very first entry is a configuration, from which a new server learns the
-        members.
-        """
-        return Entry(term=self.term, members=None if self.last_log_index() else self.members)
+        """Begin an empty log with the configuration, so new servers learn it (section 4.4)."""
+        is_empty = self.last_log_index() == 0
+        return Entry(term=self.term, members=self.members if is_empty else None)
 
     def is_up_to_date(self, msg):
-        """A new server has an empty log, as all had in the beginning: it must not found a cluster
-        of its own.
+        """Also refuse a non-member with an empty log.
+
+        Such a server is waiting to be added, and must not found a cluster of its own.
         """
-        return super().is_up_to_date(msg) and (
-            self.is_member(msg.candidate) or msg.last_log_index > 0
-        )
+        is_newcomer = not self.is_member(msg.candidate) and msg.last_log_index == 0
+        return super().is_up_to_date(msg) and not is_newcomer
 
     def start_election(self):
-        """Section 4.2.2: a server that was removed "should still start new elections, as it might
-        still be needed" until that is committed.
+        """Stand for election, unless this server's removal is committed.
 
-        Then it keeps quiet.
+        Until then, a server that was removed "should still start new elections, as it might still
+        be needed" (section 4.2.2).
         """
         if self.members_index > self.commit_index or self.is_member(self.id):
             super().start_election()
         else:
             self.election_timer.reset(self.election_timeout())
 
-    # --- changes (Figure 4.1)
+    # --- Changes (Figure 4.1)
 
     @on(AddServer, RemoveServer, ChangeMembers)
     def change_members(self, msg, sender):
@@ -141,15 +138,15 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         """
         if self.role != "leader" or self.successor is not None:
             return Refused(leader=self.successor or self.leader)
-        now = self.members[-1]
+        current = self.members[-1]
         match msg:
             case AddServer(server):
-                change = [sorted({*now, server})]
+                change = [sorted({*current, server})]
             case RemoveServer(server):
-                change = [[member for member in now if member != server]]
+                change = [[member for member in current if member != server]]
             case ChangeMembers(members):
-                change = [now, sorted(set(members))]
-        if change[-1] == now and len(self.members) == 1:
+                change = [current, sorted(set(members))]
+        if change[-1] == current and len(self.members) == 1:
             return self.append_entry(Entry(term=self.term))
         if self._change is not None or len(self.members) > 1 or not change[-1]:
             return Done(result=False)
@@ -160,10 +157,11 @@ class RaftWithMembership(leadership.RaftWithPreVote):
 
         Section 4.2.1: a new server "joins the cluster as a non-voting member" to catch up.
         """
-        self.joining = [
-            server for server in change[-1] if server not in (*self.members[-1], self.id)
-        ]
-        self._change, self._changed, self._rounds = change, self.later(), 0
+        old_servers = (*self.members[-1], self.id)
+        self.joining = [server for server in change[-1] if server not in old_servers]
+        self._change = change
+        self._changed = self.later()
+        self._rounds = 0
         try:
             for server in self.joining:
                 self.next_index[server] = self.last_log_index() + 1
@@ -177,7 +175,9 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return self._changed
 
     def begin_round(self):
-        """Section 4.2.1: "Each round replicates all the log entries present in the leader's log at
+        """Begin a round in which new servers catch up.
+
+        Section 4.2.1: "Each round replicates all the log entries present in the leader's log at
         the start of the round".
         """
         self._rounds += 1
@@ -186,13 +186,12 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         self.round_timer = self.after(self.ELECTION_TIMEOUT[1], self.end_round)
 
     def end_round(self):
-        """It took longer than an election timeout.
+        """Begin another round, because this one has taken longer than an election timeout.
 
-        Give up if a new server makes no progress, or after ten rounds.
+        The change fails if the new servers make no progress, or after `ROUNDS` rounds.
         """
-        if self._rounds < self.ROUNDS and self._progress != [
-            self.match_index[server] for server in self.joining
-        ]:
+        progress = [self.match_index[server] for server in self.joining]
+        if self._rounds < self.ROUNDS and progress != self._progress:
             self.begin_round()
         else:
             self.end_catching_up()
@@ -218,19 +217,20 @@ class RaftWithMembership(leadership.RaftWithPreVote):
             if all(self.match_index[server] >= self._target for server in self.joining):
                 self.adopt(self._change)
         elif len(self.members) == 2:
-            # section 4.3: both groups have agreed, and now the new one goes on alone
+            # Section 4.3: the joint configuration is committed, so the new one takes over.
             self.adopt(self.members[1:])
         elif self.id not in self.members[0]:  # section 4.2.2: a leader that was removed steps down
             self.leader = None
             self.become_follower()
 
     def may_change(self):
-        """Section 4.1: no change begins "until the previous change's entry has committed". And the
-        fix of 2015: nor until an entry of this leader's own term has.
+        """Whether the configuration may change now.
+
+        Section 4.1: no change begins "until the previous change's entry has committed". The fix of
+        2015 adds that an entry of this leader's own term must have committed too.
         """
-        return (
-            self.members_index <= self.commit_index and self.term_at(self.commit_index) == self.term
-        )
+        previous_change_committed = self.members_index <= self.commit_index
+        return previous_change_committed and self.term_at(self.commit_index) == self.term
 
     def adopt(self, members):
         """Switch to `members`.
@@ -239,9 +239,9 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         that entry using the normal Raft mechanism".
         """
         self.end_catching_up()
-        self.append_entry(
-            Entry(term=self.term, members=members), self._changed if len(members) == 1 else None
-        )
+        # The request is answered when the final configuration commits, not the joint one.
+        reply = self._changed if len(members) == 1 else None
+        self.append_entry(Entry(term=self.term, members=members), reply)
 
     def become_leader(self):
         self._change = self._changed = None
@@ -252,15 +252,13 @@ class RaftWithMembership(leadership.RaftWithPreVote):
             self.end_catching_up()
         super().become_follower()
 
-    # --- only members take over leadership (section 3.10)
+    # --- Only members take over leadership (section 3.10)
 
     def transfer_leadership(self, msg, sender):
         """A new server must not lead before it is a member."""
-        return (
-            Done(result=False)
-            if msg.to in self.joining
-            else super().transfer_leadership(msg, sender)
-        )
+        if msg.to in self.joining:
+            return Done(result=False)
+        return super().transfer_leadership(msg, sender)
 
     def hand_over(self):
         """A transfer fails if the successor has been removed since it began."""

@@ -20,6 +20,7 @@ class RaftPart(RaftLog):
         self.apply(self.last_applied, entry.command)
 
     def apply(self, index, command):
-        """Called on every server for each committed `command`, in `index` order; after a restart,
-        from the start.
+        """Apply a committed command. Override this.
+
+        Every server calls it in the order of the indexes, and from the start after a restart.
         """

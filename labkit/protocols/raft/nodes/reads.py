@@ -1,9 +1,9 @@
-"""Raft: reads that spare the log, on top of `membership`.
+"""Raft: reads that bypass the log, on top of `membership`.
 
 Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, section 6.4;
-section 8 of the paper. A leader answers reads from its own store, after it has asked a majority
-whether it still leads: once for all reads that wait. With leases it doesn't even ask, but then it
-has to trust the clocks (`RaftWithLeases`).
+section 8 of the paper. A leader answers reads from its own store, once a majority has confirmed
+that it still leads. One confirmation serves all waiting reads. `RaftWithLeases` needs no
+confirmation, but has to trust the clocks.
 """
 
 from typing import Any, NamedTuple
@@ -13,11 +13,17 @@ from labkit.protocols.sessions import Get, Refused, execute
 
 
 class Read(NamedTuple):
-    """A read that waits: for an answer to a message after number `asked`, and until entry
-    `read_index` is applied.
+    """A pending read.
+
+    Attributes:
+        last_sent: The number of the leader's last message before the read arrived. Only answers to
+            later messages confirm its leadership.
+        read_index: The entry that must be applied before the read is answered.
+        query: The client's request.
+        later: The deferred reply.
     """
 
-    asked: int
+    last_sent: int
     read_index: int
     query: Get
     later: Any
@@ -31,9 +37,9 @@ class Raft(membership.RaftWithMembership):
         super().start()
 
     def become_leader(self):
-        """Step 1 of section 6.4: a leader knows what is committed once an entry of its own term is."""
+        """Note the term's first entry, whose commit reveals what is committed (6.4, step 1)."""
         self._own_index = self.last_log_index() + 1
-        self._answered = {}  # follower: the number of the latest message that it has answered
+        self._answered = {}  # follower -> the number of the latest message that it has answered
         super().become_leader()
 
     def become_follower(self):
@@ -67,20 +73,17 @@ class Raft(membership.RaftWithMembership):
         reads = self._reads
         self._reads = []
         for read in reads:
-            if self.last_applied >= read.read_index and self.leads_since(read.asked):
+            if self.last_applied >= read.read_index and self.leads_since(read.last_sent):
                 self.answer(read.later, execute(self.store, read.query))
             else:
                 self._reads.append(read)
-        if 0 < len(self._reads) < len(reads):
+        if 0 < len(self._reads) < len(reads):  # a round is over, and later reads need another
             self.send_heartbeats()
 
     def leads_since(self, number):
-        """Whether a majority has answered a message sent after message `number`, which confirms the
-        leadership.
-        """
-        return self.is_majority(
-            {self.id} | {peer for peer, latest in self._answered.items() if latest > number}
-        )
+        """Whether a majority has answered a message that was sent after message `number`."""
+        confirmed = {peer for peer, latest in self._answered.items() if latest > number}
+        return self.is_majority({self.id} | confirmed)
 
     def appended(self, msg, sender):
         super().appended(msg, sender)
@@ -90,18 +93,18 @@ class Raft(membership.RaftWithMembership):
 
 
 class RaftWithLeases(Raft):
-    """A server whose leader answers reads at once, as long as a majority has heard from it within
-    an election timeout: until that is over, they elect nobody else (section 6.4.1).
+    """A server whose leader answers reads at once while it has a lease (section 6.4.1).
 
-    This is safe only if no clock gains on another by more than `DRIFT`, and no clock is set while
-    the servers run.
+    It has one if a majority has heard from it within the last election timeout, because those
+    servers elect nobody else until that is over. This is safe only if no clock runs more than
+    `DRIFT` times as fast as another, and no clock is set while the servers run.
     """
 
     DRIFT = 1.25
 
     def become_leader(self):
-        self._sent_at = {}  # number of a message: when it was sent, by this server's clock
-        self._heard_at = {}  # follower: when the latest message was sent that it has answered
+        self._sent_at = {}  # message number -> when it was sent, by this server's clock
+        self._heard_at = {}  # follower -> when the latest message that it has answered was sent
         super().become_leader()
 
     def read(self, query):
@@ -110,16 +113,19 @@ class RaftWithLeases(Raft):
         return super().read(query)
 
     def has_lease(self):
-        """Section 6.4.1: it lasts until "start + election timeout / clock drift bound", and ends
+        """Whether the lease is valid.
+
+        It lasts until "start + election timeout / clock drift bound" (section 6.4.1), and ends
         when leadership is handed over.
         """
-        start = self.now - self.ELECTION_TIMEOUT[0] / self.DRIFT
-        hearing = {peer for peer, sent in self._heard_at.items() if sent > start}
-        return not self._handed_over and self.is_majority({self.id} | hearing)
+        earliest = self.now - self.ELECTION_TIMEOUT[0] / self.DRIFT
+        followers = {peer for peer, sent in self._heard_at.items() if sent > earliest}
+        return not self._handed_over and self.is_majority({self.id} | followers)
 
     def send_heartbeats(self):
-        start = self.now - self.ELECTION_TIMEOUT[0]
-        self._sent_at = {number: sent for number, sent in self._sent_at.items() if sent > start}
+        # Answers to older messages cannot extend the lease, so their times are dropped.
+        earliest = self.now - self.ELECTION_TIMEOUT[0]
+        self._sent_at = {number: sent for number, sent in self._sent_at.items() if sent > earliest}
         super().send_heartbeats()
 
     def send_entries(self, peer, entries):
@@ -128,7 +134,6 @@ class RaftWithLeases(Raft):
 
     def appended(self, msg, sender):
         if self.is_current(msg) and msg.number in self._sent_at:
-            self._heard_at[sender] = max(
-                self._sent_at[msg.number], self._heard_at.get(sender, float("-inf"))
-            )
+            sent = self._sent_at[msg.number]
+            self._heard_at[sender] = max(sent, self._heard_at.get(sender, sent))
         super().appended(msg, sender)

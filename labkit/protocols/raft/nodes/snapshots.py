@@ -13,9 +13,7 @@ from labkit.protocols.sessions import Answer
 
 
 class Snapshot(Message):
-    """The state machine after the entry `last_index`: the store, and the sessions of its clients
-    (section 5.1).
-    """
+    """The store and its clients' sessions after the entry `last_index` (section 5.1)."""
 
     last_index: int = 0
     last_term: int = 0
@@ -40,7 +38,9 @@ class RaftWithSnapshots(raft_log.RaftLog):
     """A server whose log stays small. The first entry of `log` is the one after `discarded`."""
 
     SNAPSHOT_AFTER = 64  # entries applied since the last snapshot
-    TRAILING = 16  # entries that stay in the log all the same, for followers that are a little late
+    TRAILING = (
+        16  # applied entries that are kept, so that a slightly late follower needs no snapshot
+    )
 
     def load(self):
         """On boot, the state machine is that of the snapshot.
@@ -51,7 +51,7 @@ class RaftWithSnapshots(raft_log.RaftLog):
         self._snapshot = self.disk.get("snapshot", Snapshot())
         self.restore()
 
-    # --- the log, whose beginning is gone
+    # --- The log, without its discarded beginning
 
     def last_log_index(self):
         return self.discarded + len(self.log)
@@ -63,7 +63,7 @@ class RaftWithSnapshots(raft_log.RaftLog):
         return self.discarded_term if index == self.discarded else super().term_at(index)
 
     def save_log(self, log):
-        """The log tells where it begins: the two are written together."""
+        """Write the log together with its starting point, so that a crash cannot separate them."""
         self.log = log
         self.disk["log"] = self.discarded, self.discarded_term, log
 
@@ -75,10 +75,10 @@ class RaftWithSnapshots(raft_log.RaftLog):
         return index < self.discarded or super().matches(index, term)
 
     def store_entries(self, prev, entries):
-        known = max(0, self.discarded - prev)
-        super().store_entries(prev + known, entries[known:])
+        skipped = max(0, self.discarded - prev)  # the snapshot already covers these
+        super().store_entries(prev + skipped, entries[skipped:])
 
-    # --- taking snapshots (section 5.1)
+    # --- Taking snapshots (section 5.1)
 
     def commit(self, index):
         super().commit(index)
@@ -86,15 +86,14 @@ class RaftWithSnapshots(raft_log.RaftLog):
             self.take_snapshot()
 
     def take_snapshot(self):
-        """Section 5.1: "Once the state machine completes writing a snapshot, the log can be
-        truncated".
-        """
+        """Save a snapshot, and only then truncate the log (section 5.1)."""
         self.save_snapshot(self.snapshot())
         self.discard_log(max(self.discarded, self.last_applied - self.TRAILING))
 
     def snapshot(self):
-        """The state machine as it is now. (It never changes a value in place, so a copy of the
-        dicts is enough.)
+        """Return a snapshot of the state machine.
+
+        Values are never changed in place, so shallow copies are enough.
         """
         last = self.last_applied
         return Snapshot(
@@ -105,9 +104,7 @@ class RaftWithSnapshots(raft_log.RaftLog):
         )
 
     def save_snapshot(self, snapshot):
-        """Write `snapshot` to stable storage, which must happen before the entries that it covers
-        are discarded.
-        """
+        """Write a snapshot to stable storage. Its entries may be discarded only afterwards."""
         self._snapshot = self.disk["snapshot"] = snapshot
         self.snapshot_index = snapshot.last_index
 
@@ -119,7 +116,7 @@ class RaftWithSnapshots(raft_log.RaftLog):
         self.discarded_term = term
         self.save_log(rest)
 
-    # --- sending and receiving them (Figure 5.3)
+    # --- Sending and receiving snapshots (Figure 5.3)
 
     def replicate(self, peer):
         """Send `peer` entries or a snapshot.
@@ -133,12 +130,10 @@ class RaftWithSnapshots(raft_log.RaftLog):
             return False
         self._number += 1
         self._unanswered[peer] = self._number
-        self.send(
-            peer,
-            InstallSnapshot(
-                term=self.term, leader=self.id, snapshot=self._snapshot, number=self._number
-            ),
+        request = InstallSnapshot(
+            term=self.term, leader=self.id, snapshot=self._snapshot, number=self._number
         )
+        self.send(peer, request)
         return True
 
     def send_entries(self, peer, entries):
@@ -163,8 +158,9 @@ class RaftWithSnapshots(raft_log.RaftLog):
         return Appended(term=self.term, success=True, match_index=last, number=msg.number)
 
     def restore(self):
-        """Rules 7 and 8: "Discard the entire log", if it does not contain the snapshot's last
-        entry, and "Reset state machine using snapshot contents".
+        """Reset the state machine to the snapshot (Figure 5.3, rules 7 and 8).
+
+        The whole log is discarded, unless it contains the snapshot's last entry.
         """
         snapshot = self._snapshot
         if not self.matches(snapshot.last_index, snapshot.last_term):

@@ -9,7 +9,7 @@ SHARDS = range(10)
 
 
 class Configuration(Message):
-    """Who owns what. The controller counts its configurations, from 1."""
+    """An assignment of shards to groups. Configurations are numbered from 1."""
 
     number: int = 0
     groups: list[str] = []
@@ -36,13 +36,13 @@ class Move(Message):
 
 
 class Query(Message):
-    """From anybody: the configuration of this number; the newest if it has none."""
+    """Asks for the configuration with this number, or for the newest one."""
 
     number: int | None = None
 
 
 class Configurations(Message):
-    """All that the controller knows."""
+    """The controller's state: every configuration so far."""
 
     all: list[Configuration] = []
 
@@ -67,17 +67,16 @@ class Controller(Replica):
 
     @on(Query)
     def query(self, msg, sender):
-        """Any server of the controller may answer: it does no harm if a group hears of a
-        configuration late.
-        """
-        known = self.configurations
-        return known[-1 if msg.number is None else min(msg.number, len(known) - 1)]
+        """Answer without consulting the log: it is harmless if a group learns of a change late."""
+        if msg.number is None or msg.number >= len(self.configurations):
+            return self.configurations[-1]
+        return self.configurations[msg.number]
 
     def apply(self, command):
         """Create the next configuration if `command` changes anything. Commands are idempotent."""
-        now = self.configurations[-1]
-        groups = now.groups
-        owners = now.owners
+        current = self.configurations[-1]
+        groups = current.groups
+        owners = current.owners
         match command:
             case Join(group):
                 groups = sorted({*groups, group})
@@ -87,8 +86,8 @@ class Controller(Replica):
                 owners = balanced(owners, groups)
             case Move(shard, to) if to in groups and shard in owners:
                 owners = owners | {shard: to}
-        if (groups, owners) != (now.groups, now.owners):
-            new = Configuration(number=now.number + 1, groups=groups, owners=owners)
+        if (groups, owners) != (current.groups, current.owners):
+            new = Configuration(number=current.number + 1, groups=groups, owners=owners)
             self.configurations = [*self.configurations, new]
         return self.configurations[-1]
 
@@ -96,9 +95,14 @@ class Controller(Replica):
 def balanced(owners, groups):
     """Assign the shards to the groups as evenly as possible, moving as few as possible."""
     shares = {group: [shard for shard in owners if owners[shard] == group] for group in groups}
-    homeless = [shard for shard in SHARDS if owners.get(shard) not in groups]
-    while homeless or max(map(len, shares.values())) > min(map(len, shares.values())) + 1:
-        poorest = min(groups, key=lambda group: len(shares[group]))
-        richest = max(groups, key=lambda group: len(shares[group]))
-        shares[poorest].append((homeless or shares[richest]).pop())
+    unassigned = [shard for shard in SHARDS if owners.get(shard) not in groups]
+    while True:
+        smallest = min(shares.values(), key=len)
+        largest = max(shares.values(), key=len)
+        if unassigned:
+            smallest.append(unassigned.pop())
+        elif len(largest) > len(smallest) + 1:
+            smallest.append(largest.pop())
+        else:
+            break
     return {shard: group for group in groups for shard in shares[group]}

@@ -45,7 +45,13 @@ __all__ = [
     "shard_of",
 ]
 
-CONTROLLER = "ctl"  # the name of its group
+CONTROLLER = "ctl"  # the name of the controller's group
+
+# All times are in seconds.
+RPC_TIMEOUT = 0.15  # for one request, including the replication in the receiver's group
+RETRY_PAUSE = 0.02  # between two attempts to find a group's leader
+TASK_TIMEOUT = 1.0  # for a transaction or a shard's move; `work` starts an unfinished one again
+WORK_INTERVAL = 0.25  # between two rounds of a leader's background work
 
 
 class Transact(Message):
@@ -69,48 +75,44 @@ class Server(Owner):
     """A server of a group that owns shards."""
 
     def start(self):
-        """On boot, and after every restart."""
-        self._leaders = {}  # group: the server that leads it, as far as this one knows
-        self._pending = []  # transactions that were here already when this server last looked
+        self._leaders = {}  # group -> its leader, as far as this server knows
+        self._pending = []  # the prepared transactions at the last search for abandoned ones
         super().start()
-        self.every(0.25, self.work)
+        self.every(WORK_INTERVAL, self.work)
 
     async def ask(self, to, msg):
-        """Send `msg` to the group `to`, or to the owner of the shard `to`, and retry until its
-        leader answers.
-        """
+        """Retry a request until a leader answers. `to` is a group, or a shard for its owner."""
         while True:
             group = self.config.owners.get(to, to)
             server = self._leaders.get(group) or self.random.choice(self._servers[group])
             try:
-                answer = await self.call(server, msg, timeout=0.15)
+                answer = await self.call(server, msg, timeout=RPC_TIMEOUT)
             except TimeoutError:
                 answer = Refused()
             if not isinstance(answer, Refused):
                 return answer
             self._leaders[group] = answer.leader
-            await self.sleep(0.02)
+            await self.sleep(RETRY_PAUSE)
 
     @on(Prepare, Decision, Install)
     def asked(self, msg, sender):
         """Replicate another server's request in this group's log, and answer once it is applied."""
         return self.propose(msg)
 
-    # --- transactions
+    # --- Transactions
 
     @on(Transact)
     async def transact(self, msg, client):
         """Coordinate the transaction of `client`. Any server can be the coordinator."""
         if not self.config.number:
             return Refused()
-        return await self.coordinate(
-            Transaction(client=client, serial=msg.serial, commands=msg.commands)
-        )
+        transaction = Transaction(client=client, serial=msg.serial, commands=msg.commands)
+        return await self.coordinate(transaction)
 
     async def coordinate(self, transaction):
-        """Try to commit `transaction` for one second. After that, `work` completes it."""
+        """Try to commit a transaction within `TASK_TIMEOUT`. After that, `work` completes it."""
         with suppress(TimeoutError):
-            async with timeout(1.0):
+            async with timeout(TASK_TIMEOUT):
                 return await self.commit(transaction)
 
     async def commit(self, transaction):
@@ -133,57 +135,49 @@ class Server(Owner):
                 Decision(shard=shard, transaction=transaction, commit=vote.yes) for shard in asked
             ]
             await gather(*(self.ask(decision.shard, decision) for decision in others))
+            # The first shard hears last, so that it can finish the job if this server crashes.
             await self.ask(first.shard, first)
-        return Outcome(
-            committed=vote.yes,
-            answers=[answers[place] for place in sorted(answers)] if vote.yes else [],
-        )
+        if not vote.yes:
+            return Outcome(committed=False, answers=[])
+        return Outcome(committed=True, answers=[answers[position] for position in sorted(answers)])
 
-    # --- what a leader does by itself
+    # --- The leader's background work
 
     async def work(self):
-        """The leader's background tasks: reconfigure, hand over shards, and complete abandoned
-        transactions.
-        """
+        """As the leader, reconfigure, hand over shards, and complete abandoned transactions."""
         if self.raft.role == "leader":
             moves = [self.hand_over(shard, self.config) for shard in self.leaving()]
-            await gather(self.reconfigure(), *moves, *map(self.coordinate, self.abandoned()))
+            recoveries = [self.coordinate(transaction) for transaction in self.abandoned()]
+            await gather(self.reconfigure(), *moves, *recoveries)
 
     async def reconfigure(self):
-        """Ask for the newest configuration; for the first one, if there was none yet."""
+        """Fetch the newest configuration, or at first number 1, which creates the shards."""
         with suppress(TimeoutError):
             server = self.random.choice(self._servers[CONTROLLER])
-            config = await self.call(
-                server, Query(number=None if self.config.number else 1), timeout=0.15
-            )
+            query = Query(number=None if self.config.number else 1)
+            config = await self.call(server, query, timeout=RPC_TIMEOUT)
             if config.number > self.config.number:
                 self.propose(config)
 
     async def hand_over(self, shard, config):
-        """Send `shard` to its owner in `config`, and delete it only after the owner has
-        acknowledged it.
-        """
+        """Send a shard to its owner in `config`, and delete it once that is acknowledged."""
         with suppress(TimeoutError):
-            async with timeout(1.0):
-                content = self._shards[shard]
-                await self.ask(
-                    config.owners[shard],
-                    Install(number=config.number, shard=shard, content=content),
-                )
+            async with timeout(TASK_TIMEOUT):
+                install = Install(number=config.number, shard=shard, content=self._shards[shard])
+                await self.ask(config.owners[shard], install)
                 self.propose(Remove(number=config.number, shard=shard))
 
     def abandoned(self):
-        """Transactions whose coordinator has crashed or given up.
+        """Return the transactions that have stayed prepared since the last call.
 
-        Their first shard is the first to promise, and the last to hear the decision. So its owner
-        is the one to notice.
+        Their coordinator has probably crashed or given up. A transaction's first shard is the
+        first to vote and the last to hear the decision, so only its owner needs to look.
         """
-        here = [
+        previous = self._pending
+        self._pending = [
             transaction
             for number, shard in self._shards.items()
             for transaction in shard.prepared.values()
             if transaction.shards()[0] == number
         ]
-        before = self._pending
-        self._pending = here
-        return [transaction for transaction in here if transaction in before]
+        return [transaction for transaction in self._pending if transaction in previous]

@@ -1,10 +1,8 @@
-"""What a group of servers replicates: its shards, and its part in transactions.
-
-All of this is deterministic.
+"""The deterministic state machine of a group: its shards, and its part in transactions.
 
 A shard moves as a whole, with the locks on its keys and the votes on its clients' latest
-transactions: so what was done once isn't done again by the next owner. It goes from hand to hand
-like a token, and nobody takes it over twice.
+transactions. So its next owner does not repeat what was already done. Only one group has a shard at
+a time, and a group installs each move only once.
 """
 
 from typing import Any
@@ -25,7 +23,7 @@ def shard_of(key):
 
 
 class Transaction(Message):
-    """A client does one transaction at a time, and counts them: that's its name."""
+    """A transaction, identified by its client and serial number. A client runs one at a time."""
 
     client: str
     serial: int
@@ -39,16 +37,16 @@ class Transaction(Message):
 
 
 class Prepare(Message):
-    """To the owner of a shard, first phase: can you do your part?"""
+    """Phase 1: asks the owner of a shard whether it can do its part."""
 
     shard: int
     transaction: Transaction
 
 
 class Vote(Message):
-    """The answer. A yes is a promise.
+    """The answer to `Prepare`. A yes is a promise.
 
-    `answers`: those to the commands on this shard, by their places.
+    `answers` holds the answers to the commands on this shard, by their position in the transaction.
     """
 
     serial: int
@@ -57,7 +55,7 @@ class Vote(Message):
 
 
 class Decision(Message):
-    """Second phase: do it, or forget it."""
+    """Phase 2: tells the owner of a shard to commit or abort."""
 
     shard: int
     transaction: Transaction
@@ -65,15 +63,15 @@ class Decision(Message):
 
 
 class Shard(Message):
-    """Everything about a shard."""
+    """A shard's data, and the state of the transactions on it."""
 
     data: dict[str, Any] = {}
-    votes: dict[str, Vote] = {}  # client: the vote on its latest transaction here
-    prepared: dict[str, Transaction] = {}  # client: what was promised and is not decided yet
+    votes: dict[str, Vote] = {}  # client -> the vote on its latest transaction here
+    prepared: dict[str, Transaction] = {}  # client -> its transaction that awaits a decision
 
 
 class Install(Message):
-    """From a shard's old owner to the new one: it's yours, by the configuration of this number."""
+    """Hands a shard to the group that owns it in the configuration `number`."""
 
     number: int
     shard: int
@@ -81,14 +79,14 @@ class Install(Message):
 
 
 class Remove(Message):
-    """The new owner has it."""
+    """Deletes the old owner's copy of a shard, once the new owner has it."""
 
     number: int
     shard: int
 
 
 class State(Message):
-    """All that a group knows. `taken`: the number under which it last took over each shard."""
+    """A group's state. `taken` has the number of the configuration in which it got each shard."""
 
     config: Configuration = Configuration()
     shards: dict[int, Shard] = {}
@@ -98,7 +96,7 @@ class State(Message):
 class Owner(Replica):
     """A server of a group that owns shards.
 
-    It answers for those that it `owns`, by the configuration `config`.
+    It serves the shards in `owns`: those that it has, and that `config` assigns to its group.
     """
 
     COMMANDS = Configuration | Install | Remove | Prepare | Decision
@@ -109,10 +107,10 @@ class Owner(Replica):
 
     def restore(self, state):
         """Restore the configuration and the shards from the JSON `state` of a snapshot."""
-        known = json.decode(state, type=State)
-        self.config = known.config
-        self._shards = dict(known.shards)
-        self._taken = dict(known.taken)
+        snapshot = json.decode(state, type=State)
+        self.config = snapshot.config
+        self._shards = dict(snapshot.shards)
+        self._taken = dict(snapshot.taken)
         self.owns = sorted(self._shards.keys() - self.leaving())
 
     def leaving(self):
@@ -120,7 +118,7 @@ class Owner(Replica):
         return [shard for shard in self._shards if self.config.owners[shard] != self._group]
 
     def apply(self, command):
-        """Apply a command that is in the log of this group. `Refused`: not now, ask again."""
+        """Apply a command from the group's log. `Refused` tells the sender to try again later."""
         match command:
             case Prepare() | Decision() if command.shard not in self.owns:
                 return Refused(leader=self.id)
@@ -139,7 +137,7 @@ class Owner(Replica):
         self.owns = sorted(self._shards.keys() - self.leaving())
         return Done()
 
-    # --- shards
+    # --- Shards
 
     def configure(self, config):
         """Adopt a newer configuration. The first one creates the shards."""
@@ -155,7 +153,7 @@ class Owner(Replica):
             self._shards[command.shard] = command.content
             self._taken[command.shard] = command.number
 
-    # --- transactions
+    # --- Transactions
 
     def prepare(self, number, transaction):
         """Vote once on `transaction` for shard `number`.
@@ -166,25 +164,25 @@ class Owner(Replica):
         client = transaction.client
         serial = transaction.serial
         vote = shard.votes.get(client)
-        if vote is not None and serial <= vote.serial:
-            # nobody waits for it any more
-            return vote if serial == vote.serial else Vote(serial=serial, yes=False)
+        if vote is not None and serial == vote.serial:
+            return vote
+        if vote is not None and serial < vote.serial:
+            return Vote(serial=serial, yes=False)  # an old transaction, for which nobody waits
         if any(transaction.keys() & other.keys() for other in shard.prepared.values()):
             return Refused(leader=self.id)
         data, answers = self.execute(number, transaction)
-        vote = Vote(serial=serial, yes=Done(result=False) not in answers.values(), answers=answers)
+        comparison_failed = Done(result=False) in answers.values()
+        vote = Vote(serial=serial, yes=not comparison_failed, answers=answers)
         shard = replace(shard, votes=shard.votes | {client: vote})
         if vote.yes and transaction.shards() == [number]:
-            shard = replace(shard, data=data)  # nobody else has a vote
+            shard = replace(shard, data=data)  # no other shard votes, so it commits at once
         elif vote.yes:
             shard = replace(shard, prepared=shard.prepared | {client: transaction})
         self._shards[number] = shard
         return vote
 
     def decide(self, number, transaction, commit):
-        """Apply `transaction` to shard `number` if `commit` is true, and unlock its keys in either
-        case.
-        """
+        """Commit or abort a transaction on shard `number`, and unlock its keys."""
         shard = self._shards[number]
         if shard.prepared.get(transaction.client) == transaction:
             data = self.execute(number, transaction)[0] if commit else shard.data
@@ -195,11 +193,10 @@ class Owner(Replica):
         return Done()
 
     def execute(self, number, transaction):
-        """The data that shard `number` would hold after its part of `transaction`, and the answers."""
+        """Run a transaction's commands on a copy of shard `number`. Return its data and answers."""
         data = dict(self._shards[number].data)
-        parts = [
-            (place, each)
-            for place, each in enumerate(transaction.commands)
-            if shard_of(each.key) == number
-        ]
-        return data, {place: execute(data, command) for place, command in parts}
+        answers = {}
+        for position, command in enumerate(transaction.commands):
+            if shard_of(command.key) == number:
+                answers[position] = execute(data, command)
+        return data, answers

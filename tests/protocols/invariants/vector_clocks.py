@@ -1,4 +1,4 @@
-"""The happened-before relation of a run, which vector clocks must capture exactly (Lamport 1978)."""
+"""The happened-before relation of a run, which vector clocks must capture (Lamport 1978)."""
 
 from __future__ import annotations
 

@@ -26,15 +26,16 @@ def _disagrees(past: Past, step: Step) -> Finding | None:
         other, first = chosen[index]
         if entry != first:
             text = (
-                f"{other} has {_said(first)} at index {index + 1}, but {step.node} has "
-                f"{_said(entry)}"
+                f"{other} has {_describe(first)} at index {index + 1}, but {step.node} has "
+                f"{_describe(entry)}"
             )
             return Finding(text, [other, step.node])
     return None
 
 
-def _said(entry: Any) -> str:
+def _describe(entry: Any) -> str:
     command = entry.get("command") if isinstance(entry, dict) else entry
     if not isinstance(command, dict):
         return "a no-op" if command is None else repr(command)
-    return f"{command['$']}({', '.join(repr(value) for name, value in command.items() if name != '$')})"
+    arguments = [repr(value) for name, value in command.items() if name != "$"]
+    return f"{command['$']}({', '.join(arguments)})"

@@ -36,29 +36,20 @@ class _Histories:
     def allows(self, history: frozenset[Step], value: Any) -> bool:
         """Whether the specification of the type gives this value for a history."""
         updates = {step: step.message for step in history if step.message is not None}
-        if isinstance(value, int):
-            return bool(value == sum(update["amount"] for update in updates.values()))
-        field = "key" if isinstance(value, dict) else "element"
         latest = [
             update
             for step, update in updates.items()
             if not any(
-                step in self.seen_by[later] and update[field] == updates[later][field]
+                step in self.seen_by[later] and update["element"] == updates[later]["element"]
                 for later in updates
             )
         ]
-        if isinstance(value, list):
-            return {*value} == {update["element"] for update in latest if update.kind == "Add"}
-        writes = [(update["key"], update["value"]) for update in latest]
-        return value.keys() == dict(writes).keys() and all(
-            write in writes for write in value.items()
-        )
+        return {*value} == {update["element"] for update in latest if update.kind == "Add"}
 
 
 specification = Rule(
     "Specification",
-    "A replica's value follows from the updates that have reached it: a counter has their sum, a "
-    "set the adds that no remove has observed, and a register a write that no other has observed.",
+    "A replica holds the adds that have reached it and that no remove has observed.",
     memory=_Histories,
 )
 

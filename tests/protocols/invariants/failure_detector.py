@@ -1,0 +1,16 @@
+"""The property of a perfect failure detector that no lab checks."""
+
+from __future__ import annotations
+
+from labkit.check import Finding, Past, Rule, Step
+from labkit.protocols.failure_detector.invariants import suspects
+
+strong_accuracy = Rule("Strong accuracy", "No node is suspected before it crashes.")
+
+
+@strong_accuracy.on_change("suspects")
+def _mistake(past: Past, step: Step) -> Finding | None:
+    for other in suspects(step.after):
+        if other in past.nodes and other not in past.crashed:
+            return Finding(f"{step.node} suspects {other}, which is up", [step.node, other])
+    return None
