@@ -1,6 +1,7 @@
 """`labkit site`."""
 
 import importlib.util
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,16 @@ from labkit.cli.options import course_option, reporting_errors
 from labkit.course import handout
 from labkit.errors import LabkitError
 
-EXTRA = ("sphinx", "myst_parser", "furo", "jupyterlite_core", "nbclient", "pip", "platformdirs")
+# The modules that the extra `site` installs.
+REQUIRED_MODULES = (
+    "sphinx",
+    "myst_parser",
+    "furo",
+    "jupyterlite_core",
+    "nbclient",
+    "pip",
+    "platformdirs",
+)
 FOLDER = click.Path(path_type=Path, file_okay=False, resolve_path=True)
 
 
@@ -44,11 +54,12 @@ def site(target: Path | None, cache: Path | None, **options: Any) -> None:
     DIR is build/site in the course by default. The site contains only what a handout would, works
     under any path prefix, and contacts no other host. A warning or a dead link is an error.
     """
-    if missing := [name for name in EXTRA if importlib.util.find_spec(name) is None]:
-        raise LabkitError(
-            f"{missing[0]} is not installed. Install labkit with its extra `site`: pip install "
-            "'.[site]'"
-        )
+    for module in REQUIRED_MODULES:
+        if importlib.util.find_spec(module) is None:
+            raise LabkitError(
+                f"{module} is not installed. Add labkit's extra `site`, and run this again: "
+                f'{sys.executable} -m pip install "labkit-course[site]"'
+            )
     from platformdirs import user_cache_path
 
     from labkit.site.build import build

@@ -6,8 +6,7 @@ import importlib
 import inspect
 import pkgutil
 import re
-import textwrap
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from typing import Any
 
 import labkit.protocols
@@ -32,95 +31,75 @@ _MODULES = (
 
 
 def public_modules() -> list[str]:
-    """The names of the public modules: those above, and every protocol with its invariants."""
-    protocols = pkgutil.walk_packages(labkit.protocols.__path__, "labkit.protocols.")
-    return [
-        *_MODULES,
-        *(one.name for one in protocols if re.fullmatch(r"(\w+\.){2}\w+(\.invariants)?", one.name)),
-    ]
+    """Return the public modules' names: those above, and every protocol with its invariants."""
+    names = list(_MODULES)
+    for module in pkgutil.walk_packages(labkit.protocols.__path__, "labkit.protocols."):
+        if re.fullmatch(r"labkit\.protocols\.\w+(\.invariants)?", module.name):
+            names.append(module.name)
+    return names
 
 
-def public_names(module: str) -> dict[str, Any]:
-    """A public module's `__all__`, or else the classes and functions that it or its submodules
-    define, by name.
-    """
-    loaded = importlib.import_module(module)
-    if hasattr(loaded, "__all__"):
-        return {name: getattr(loaded, name) for name in loaded.__all__}
+def public_names(module_name: str) -> dict[str, Any]:
+    """Return a module's `__all__`, or else its own classes and functions, by name."""
+    module = importlib.import_module(module_name)
+    if hasattr(module, "__all__"):
+        return {name: getattr(module, name) for name in module.__all__}
     return {
         name: value
-        for name, value in vars(loaded).items()
-        if (inspect.isclass(value) or inspect.isfunction(value)) and not name.startswith("_")
-        if f"{value.__module__}.".startswith(f"{module}.")
+        for name, value in vars(module).items()
+        if not name.startswith("_") and _is_defined_in(module_name, value)
     }
 
 
+def _is_defined_in(module_name: str, value: Any) -> bool:
+    """Whether a value is a class or function of a module or of one of its submodules."""
+    if not (inspect.isclass(value) or inspect.isfunction(value)):
+        return False
+    return f"{value.__module__}.".startswith(f"{module_name}.")
+
+
 def pages() -> dict[str, str]:
-    """The pages of the reference as reStructuredText, by path."""
+    """Return the pages of the reference as reStructuredText, by path."""
     modules = {module: public_names(module) for module in public_modules()}
-    public = {id(value) for names in modules.values() for value in names.values()}
-    listed = "".join(f"   {module}\n" for module in modules)
-    found = {INDEX: f"Python API\n==========\n\n.. toctree::\n   :maxdepth: 1\n\n{listed}"}
-    indexed: set[int] = set()
+    public_ids = {id(value) for names in modules.values() for value in names.values()}
+    contents = "".join(f"   {module}\n" for module in modules)
+    texts = {INDEX: f"Python API\n==========\n\n.. toctree::\n   :maxdepth: 1\n\n{contents}"}
+
+    # Several modules may export an object, but Sphinx allows only one entry in the index.
+    indexed_ids: set[int] = set()
     for module, names in modules.items():
         blocks = [f"{module}\n{'=' * len(module)}", f".. automodule:: {module}"]
         for name, value in names.items():
-            again = [":no-index:"] if id(value) in indexed or inspect.ismodule(value) else []
-            blocks.append("\n   ".join([*_directive(name, value, public), *again]))
-            blocks += [f".. currentmodule:: {module}"] if inspect.ismodule(value) else []
-            indexed.add(id(value))
-        found[f"api/{module}.rst"] = "\n\n".join(blocks) + "\n"
-    return found
+            lines = _directive(name, value, public_ids)
+            if id(value) in indexed_ids or inspect.ismodule(value):
+                lines.append(":no-index:")
+            indexed_ids.add(id(value))
+            blocks.append("\n   ".join(lines))
+            if inspect.ismodule(value):
+                blocks.append(f".. currentmodule:: {module}")  # `automodule` has changed it
+        texts[f"api/{module}.rst"] = "\n\n".join(blocks) + "\n"
+    return texts
 
 
-def _directive(name: str, value: Any, public: Collection[int]) -> list[str]:
+def _directive(name: str, value: Any, public_ids: Collection[int]) -> list[str]:
+    """Return the lines of the autodoc directive that documents an object."""
     if inspect.ismodule(value):
         return [f".. automodule:: {value.__name__}", ":members:"]
+    if inspect.isfunction(value):
+        return [f".. autofunction:: {name}"]
     if not inspect.isclass(value):
-        return [
-            f".. autofunction:: {name}" if inspect.isfunction(value) else f".. autodata:: {name}"
-        ]
-    # A class shows what it inherits from private classes of labkit, which have no page of their
-    # own.
-    others = [
+        return [f".. autodata:: {name}"]
+
+    # A class shows what it inherits from labkit's private classes, which have no page of their own.
+    # The option lists the bases to leave out.
+    documented_elsewhere = [
         base.__name__
         for base in value.__mro__[1:]
-        if id(base) in public or "labkit" not in base.__module__
+        if id(base) in public_ids or "labkit" not in base.__module__
     ]
     return [
         f".. autoclass:: {name}",
         ":members:",
         ":show-inheritance:",
-        f":inherited-members: {', '.join(others)}",
+        f":inherited-members: {', '.join(documented_elsewhere)}",
     ]
-
-
-def as_rst(docstring: str, parameters: Collection[str]) -> str:
-    """A docstring as reStructuredText.
-
-    It is prose with `code`, in which "name: ..." describes a parameter.
-    """
-    paragraphs = re.split(r"\n\s*\n", docstring.strip("\n"))
-    return "\n\n".join(
-        block for paragraph in paragraphs for block in _blocks(paragraph, parameters)
-    )
-
-
-def _blocks(paragraph: str, parameters: Collection[str]) -> Iterator[str]:
-    if paragraph.startswith((" ", ">>>")):
-        yield f"::\n\n{textwrap.indent(textwrap.dedent(paragraph), '    ')}"
-        return
-    name = f"(?:{'|'.join(parameters) or 'self'})"
-    label = rf"{name}(?:(?:,| and) {name})*: "
-    for part in re.split(rf"\n(?=- )|(?<=[.)])\s+(?={label}|Raises |Returns )", paragraph):
-        text = re.sub("::$", ":", " ".join(part.split()))
-        if found := re.match(label, text):
-            yield f"- **{found[0].removesuffix(': ')}**: {_escaped(text[found.end() :])}"
-        else:
-            yield _escaped(text)
-
-
-def _escaped(text: str) -> str:
-    return re.sub(
-        r"`+([^`]+)`+|[*|_`\\]", lambda m: rf"\ ``{m[1].strip()}``\ " if m[1] else f"\\{m[0]}", text
-    )

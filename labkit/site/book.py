@@ -30,7 +30,7 @@ from labkit.view import Replay
 HERE = Path(__file__).parent
 GUIDES = "docs/index.md"
 SYLLABUS = "notebooks/index.md"
-FILM_START = 0.18  # virtual seconds
+FILM_START = 0.18  # virtual seconds: the film skips the wait before the first election
 
 
 def film() -> Cluster:
@@ -48,55 +48,71 @@ def film() -> Cluster:
 def write_sources(
     handout: Course, entries: Sequence[Unit | Lab], executed: Mapping[Path, Any], sources: Path
 ) -> dict[Path, Figures]:
-    """Write the book's sources to a new folder, and return the figures of each notebook.
+    """Write the book's sources.
 
-    entries: the units and labs to include. executed: the notebooks that have outputs, by path.
-    Raises `CourseError` if the course has a file where the book needs one of its own.
+    Args:
+        handout: The students' copy of the course.
+        entries: The units and labs to include.
+        executed: The notebooks that have outputs, by path.
+        sources: A new folder to write to.
+
+    Returns:
+        The figures of each notebook that has any.
+
+    Raises:
+        CourseError: The course has a file where the book needs one of its own.
     """
     shutil.copytree(stock_folder() / "docs", sources / "docs")
     shutil.copytree(handout.root, sources, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".*"))
-    texts = sorted(path.relative_to(sources).as_posix() for path in sources.rglob("*.md"))
+    markdown_files = sorted(path.relative_to(sources).as_posix() for path in sources.rglob("*.md"))
+    guides = sections((sources / GUIDES).read_text("utf-8"), markdown_files)
+
     media = sources / "_extra" / MEDIA
     media.mkdir(parents=True)
-    pages = [
-        Page(
-            entry,
-            executed.get(entry.notebook) or nbformat.read(entry.notebook, as_version=4),
-            media,
-        )
-        for entry in sorted(
-            entries, key=lambda one: (one.number, 0) if isinstance(one, Unit) else (one.unit, 1)
-        )
-    ]
+    pages = []
+    for entry in sorted(entries, key=_reading_order):
+        notebook = executed.get(entry.notebook) or nbformat.read(entry.notebook, as_version=4)
+        pages.append(Page(entry, notebook, media))
     _write_film(media)
-    generated = {
-        page.path.removesuffix("ipynb") + "md": page.markdown for page in pages
-    } | api.pages()
-    generated |= _front_pages(
-        handout, pages, sections((sources / GUIDES).read_text("utf-8"), texts)
-    )
+
+    generated = {page.path.removesuffix("ipynb") + "md": page.markdown for page in pages}
+    generated |= api.pages()
+    generated |= _front_pages(handout, pages, guides)
     for name, text in generated.items():
-        if (sources / name).exists():
+        path = sources / name
+        if path.exists():
             raise CourseError(
                 f"the course has a file {name}, but the book generates that page. Rename the file."
             )
-        (sources / name).parent.mkdir(parents=True, exist_ok=True)
-        (sources / name).write_text(text, "utf-8")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text, "utf-8")
     return {page.entry.notebook: page.figures for page in pages if page.figures}
 
 
+def _reading_order(entry: Unit | Lab) -> tuple[int, int]:
+    """Return a sort key that puts each unit before its labs."""
+    if isinstance(entry, Unit):
+        return entry.number, 0
+    return entry.unit, 1
+
+
 def sections(index: str, pages: Sequence[str]) -> dict[str, list[str]]:
-    """The paths of Markdown pages by the heading under which the text `index` lists them; the rest
-    under "More".
+    """Group Markdown pages by the heading under which the text `index` lists them.
+
+    Pages that it does not list go under "More".
     """
-    left = [page for page in pages if page != GUIDES]
-    found: dict[str, list[str]] = {}
+    unlisted = [page for page in pages if page != GUIDES]
+    by_heading: dict[str, list[str]] = {}
     for section in re.split(r"^## +", index, flags=re.MULTILINE)[1:]:
+        heading = section.partition("\n")[0].strip()
         for link in re.findall(r"^[-*] +\[.*?\]\(([^)#]+)\)", section, re.MULTILINE):
-            if (page := posixpath.normpath(f"docs/{link}")) in left:
-                left.remove(page)
-                found.setdefault(section.partition("\n")[0].strip(), []).append(page)
-    return found | ({"More": found.get("More", []) + left} if left else {})
+            page = posixpath.normpath(f"docs/{link}")
+            if page in unlisted:
+                unlisted.remove(page)
+                by_heading.setdefault(heading, []).append(page)
+    if unlisted:
+        by_heading.setdefault("More", []).extend(unlisted)
+    return by_heading
 
 
 def _write_film(media: Path) -> None:
@@ -108,6 +124,7 @@ def _write_film(media: Path) -> None:
 def _front_pages(
     course: Course, pages: Sequence[Page], guides: dict[str, list[str]]
 ) -> dict[str, str]:
+    """Return the landing page and the syllabus, by path."""
     templates = jinja2.Environment(
         loader=jinja2.FileSystemLoader(HERE / "templates"),
         trim_blocks=True,
@@ -124,35 +141,24 @@ def _front_pages(
         "points": {lab: lab.points or load(lab.name).max for lab in labs},
         "units": {page.entry.number: page for page in pages if isinstance(page.entry, Unit)},
     }
-    names = {"index.md": "landing.md.jinja", SYLLABUS: "syllabus.md.jinja"}
     return {
-        name: templates.get_template(template).render(context) for name, template in names.items()
+        "index.md": templates.get_template("landing.md.jinja").render(context),
+        SYLLABUS: templates.get_template("syllabus.md.jinja").render(context),
     }
 
 
 def render(sources: Path, target: Path, title: str) -> None:
     """Render the book to HTML. Raises `CourseError` with Sphinx's warnings, if there are any."""
-    options = (
-        "-q",
-        "-W",
+    options = [
+        "--quiet",
+        "--fail-on-warning",
         "--keep-going",
         "--no-color",
-        "-c",
-        HERE / "theme",
-        "-d",
-        sources.with_name("doctrees"),
-    )
-    titles = ("-D", f"project={title}", "-D", f"html_title={escape(title)}")
-    extra = ("-D", f"html_extra_path={sources / '_extra'}")
-    tools.run(
-        "build the book",
-        sys.executable,
-        "-m",
-        "sphinx",
-        *options,
-        *titles,
-        *extra,
-        ".",
-        target,
-        folder=sources,
-    )
+        f"--conf-dir={HERE / 'theme'}",
+        f"--doctree-dir={sources.with_name('doctrees')}",
+        f"--define=project={title}",
+        f"--define=html_title={escape(title)}",
+        f"--define=html_extra_path={sources / '_extra'}",
+    ]
+    command = [sys.executable, "-m", "sphinx", *options, ".", str(target)]
+    tools.run("build the book", command, folder=sources)

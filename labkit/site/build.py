@@ -14,7 +14,7 @@ from labkit.catalog import Course, CourseError, Lab, Unit, read_course
 from labkit.course import handout
 from labkit.site import book, execution, links, lite, pyodide
 
-MARKER = ".labkit-site"  # in a folder that the next build may replace
+MARKER = ".labkit-site"  # this file marks a folder that the next build may replace
 
 
 def build(
@@ -28,13 +28,21 @@ def build(
     distribution: Path | None = None,
     report: Callable[[str], None] = print,
 ) -> None:
-    """Build the site of the current course in the folder `target`, replacing an earlier site there.
+    """Build the site of the current course.
 
-    cache: the folder for downloads and executed notebooks. only: the numbers of the units and the
-    names of the labs to include; by default all. week, self_study: as for a handout. distribution:
-    the folder of Pyodide's full distribution, which has matplotlib. report: is called with a line
-    of progress. Raises `CourseError`, and leaves `target` as it was, if that holds other files, a
-    download or a notebook fails, or the book has a warning or a dead link.
+    Args:
+        course: The current course.
+        target: The folder of the site. An earlier site there is replaced.
+        cache: The folder for downloads and executed notebooks.
+        only: The numbers of the units and the names of the labs to include. By default, all.
+        week: The last week to include, as in a handout.
+        self_study: Whether to include the answers that later labs build on, as in a handout.
+        distribution: The folder of Pyodide's full distribution, which has matplotlib.
+        report: Is called with each line of progress.
+
+    Raises:
+        CourseError: `target` holds other files, a download or a notebook fails, or the book has a
+            warning or a dead link. `target` is then left as it was.
     """
     _check_target(course, target)
     chosen = _selection(course, only, week)
@@ -42,8 +50,10 @@ def build(
         work = Path(folder).resolve()
         site = work / "site"
         sources = work / "book"
+
         report("Collecting Python and its packages for the browser")
         pyodide.assemble(work / "pyodide", cache, distribution)
+
         handout.write(course, work / "handout", week=week, self_study=self_study, hide_answers=True)
         public = read_course(work / "handout")
         entries = [entry for entry in public.entries if entry.package in chosen]
@@ -51,42 +61,49 @@ def build(
         for entry in public.entries:
             if entry not in entries:
                 entry.notebook.unlink(missing_ok=True)
+
         report("Building the book")
         figures = book.write_sources(public, entries, executed, sources)
         book.render(sources, site, course.title)
+
         report("Building JupyterLite")
         lite.build(public, figures, site / "lite", work, cache)
+
         links.resolve(site, sources, course.root)
         _install(site, target)
 
 
 def _selection(course: Course, only: Collection[str], week: int | None) -> set[str]:
-    """The packages of the units and labs that the site includes."""
-    due: dict[str, Unit | Lab] = {
-        str(entry.number) if isinstance(entry, Unit) else entry.name: entry
-        for entry in course.entries
-        if week is None or entry.week <= week
-    }
-    names = [str(int(name)) if name.isdecimal() else name for name in only]
-    if unknown := [name for name in names if name not in due]:
-        until = f" up to week {week}" if week else ""
-        raise CourseError(
-            f"there is no unit or lab {unknown[0]!r}{until}. Choose among: {', '.join(due)}."
-        )
-    return {due[name].package for name in names or due}
+    """Return the packages of the units and labs that the site includes."""
+    available: dict[str, Unit | Lab] = {}
+    for entry in course.entries:
+        if week is None or entry.week <= week:
+            name = str(entry.number) if isinstance(entry, Unit) else entry.name
+            available[name] = entry
+
+    names = [str(int(name)) if name.isdecimal() else name for name in only]  # "03" is unit 3
+    for name in names:
+        if name not in available:
+            until = f" up to week {week}" if week else ""
+            raise CourseError(
+                f"there is no unit or lab {name!r}{until}. Choose among: {', '.join(available)}."
+            )
+    return {available[name].package for name in names or available}
 
 
 def _check_target(course: Course, target: Path) -> None:
+    """Refuse a folder whose contents the build must not replace."""
     published = [course.root / name for name in (*handout.FOLDERS, *course.include)]
-    if course.root.is_relative_to(target.resolve()) or any(
-        map(target.resolve().is_relative_to, published)
-    ):
+    contains_course = course.root.is_relative_to(target.resolve())
+    is_inside_course = any(target.resolve().is_relative_to(path) for path in published)
+    if contains_course or is_inside_course:
         raise CourseError(
             f"{target} overlaps with the course's own files. Choose a separate folder for the site."
         )
-    if target.exists() and not (
-        target.is_dir() and ((target / MARKER).exists() or not _replaceable(target))
-    ):
+
+    is_earlier_site = (target / MARKER).exists()
+    is_empty_folder = target.is_dir() and not _replaceable(target)
+    if target.exists() and not (is_earlier_site or is_empty_folder):
         raise CourseError(
             f"{target} exists and is not a site that labkit has built. Choose a new or empty "
             "folder."
@@ -94,7 +111,7 @@ def _check_target(course: Course, target: Path) -> None:
 
 
 def _replaceable(target: Path) -> list[Path]:
-    """What a folder holds, except what belongs to its host: a repository and a custom domain."""
+    """Return a folder's contents, except the repository and the domain file of its host."""
     return [path for path in target.iterdir() if path.name not in (".git", "CNAME")]
 
 

@@ -20,110 +20,129 @@ from labkit.course.release import START
 from labkit.site.book import SYLLABUS
 
 _LINK = re.compile(
-    r"""(<(a|img|iframe|script|link|source|video|audio)\b[^<>]*?\s)(href|src|srcset)=(["'])(.*?)\4"""
+    r"(?P<start><(?P<tag>a|img|iframe|script|link|source|video|audio)\b[^<>]*?\s)"
+    r"""(?P<attribute>href|src|srcset)=(?P<quote>["'])(?P<address>.*?)(?P=quote)"""
 )
 _ANCHOR = re.compile(r"""<\w[^<>]*?\s(?:id|name)=["']([^"']*)""")
 
 
 def resolve(site: Path, sources: Path, course: Path) -> None:
-    """Point the links of the book in `site` to its pages, and copy other linked files there from
-    `sources`.
+    """Point the book's links to its pages, and copy other linked files into the site.
 
-    A link to a file that the folder `course` has, but does not publish, becomes plain text. Raises
-    `CourseError`, listing every dead link and everything that a page would load from another host.
+    A link to a file that the course has, but does not publish, becomes plain text.
+
+    Args:
+        site: The folder of the rendered book.
+        sources: The folder of the book's sources.
+        course: The instructor's folder of the course.
+
+    Raises:
+        CourseError: A link is dead, or a page would load something from another host. The message
+            lists all of them.
     """
-    files = [
-        path for path in sorted(site.rglob("*.html")) if not path.is_relative_to(site / "lite")
-    ]
-    pages = {path.relative_to(site).as_posix(): path.read_text("utf-8") for path in files}
-    resolver = _Resolver(
-        site, sources, course, {name: set(_ANCHOR.findall(text)) for name, text in pages.items()}
-    )
-    for name, text in pages.items():
-        (site / name).write_text(_LINK.sub(partial(resolver.rewrite, name), text), "utf-8")
+    pages = {
+        path.relative_to(site).as_posix(): path.read_text("utf-8")
+        for path in sorted(site.rglob("*.html"))
+        if not path.is_relative_to(site / "lite")
+    }
+    anchors = {name: set(_ANCHOR.findall(html)) for name, html in pages.items()}
+    resolver = _Resolver(site, sources, course, anchors)
+    for name, html in pages.items():
+        (site / name).write_text(_LINK.sub(partial(resolver.rewrite, name), html), "utf-8")
     if resolver.problems:
-        raise CourseError(
-            "\n".join(["the book has bad links. Correct them in the source:", *resolver.problems])
-        )
+        heading = "the book has bad links. Correct them in the source:"
+        raise CourseError("\n".join([heading, *resolver.problems]))
+
+
+class _BadLink(ValueError):
+    """The message says what is wrong with a link, as the rest of a sentence about it."""
 
 
 class _Resolver:
+    """Rewrites the links of pages, and collects their problems."""
+
     def __init__(self, site: Path, sources: Path, course: Path, anchors: dict[str, set[str]]):
         self._site = site
         self._sources = sources
         self._course = course
-        self._anchors = anchors
+        self._anchors = anchors  # by page
         self._library = library_files()
-        self.problems: dict[str, None] = {}
+        self.problems: list[str] = []
 
     def rewrite(self, page: str, link: re.Match[str]) -> str:
-        start, tag, attribute, _, address = link.groups()
+        """Return the replacement for the beginning of a tag that holds a link."""
         try:
-            target = self._target(page, unescape(address), loaded=tag != "a")
-        except ValueError as error:
-            self.problems[f"{page.removesuffix('.html')}: {address} {error}"] = None
+            target = self._target(page, unescape(link["address"]), is_embedded=link["tag"] != "a")
+        except ValueError as error:  # `urlsplit` raises it too
+            problem = f"{page.removesuffix('.html')}: {link['address']} {error}"
+            if problem not in self.problems:
+                self.problems.append(problem)
             return link[0]
-        return (
-            f'{start}title="Not on this site"'
-            if target is None
-            else f'{start}{attribute}="{escape(target)}"'
-        )
+        if target is None:
+            return f'{link["start"]}title="Not on this site"'
+        return f'{link["start"]}{link["attribute"]}="{escape(target)}"'
 
-    def _target(self, page: str, address: str, loaded: bool) -> str | None:
-        """The address in the site; None if it is not published.
-
-        Raises ValueError, saying what is wrong.
-        """
+    def _target(self, page: str, address: str, is_embedded: bool) -> str | None:
+        """Return a link's address in the site, or None if its file is not published."""
         url = urlsplit(address)
-        folder = posixpath.dirname(page)
         if url.scheme or url.netloc:
-            if loaded and url.scheme != "data":
-                raise ValueError("would be loaded from another host; copy the file into the course")
+            if is_embedded and url.scheme != "data":
+                raise _BadLink("would be loaded from another host; copy the file into the course")
             return address
         if url.path.startswith("/"):
-            raise ValueError("would break under a path prefix; make it relative")
-        path = posixpath.normpath(posixpath.join(folder, unquote(url.path))) if url.path else page
-        found = self._page(path)
-        if found is None:
-            if self._publish(path):
-                return address
-            if loaded or not self._is_withheld(page, path):
-                raise ValueError("leads to no file" + " that is handed out" * loaded)
-            return None
-        anchor = unquote(url.fragment)
-        anchors = self._anchors[found]
-        # Jupyter keeps capitals
-        if anchor and anchor not in anchors and (anchor := anchor.lower()) not in anchors:
-            raise ValueError("leads to no heading or anchor")
-        return url._replace(
-            path=url.path and quote(posixpath.relpath(found, folder or ".")), fragment=anchor
-        ).geturl()
+            raise _BadLink("would break under a path prefix; make it relative")
 
-    def _page(self, path: str) -> str | None:
-        names = (
-            re.sub(r"\.(md|ipynb)$", ".html", one)
-            for one in (path, SYLLABUS if path == START else path)
-        )
-        return next((name for name in names if name in self._anchors), None)
+        folder = posixpath.dirname(page)
+        path = posixpath.normpath(posixpath.join(folder, unquote(url.path))) if url.path else page
+        if target_page := self._page_of(path):
+            anchor = self._anchor(target_page, unquote(url.fragment))
+            relative_path = quote(posixpath.relpath(target_page, folder or ".")) if url.path else ""
+            return url._replace(path=relative_path, fragment=anchor).geturl()
+
+        if self._publish(path):
+            return address
+        if is_embedded:
+            raise _BadLink("leads to no file that is handed out")
+        if not self._is_withheld(page, path):
+            raise _BadLink("leads to no file")
+        return None
+
+    def _page_of(self, path: str) -> str | None:
+        """Return the page that shows a file of the course, if the book has one."""
+        sources = [path]
+        if path == START:
+            sources.append(SYLLABUS)  # it takes the place of the start notebook
+        for source in sources:
+            page = re.sub(r"\.(md|ipynb)$", ".html", source)
+            if page in self._anchors:
+                return page
+        return None
+
+    def _anchor(self, page: str, anchor: str) -> str:
+        """Return an anchor as the page spells it. Jupyter keeps capitals, and Sphinx does not."""
+        if not anchor or anchor in self._anchors[page]:
+            return anchor
+        if anchor.lower() in self._anchors[page]:
+            return anchor.lower()
+        raise _BadLink("leads to no heading or anchor")
 
     def _publish(self, path: str) -> bool:
-        """Whether the site has this file.
-
-        One that is handed out, or belongs to the library, is added to it.
-        """
+        """Copy a file of the handout or the library into the site. Return whether it is there."""
         if ".." in PurePosixPath(path).parts:
             return False
         source = self._library.get(path, self._sources / path)
-        if not (self._site / path).exists() and source.is_file():
-            (self._site / path).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(source, self._site / path)
-        return (self._site / path).is_file()
+        copy = self._site / path
+        if not copy.exists() and source.is_file():
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(source, copy)
+        return copy.is_file()
 
     def _is_withheld(self, page: str, path: str) -> bool:
-        """Whether a file exists outside the site. labkit's guides link into its repository, which a
-        wheel lacks.
-        """
+        """Whether a linked file exists, although the site does not publish it."""
         stock = stock_folder()
-        if (stock / page).with_suffix(".md").is_file() and not path.startswith("docs/"):
-            return (stock / path).exists() or not (stock / "pyproject.toml").exists()
+        is_labkit_guide = (stock / page).with_suffix(".md").is_file()
+        if is_labkit_guide and not path.startswith("docs/"):
+            # The guides link into labkit's repository. A wheel lacks it, so they cannot be checked.
+            is_clone = (stock / "pyproject.toml").exists()
+            return (stock / path).exists() or not is_clone
         return (self._course / path).exists()

@@ -17,13 +17,13 @@ from labkit.course.handout import MANIFEST
 from labkit.site import pyodide, tools
 from labkit.site.pages import Figures
 
-# Downloaded, not installed: an ordinary JupyterLab in the same environment would try to load it,
-# and report errors.
+# The kernel is downloaded and not installed. An ordinary JupyterLab in the same environment would
+# try to load it, and report errors.
 KERNEL = ("jupyterlite-pyodide-kernel", "0.8.8")
 WIDGETS = ("anywidget", "@jupyter-widgets/jupyterlab-manager")
 STARTUP = f"/lib/python{pyodide.PYTHON}/site-packages/labkit/site/browser/startup.py"
 SETTINGS = {
-    "exposeAppInBrowser": True,  # to workbench.js
+    "exposeAppInBrowser": True,  # workbench.js needs it
     "litePluginSettings": {
         "@jupyterlite/pyodide-kernel-extension:kernel": {
             "pyodideUrl": "./pyodide/pyodide.mjs",
@@ -42,19 +42,39 @@ WORKBENCH = (
 def build(
     handout: Course, figures: Mapping[Path, Figures], target: Path, work: Path, cache: Path
 ) -> None:
-    """Build JupyterLite in `target`.
+    """Build JupyterLite.
 
-    The handout's folder is changed, and Pyodide is moved from `work / "pyodide"`.
+    Args:
+        handout: The students' copy of the course. Its folder is changed.
+        figures: The figures in the book, by notebook.
+        target: The folder to build in.
+        work: A temporary folder. Pyodide is moved to `target` from its subfolder "pyodide".
+        cache: The folder for downloads.
 
-    figures: the figures in the book, by notebook. Raises `CourseError` if a download or the build
-    fails.
+    Raises:
+        CourseError: A download or the build fails.
     """
     (handout.root / MANIFEST).unlink()
     for file, by_cell in figures.items():
         _note_figures(file, by_cell)
+
     project = work / "lite"
     project.mkdir()
     extensions = [_kernel_extension(cache, work / "kernel"), *map(_installed_extension, WIDGETS)]
+    _write_configuration(project, handout, extensions, target)
+    command = [sys.executable, "-m", "jupyterlite_core", "build"]
+    tools.run("build JupyterLite", command, folder=project)
+
+    shutil.move(work / "pyodide", target / "pyodide")
+    shutil.copytree(Path(__file__).with_name("workbench"), target / "workbench")
+    page = target / "lab" / "index.html"
+    page.write_text(page.read_text("utf-8").replace("</head>", WORKBENCH), "utf-8")
+
+
+def _write_configuration(
+    project: Path, handout: Course, extensions: list[Path], target: Path
+) -> None:
+    """Write JupyterLite's two configuration files: one for the build, and one for the page."""
     options = {
         "apps": ["lab"],
         "contents": [str(handout.root)],
@@ -64,26 +84,18 @@ def build(
         "no_sourcemaps": True,
         "ignore_contents": [r"\.pyc$"],
     }
-    configuration = {"LiteBuildConfig": options, "ContentsManager": {"allow_hidden": True}}
-    (project / "jupyter_lite_config.json").write_text(json.dumps(configuration), "utf-8")
-    settings = {
+    for_build = {"LiteBuildConfig": options, "ContentsManager": {"allow_hidden": True}}
+    (project / "jupyter_lite_config.json").write_text(json.dumps(for_build), "utf-8")
+
+    for_page = {
         "jupyter-lite-schema-version": 0,
         "jupyter-config-data": SETTINGS | {"appName": handout.title},
     }
-    (project / "jupyter-lite.json").write_text(json.dumps(settings), "utf-8")
-    tools.run(
-        "build JupyterLite", sys.executable, "-m", "jupyterlite_core", "build", folder=project
-    )
-    shutil.move(work / "pyodide", target / "pyodide")
-    shutil.copytree(Path(__file__).with_name("workbench"), target / "workbench")
-    page = target / "lab" / "index.html"
-    page.write_text(page.read_text("utf-8").replace("</head>", WORKBENCH), "utf-8")
+    (project / "jupyter-lite.json").write_text(json.dumps(for_page), "utf-8")
 
 
 def _note_figures(file: Path, figures: Figures) -> None:
-    """Put the addresses of a cell's figures in its metadata, which JupyterLab sends to the kernel
-    with its code.
-    """
+    """Put the addresses of each cell's figures in its metadata, which the kernel receives."""
     notebook = nbformat.read(file, as_version=4)
     for cell in notebook.cells:
         if cell.id in figures:

@@ -11,41 +11,49 @@ import json
 import posixpath
 import re
 from collections.abc import Iterator
-from html import escape, unescape
+from html import unescape
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
 from labkit.catalog import Lab, Unit
 from labkit.course import sealed, system_model
-from labkit.site.execution import COLOUR
+from labkit.display import markup
+from labkit.site.execution import ANSI_COLOUR
 from labkit.view.fallback import NOTICE
 
 MEDIA = "_media"  # the site's folder for replays, their player, and figures
-IMAGES = {"image/svg+xml": "svg", "image/png": "png"}
-_REPLAY = re.compile(r'<iframe sandbox="allow-scripts"([^>]*) srcdoc="([^"]*)"')
-_PLAYER = re.compile(r'<script type="text/plain" id="labkit-player">[^<]*</script>')
-_FIGURE = re.compile(r'<img class="figure" alt="" src="data:(image/[\w+]+);base64,([^"]*)">')
+IMAGE_SUFFIXES = {"image/svg+xml": "svg", "image/png": "png"}
 
-# by the id of a cell: the addresses of its figures, relative to the site
+_REPLAY = re.compile(
+    r'<iframe sandbox="allow-scripts"(?P<attributes>[^>]*) srcdoc="(?P<page>[^"]*)"'
+)
+_PLAYER = re.compile(r'<script type="text/plain" id="labkit-player">[^<]*</script>')
+_FIGURE = re.compile(
+    r'<img class="figure" alt="" src="data:(?P<type>image/[\w+]+);base64,(?P<data>[^"]*)">'
+)
+
+# The addresses of each cell's figures, relative to the site, by the cell's id.
 Figures = dict[str, list[str]]
 
 
 def workbench_url(path: str) -> str:
-    """The address, relative to the site, at which JupyterLite opens this file of the handout."""
+    """Return the address, relative to the site, at which JupyterLite opens a handout's file."""
     return f"lite/lab/index.html?path={quote(path)}"
 
 
-def _raw(html: str) -> str:
-    """HTML as a block of a page.
+def _raw_block(html: str) -> str:
+    """Return HTML as a block of a page.
 
     It is not searchable, because an excerpt in the results could reveal an answer.
     """
-    return _fenced("{raw} html\n:class: no-search\n", html)
+    return _fenced_block("{raw} html\n:class: no-search\n", html)
 
 
-def _fenced(info: str, text: str) -> str:
-    fence = "`" * max(3, 1 + max(map(len, re.findall("`+", text)), default=0))
+def _fenced_block(info: str, text: str) -> str:
+    """Return a block of Markdown whose fence is longer than any run of backticks in it."""
+    longest_run = max(map(len, re.findall("`+", text)), default=0)
+    fence = "`" * max(3, longest_run + 1)
     return f"{fence}{info}\n{text}\n{fence}"
 
 
@@ -55,15 +63,15 @@ def write_replay(media: Path, page: str, name: str = "") -> str:
     Returns the file's name.
     """
 
-    def shared(found: re.Match[str]) -> str:
-        # it puts back what it replaces, for the loader that follows
-        player = f"player-{_digest(found[0])}.js"
-        script = f'document.currentScript.insertAdjacentHTML("afterend", {json.dumps(found[0])});'
+    def extract_player(element: re.Match[str]) -> str:
+        # The shared script puts the element back, where the page's loader expects it.
+        player = f"player-{_digest(element[0])}.js"
+        script = f'document.currentScript.insertAdjacentHTML("afterend", {json.dumps(element[0])});'
         (media / player).write_text(script, "utf-8")
         return f'<script src="{player}"></script>'
 
     name = name or f"replay-{_digest(page)}.html"
-    (media / name).write_text(_PLAYER.sub(shared, page), "utf-8")
+    (media / name).write_text(_PLAYER.sub(extract_player, page), "utf-8")
     return name
 
 
@@ -72,73 +80,92 @@ def _digest(text: str) -> str:
 
 
 class Page:
-    """The page of a unit or a lab.
+    """The page of a unit or a lab. Creating it writes its replays and figures to `media`.
 
-    `markdown` is its text, and `figures` lists the figures written to `media`.
+    Attributes:
+        entry: The unit or lab.
+        path: The path of its notebook in the course.
+        title: Its first heading.
+        markdown: The text of the page.
+        figures: The figures that were written.
     """
 
     def __init__(self, entry: Unit | Lab, notebook: Any, media: Path):
         self.entry = entry
-        self._media = media
         self.path = entry.notebook.relative_to(entry.root).as_posix()
         self.figures: Figures = {}
+        self._media = media
         self._root = posixpath.relpath(".", posixpath.dirname(self.path))
         self._workbench = f"{self._root}/{workbench_url(self.path)}"
-        blocks = "\n\n".join(block for cell in notebook.cells for block in self._blocks(cell))
-        heading = re.match(r"\s*# +(.+)\n?", blocks)
-        self.title = heading[1].strip() if heading else entry.name
-        what = "the outputs of one run" if isinstance(entry, Unit) else "the lab's text"
-        banner = (
-            f'<p class="workbench"><a class="button" href="{self._workbench}">Open in your browser</a> '
-            f"<span>This page shows {what}. Open the notebook to run its cells and write code.</span></p>"
-        )
-        self.markdown = (
-            f"# {self.title}\n\n{_raw(banner)}\n\n{blocks[heading.end() if heading else 0 :]}\n"
-        )
+
+        body = "\n\n".join(block for cell in notebook.cells for block in self._blocks(cell))
+        self.title = entry.name
+        if heading := re.match(r"\s*# +(.+)\n?", body):
+            self.title = heading[1].strip()
+            body = body[heading.end() :]
+        self.markdown = f"# {self.title}\n\n{self._banner()}\n\n{body}\n"
+
+    def _banner(self) -> str:
+        contents = "the outputs of one run" if isinstance(self.entry, Unit) else "the lab's text"
+        button = f'<a class="button" href="{self._workbench}">Open in your browser</a>'
+        note = f"This page shows {contents}. Open the notebook to run its cells and write code."
+        return _raw_block(f'<p class="workbench">{button} <span>{note}</span></p>')
 
     def _blocks(self, cell: Any) -> Iterator[str]:
         if cell.cell_type == "markdown":
             yield _with_attachments(cell)
         if cell.cell_type != "code" or not cell.source.strip():
             return
-        # its output has the hints and the solution
-        if re.search(r"^step\(", cell.source, re.MULTILINE):
-            yield _raw(
-                f'<p class="task"><a href="{self._workbench}">Solve this task in your browser</a></p>'
-            )
+        if _calls("step", cell):
+            # The output of a task holds its hints and its solution, so the page only links to it.
+            link = f'<a href="{self._workbench}">Solve this task in your browser</a>'
+            yield _raw_block(f'<p class="task">{link}</p>')
             return
+
         if not cell.metadata.get("jupyter", {}).get("source_hidden"):
-            yield _fenced("ipython3", cell.source)
-        if len(cell.outputs) == 1 and (
-            text := cell.outputs[0].get("data", {}).get("text/markdown")
-        ):
-            yield text  # as part of the page, its code is highlighted
-            return
-        html = "".join(map(_html, cell.outputs))
-        if isinstance(self.entry, Lab) and re.search(r"^system_model\(", cell.source, re.MULTILINE):
-            html = system_model(self.entry.name).html
-        if html:
-            html = _FIGURE.sub(
-                lambda found: self._figure(cell.id, found), _REPLAY.sub(self._replay, html)
-            )
-            yield _raw(
-                f'<div class="cell-output" id="cell-{cell.id}">{html.replace(NOTICE, "")}</div>'
-            )
+            yield _fenced_block("ipython3", cell.source)
+        if output := self._output_block(cell):
+            yield output
 
-    def _replay(self, found: re.Match[str]) -> str:
-        # Not sandboxed: a browser does not share its cache with sandboxed frames, so each would
-        # load the player.
-        return f'<iframe{found[1]} src="{self._root}/{MEDIA}/{write_replay(self._media, unescape(found[2]))}"'
+    def _output_block(self, cell: Any) -> str:
+        if len(cell.outputs) == 1:
+            markdown = cell.outputs[0].get("data", {}).get("text/markdown")
+            if markdown:
+                return str(markdown)  # as part of the page, its code is highlighted
 
-    def _figure(self, cell: str, found: re.Match[str]) -> str:
-        figures = self.figures.setdefault(cell, [])
-        name = f"{self.entry.notebook.stem}-{cell}-{len(figures) + 1}.{IMAGES[found[1]]}"
-        (self._media / name).write_bytes(base64.b64decode(found[2]))
+        if isinstance(self.entry, Lab) and _calls("system_model", cell):
+            html = str(system_model(self.entry.name).html)  # labs are not executed
+        else:
+            html = "".join(map(_output_html, cell.outputs))
+        if not html:
+            return ""
+        html = _REPLAY.sub(self._extract_replay, html)
+        html = _FIGURE.sub(lambda image: self._extract_figure(cell.id, image), html)
+        html = html.replace(NOTICE, "")
+        return _raw_block(f'<div class="cell-output" id="cell-{cell.id}">{html}</div>')
+
+    def _extract_replay(self, frame: re.Match[str]) -> str:
+        # The new frame is not sandboxed. A browser does not share its cache with sandboxed frames,
+        # so each would download the player again.
+        name = write_replay(self._media, unescape(frame["page"]))
+        return f'<iframe{frame["attributes"]} src="{self._root}/{MEDIA}/{name}"'
+
+    def _extract_figure(self, cell_id: str, image: re.Match[str]) -> str:
+        figures = self.figures.setdefault(cell_id, [])
+        suffix = IMAGE_SUFFIXES[image["type"]]
+        name = f"{self.entry.notebook.stem}-{cell_id}-{len(figures) + 1}.{suffix}"
+        (self._media / name).write_bytes(base64.b64decode(image["data"]))
         figures.append(f"{MEDIA}/{name}")
-        return f'<img class="figure" alt="A figure that this cell draws" src="{self._root}/{figures[-1]}">'
+        address = f"{self._root}/{MEDIA}/{name}"
+        return f'<img class="figure" alt="A figure that this cell draws" src="{address}">'
+
+
+def _calls(function: str, cell: Any) -> bool:
+    return re.search(rf"^{function}\(", cell.source, re.MULTILINE) is not None
 
 
 def _with_attachments(cell: Any) -> str:
+    """Return the text of a Markdown cell, with its attached images inlined."""
     text: str = cell.source
     for name, bundle in cell.get("attachments", {}).items():
         for kind, data in bundle.items():
@@ -146,24 +173,30 @@ def _with_attachments(cell: Any) -> str:
     return text
 
 
-def _html(output: Any) -> str:
+def _output_html(output: Any) -> str:
+    """Return one output of a cell as HTML, or "" if it has nothing to show without a kernel."""
     data = output.get("data", {})
     if "text/html" in data:
-        # it has a preview
-        return "" if '"labkit-replay" data-live=' in data["text/html"] else str(data["text/html"])
-    for kind in IMAGES:
+        # A live view's placeholder is dropped, because the view itself was saved as a recording.
+        is_placeholder = '"labkit-replay" data-live=' in data["text/html"]
+        return "" if is_placeholder else str(data["text/html"])
+
+    for kind in IMAGE_SUFFIXES:
         if kind in data:
-            content = (
-                base64.b64encode(data[kind].encode()).decode() if "svg" in kind else data[kind]
-            )
+            content = data[kind]
+            if kind == "image/svg+xml":  # a notebook holds it as text, and the others as base64
+                content = base64.b64encode(content.encode()).decode()
             return f'<img class="figure" alt="" src="data:{kind};base64,{content}">'
-    if text := data.get("text/markdown") or data.get("text/latex"):
-        return sealed.rendered(text)
+
+    if markdown := data.get("text/markdown") or data.get("text/latex"):
+        return sealed.rendered(markdown)
     if any("widget-view" in kind for kind in data):
         return ""
-    text = (
-        f"{output.ename}: {output.evalue}"
-        if "ename" in output
-        else output.get("text") or data.get("text/plain", "")
-    )
-    return f"<pre>{escape(COLOUR.sub('', text))}</pre>" if text.strip() else ""
+
+    if "ename" in output:
+        text = f"{output.ename}: {output.evalue}"
+    else:
+        text = output.get("text") or data.get("text/plain", "")
+    if not text.strip():
+        return ""
+    return str(markup("<pre>{{ text }}</pre>", text=ANSI_COLOUR.sub("", text)))

@@ -1,4 +1,4 @@
-"""Assembles Pyodide, which is Python for browsers, with exactly the packages that a course needs."""
+"""Assembles Pyodide, which is Python for browsers, with just the packages that a course needs."""
 
 from __future__ import annotations
 
@@ -19,36 +19,40 @@ from labkit.catalog import CourseError
 from labkit.catalog.stock import library_files
 from labkit.site import tools
 
-# what `lite.KERNEL` was released for
-VERSION = "314.0.8"
+VERSION = "314.0.8"  # the version for which `lite.KERNEL` was released
 PYTHON = "3.14"
 LOCK = "pyodide-lock.json"
 RUNTIME = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip")
-# From PyPI, in the versions that Pyodide's lock file names, and with their dependencies there.
+# These come from PyPI, with the versions and the dependencies that Pyodide's lock file names.
 LOCKED = ("ipython", "micropip", "cloudpickle", "typing-extensions")
-# From PyPI, without dependencies. A widget's Python must match the extension that is installed
-# here, hence None.
+# These come from PyPI without their dependencies. None stands for the version installed here,
+# because a widget's Python must match its JupyterLab extension, which is copied from here.
 PINNED = {
     "anywidget": None,
     "ipywidgets": None,
     "comm": "0.2.3",
+    "jinja2": "3.1.6",
     "psygnal": "0.17.0",
     "mistune": "3.4.0",
     "msgspec": "0.23.0",
     "networkx": "3.6.1",
 }
-NOT_IN_BROWSER = ("cli", "grade", "maelstrom")  # packages of labkit
+NOT_IN_BROWSER = ("cli", "grade", "maelstrom")  # the packages of labkit that a browser cannot use
 
 Packages = dict[str, dict[str, Any]]  # the entries of a lock file, by name
 
 
 def assemble(target: Path, cache: Path, distribution: Path | None = None) -> None:
-    """Write the runtime, the wheels and a lock file that lists only those wheels to the new folder
-    `target`.
+    """Write Pyodide's runtime, the wheels, and a lock file that lists only those wheels.
 
-    distribution: the folder of Pyodide's full distribution; without it, the runtime comes from npm,
-    and there is no matplotlib. Raises `CourseError` if a download fails, or the distribution is
-    incomplete or has another version.
+    Args:
+        target: A new folder to write to.
+        cache: The folder for downloads.
+        distribution: The folder of Pyodide's full distribution. Without it, the runtime comes from
+            npm, and there is no matplotlib.
+
+    Raises:
+        CourseError: A download fails, or the distribution is incomplete or has another version.
     """
     source = distribution or _from_npm(cache)
     lock = json.loads(_file(source, LOCK).read_bytes())
@@ -56,56 +60,74 @@ def assemble(target: Path, cache: Path, distribution: Path | None = None) -> Non
         raise CourseError(
             f"{source} has Python {lock['info']['python']}, not {PYTHON}. Use Pyodide {VERSION}."
         )
-    known: Packages = {canonicalize_name(name): entry for name, entry in lock["packages"].items()}
+    locked: Packages = {canonicalize_name(name): entry for name, entry in lock["packages"].items()}
+
     target.mkdir()
     for name in RUNTIME:
         shutil.copy(_file(source, name), target)
-    platform = (
-        "--platform",
-        f"pyemscripten_{lock['info']['abi_version']}_wasm32",
-        "--python-version",
-        PYTHON,
-    )
-    versions = {name: known[name]["version"] for name in _with_dependencies(LOCKED, known)}
-    versions |= {
-        name: version or importlib.metadata.version(name) for name, version in PINNED.items()
-    }
-    packages: Packages = {}
-    for name, version in versions.items():
-        file = tools.wheel(cache, name, version, *platform)
-        with zipfile.ZipFile(file) as archive:
-            files = {
-                path: archive.read(path) for path in archive.namelist() if "/tests/" not in path
-            }
-        packages[name] = _add_wheel(target / file.name, files)
-    # The kernel insists on installing jedi, which costs 1.7 MB and seconds. IPython completes names
-    # without it.
+
+    packages = _from_pypi(target, cache, locked, lock["info"]["abi_version"])
+    packages["markupsafe"] = _new_wheel(target, "markupsafe", "0", _pure_markupsafe())
+    # The kernel insists on installing jedi, which costs 1.7 MB and several seconds. It gets an
+    # empty package, since IPython can complete names without it.
     packages["jedi"] = _new_wheel(target, "jedi", "0", {})
     packages["labkit"] = _new_wheel(target, "labkit", "0", _library()) | {"depends": list(packages)}
-    for name in _with_dependencies(["matplotlib"], known) if distribution else ():
-        if name not in packages:
-            shutil.copy(_file(source, known[name]["file_name"]), target)
-            packages[name] = known[name]
+
+    # labkit does not depend on matplotlib here, so it is loaded only when a cell draws.
+    if distribution:
+        for name in _with_dependencies(["matplotlib"], locked):
+            if name not in packages:
+                shutil.copy(_file(source, locked[name]["file_name"]), target)
+                packages[name] = locked[name]
     (target / LOCK).write_text(json.dumps(lock | {"packages": packages}), "utf-8")
 
 
+def _from_pypi(target: Path, cache: Path, locked: Packages, abi_version: str) -> Packages:
+    """Write the wheels of `LOCKED` and `PINNED` to `target`, without their tests."""
+    versions = {name: locked[name]["version"] for name in _with_dependencies(LOCKED, locked)}
+    for name, version in PINNED.items():
+        versions[name] = version or importlib.metadata.version(name)
+
+    platform = [f"--platform=pyemscripten_{abi_version}_wasm32", f"--python-version={PYTHON}"]
+    packages: Packages = {}
+    for name, version in versions.items():
+        wheel = tools.wheel(cache, name, version, *platform)
+        with zipfile.ZipFile(wheel) as archive:
+            paths = [path for path in archive.namelist() if "/tests/" not in path]
+            files = {path: archive.read(path) for path in paths}
+        packages[name] = _add_wheel(target / wheel.name, files)
+    return packages
+
+
+def _pure_markupsafe() -> dict[str, bytes]:
+    """Return the files of the installed MarkupSafe, which Jinja needs, without its C extension.
+
+    PyPI has no wheel of it for browsers, and it falls back to pure Python by itself.
+    """
+    installed = importlib.metadata.files("markupsafe") or []
+    needed = [file for file in installed if file.suffix == ".py" or "LICENSE" in file.name]
+    return {f"markupsafe/{file.name}": file.read_binary() for file in needed}
+
+
 def _from_npm(cache: Path) -> Path:
+    """Return the folder of Pyodide's runtime, which npm downloads unless it is in the cache."""
     folder = cache / f"pyodide-{VERSION}"
-    if not folder.is_dir():
-        if not (npm := shutil.which("npm")):
-            raise CourseError(
-                "Pyodide is downloaded with npm, which is not installed. Install Node.js, or "
-                f"unpack the full distribution of Pyodide {VERSION} and name its folder with "
-                "--pyodide."
-            )
-        cache.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=cache) as draft:
-            tools.run(
-                "download Pyodide with npm", npm, "pack", f"pyodide@{VERSION}", folder=Path(draft)
-            )
-            with tarfile.open(Path(draft, f"pyodide-{VERSION}.tgz")) as archive:
-                archive.extractall(draft, filter="data")
-            Path(draft, "package").rename(folder)
+    if folder.is_dir():
+        return folder
+    npm = shutil.which("npm")
+    if not npm:
+        raise CourseError(
+            "Pyodide is downloaded with npm, which is not installed. Install Node.js, or "
+            f"unpack the full distribution of Pyodide {VERSION} and name its folder with "
+            "--pyodide."
+        )
+    cache.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=cache) as draft:
+        command = [npm, "pack", f"pyodide@{VERSION}"]
+        tools.run("download Pyodide with npm", command, folder=Path(draft))
+        with tarfile.open(Path(draft, f"pyodide-{VERSION}.tgz")) as archive:
+            archive.extractall(draft, filter="data")
+        Path(draft, "package").rename(folder)
     return folder
 
 
@@ -117,34 +139,36 @@ def _file(distribution: Path, name: str) -> Path:
     return distribution / name
 
 
-def _with_dependencies(names: Iterable[str], known: Packages) -> list[str]:
-    found = list(names)
-    for name in found:  # which grows
-        found += [
-            needed
-            for needed in map(canonicalize_name, known[name]["depends"])
-            if needed not in found
-        ]
-    return found
+def _with_dependencies(names: Iterable[str], locked: Packages) -> list[str]:
+    """Return some packages and everything that they depend on, breadth first."""
+    needed = list(names)
+    for name in needed:  # the loop also visits the names that it appends
+        for dependency in map(canonicalize_name, locked[name]["depends"]):
+            if dependency not in needed:
+                needed.append(dependency)
+    return needed
 
 
 def _library() -> dict[str, bytes]:
-    files = library_files().items()
+    """Return the files of labkit that a browser needs, by path."""
     return {
-        name: path.read_bytes() for name, path in files if name.split("/")[1] not in NOT_IN_BROWSER
+        name: path.read_bytes()
+        for name, path in library_files().items()
+        if name.split("/")[1] not in NOT_IN_BROWSER
     }
 
 
 def _new_wheel(folder: Path, name: str, version: str, files: Mapping[str, bytes]) -> dict[str, Any]:
+    """Write a pure-Python wheel of some files, and return its entry in the lock file."""
     metadata = {
         "METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n",
         "WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
         "RECORD": "",
     }
-    described = {
-        f"{name}-{version}.dist-info/{file}": text.encode() for file, text in metadata.items()
-    }
-    return _add_wheel(folder / f"{name}-{version}-py3-none-any.whl", {**files, **described})
+    contents = dict(files)
+    for file, text in metadata.items():
+        contents[f"{name}-{version}.dist-info/{file}"] = text.encode()
+    return _add_wheel(folder / f"{name}-{version}-py3-none-any.whl", contents)
 
 
 def _add_wheel(file: Path, files: Mapping[str, bytes]) -> dict[str, Any]:

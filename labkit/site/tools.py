@@ -5,49 +5,39 @@ from __future__ import annotations
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from labkit.catalog import CourseError
 
+ERROR_LINES = 40  # the end of a failed command's output is shown, because the cause is there
 
-def run(purpose: str, *command: str | Path, folder: Path) -> None:
+
+def run(purpose: str, command: Sequence[str], *, folder: Path) -> None:
     """Run a command in `folder`.
 
-    Raises `CourseError`, with its `purpose` and the end of its output, if it fails.
+    Raises:
+        CourseError: The command failed. The message has its `purpose` and the end of its output.
     """
-    done = subprocess.run(
+    result = subprocess.run(
         command, cwd=folder, capture_output=True, encoding="utf-8", errors="replace", check=False
     )
-    if done.returncode:
-        output = (done.stderr.strip() or done.stdout).replace(f"{folder}/", "").splitlines()[-40:]
-        raise CourseError(
-            "\n".join([f"could not {purpose}. Correct the following, and build again:", *output])
-        )
+    if result.returncode:
+        output = (result.stderr.strip() or result.stdout).replace(f"{folder}/", "")
+        heading = f"could not {purpose}. Correct the following, and build again:"
+        raise CourseError("\n".join([heading, *output.splitlines()[-ERROR_LINES:]]))
 
 
 def wheel(cache: Path, name: str, version: str, *options: str) -> Path:
-    """The wheel of a package, which pip downloads with these options unless it is in the cache."""
+    """Return the wheel of a package. Unless it is in the cache, pip downloads it with `options`."""
     folder = cache / "wheels" / f"{name}-{version}"
     if not any(folder.glob("*.whl")):
         folder.mkdir(parents=True, exist_ok=True)
-        # an interrupted download must not stay in the cache
+        pip = [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps"]
+        command = [*pip, "--only-binary=:all:", *options, f"{name}=={version}"]
+        # The download goes to a temporary folder, so that an interrupted one is never cached.
         with tempfile.TemporaryDirectory(dir=folder) as draft:
-            pip = (
-                sys.executable,
-                "-m",
-                "pip",
-                "download",
-                "--quiet",
-                "--no-deps",
-                "--only-binary=:all:",
-                *options,
-            )
-            run(
-                f"download {name} {version} with pip",
-                *pip,
-                f"{name}=={version}",
-                folder=Path(draft),
-            )
+            run(f"download {name} {version} with pip", command, folder=Path(draft))
             for file in Path(draft).glob("*.whl"):
                 file.replace(folder / file.name)
     return next(folder.glob("*.whl"))

@@ -192,7 +192,9 @@ def complete_the_unit(lite: Workbench) -> None:
         "size=1).run(1)"
     )
     assert "is there an endless loop?" in lite.run("village", endless)
-    impatient = "import labkit.site.browser.kernel as kernel\nkernel.PATIENCE = 1\nwhile True: pass"
+    impatient = (
+        "import labkit.site.browser.kernel as kernel\nkernel.CELL_TIME_LIMIT = 1\nwhile True: pass"
+    )
     assert "is there an endless loop?" in lite.run("village", impatient)
     lite.page.evaluate(
         "jupyterapp.shell.currentWidget.content.activeCell.model.setMetadata('tags', ['needs-os'])"

@@ -10,7 +10,7 @@ import pytest
 
 from labkit.catalog import CourseError, read_course, use_course
 from labkit.course import handout
-from labkit.site import api, book, execution, links, pyodide, tools
+from labkit.site import book, execution, links, pyodide, tools
 from labkit.site.browser.figures import NOT_DRAWN, MissingMatplotlib
 from tests.harness.courses import labkit, replace_in
 from tests.harness.lab import REPOSITORY
@@ -35,9 +35,13 @@ def resolved(tmp_path: Path, html: str) -> str:
 
 
 def test_links_lead_to_pages_and_public_files_and_never_to_private_ones(tmp_path: Path) -> None:
-    html = '<a href="../docs/terms.md#Some-term"></a><a href="data.csv"></a><a href="../solutions/a.ipynb"></a>'
+    html = (
+        '<a href="../docs/terms.md#Some-term"></a><a href="data.csv"></a>'
+        '<a href="../solutions/a.ipynb"></a>'
+    )
     assert resolved(tmp_path, html) == (
-        '<a href="../docs/terms.html#some-term"></a><a href="data.csv"></a><a title="Not on this site"></a>'
+        '<a href="../docs/terms.html#some-term"></a><a href="data.csv"></a>'
+        '<a title="Not on this site"></a>'
     )
     assert (tmp_path / "site/notebooks/data.csv").is_file() and not (
         tmp_path / "site/solutions"
@@ -68,17 +72,6 @@ def test_the_index_puts_every_guide_into_one_of_four_parts_and_an_unlisted_page_
     assert found["More"] == ["syllabus.md"], "list these in docs/index.md"
 
 
-def test_a_docstring_becomes_a_list_of_parameters_and_keeps_its_example() -> None:
-    text = "Run *it*.\n\na, b_c: `x`s in\n    s. Note: no. Raises KeyError. As in::\n\n    run(1)"
-    assert api.as_rst(text, {"a", "b_c"}).split("\n\n") == [
-        r"Run \*it\*.",
-        r"- **a, b_c**: \ ``x``\ s in s. Note: no.",
-        "Raises KeyError. As in:",
-        "::",
-        "    run(1)",
-    ]
-
-
 def test_without_matplotlib_a_cell_runs_on_and_its_figures_come_from_the_book(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -97,6 +90,14 @@ def test_without_matplotlib_a_cell_runs_on_and_its_figures_come_from_the_book(
     )
     missing.show()
     assert shown == [NOT_DRAWN]
+
+
+def test_without_matplotlib_a_grid_of_axes_unpacks_as_the_real_one_does() -> None:
+    _, grid = MissingMatplotlib("site/").subplots(2, 3)
+    top, bottom = grid
+    left, middle, right = top
+    assert [len(list(axes)) for axes in (bottom, top[1:], grid.flat, grid.ravel())] == [3, 2, 6, 6]
+    assert left.figure is middle.figure is right.figure
 
 
 def test_the_full_distribution_adds_matplotlib_with_its_dependencies_but_not_to_the_first_download(

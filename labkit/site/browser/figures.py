@@ -7,15 +7,15 @@ one that the book has for the cell.
 
 from __future__ import annotations
 
-import dis
-import sys
+import math
 from collections.abc import Callable, Iterator, Sequence
-from html import escape
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
 from IPython.display import display
+
+from labkit.display import markup
 
 FROM_BOOK = (
     "This site has no matplotlib, so this is the book's figure. It does not reflect changes to "
@@ -23,122 +23,160 @@ FROM_BOOK = (
 )
 NOT_DRAWN = "This site has no matplotlib. To see this figure, install labkit on your computer."
 
+# The methods whose results programs usually unpack, as in `low, high = axes.get_xlim()`, and the
+# number of values that they return. The result of any other method is an empty sequence.
+RESULT_LENGTHS = {
+    "plot": 1,
+    "step": 1,
+    "semilogx": 1,
+    "semilogy": 1,
+    "loglog": 1,
+    "get_xlim": 2,
+    "get_ylim": 2,
+    "set_xlim": 2,
+    "set_ylim": 2,
+    "xlim": 2,
+    "ylim": 2,
+    "get_size_inches": 2,
+    "get_legend_handles_labels": 2,
+    "hist": 3,
+}
+
+_FIGURE = """
+    {% if url %}
+        <a href="{{ url }}" target="_blank"><img alt="The figure in the book" src="{{ url }}"></a>
+    {% endif %}
+    <p><small>{{ notice }}</small></p>
+"""
+
 
 class Blank:
-    """Any object of matplotlib.
+    """Any object of matplotlib. Its attributes, elements and results are blanks too.
 
-    `figure` is the figure that it belongs to, and `count` its length as a sequence.
+    Args:
+        figure: The figure that it belongs to.
+        shape: Its shape as an array, which says how many elements iterating over it yields.
     """
 
-    def __init__(self, figure: Figure | None = None, count: int = 0):
+    def __init__(self, figure: Figure | None = None, shape: tuple[int, ...] = ()):
         self.figure = figure
-        self._count = count
+        self._shape = shape
 
     def __getattr__(self, name: str) -> Blank:
         if name.startswith("_"):
             raise AttributeError(name)
-        return Blank(self.figure, self._count)
+        if name in ("flat", "flatten", "ravel"):
+            return Blank(self.figure, (math.prod(self._shape),))
+        if name in RESULT_LENGTHS:
+            return Blank(self.figure, (RESULT_LENGTHS[name],))
+        return Blank(self.figure)
 
     def __call__(self, *arguments: Any, **options: Any) -> Blank:
-        return Blank(self.figure, self._count)
+        return Blank(self.figure, self._shape)
 
-    __getitem__ = __setitem__ = __enter__ = __neg__ = __call__
-    __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = __truediv__ = __rtruediv__ = (
-        __call__
-    )
+    __setitem__ = __enter__ = __neg__ = __call__
+    __add__ = __radd__ = __sub__ = __rsub__ = __call__
+    __mul__ = __rmul__ = __truediv__ = __rtruediv__ = __call__
 
     def __exit__(self, *error: Any) -> None:
         pass
 
+    def __getitem__(self, index: Any) -> Blank:
+        if isinstance(index, slice) and self._shape:
+            length = len(range(self._shape[0])[index])
+            return Blank(self.figure, (length, *self._shape[1:]))
+        return Blank(self.figure, self._shape[1:])
+
     def __iter__(self) -> Iterator[Blank]:
-        # `low, high = axes.get_xlim()` gets as many values as it asks for
-        caller = sys._getframe(1)
-        operation, argument = caller.f_code.co_code[caller.f_lasti : caller.f_lasti + 2]
-        return iter(
-            [self()] * (argument if dis.opname[operation] == "UNPACK_SEQUENCE" else self._count)
-        )
+        length = self._shape[0] if self._shape else 0
+        return (self[index] for index in range(length))
 
     def __repr__(self) -> str:
         return ""
 
 
 class Figure(Blank):
-    """A figure, which is displayed as the picture at `next_url()`, or as a notice if that is empty."""
+    """A figure. It is displayed as the picture at `next_url()`, or as a notice if that is empty."""
 
     def __init__(self, next_url: Callable[[], str]):
         super().__init__(self)
         self._next_url = next_url
         self.closed = False
 
-    def subplots(self, nrows: int = 1, ncols: int = 1, **options: Any) -> Blank:
-        return Blank(self, nrows * ncols)
+    def subplots(
+        self, nrows: int = 1, ncols: int = 1, *, squeeze: bool = True, **options: Any
+    ) -> Blank:
+        """Return a grid of axes, in the shape that matplotlib would give it."""
+        if squeeze and 1 in (nrows, ncols):
+            return Blank(self, (nrows * ncols,))
+        return Blank(self, (nrows, ncols))
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        self.closed, url = True, escape(self._next_url())
-        picture = (
-            f'<a href="{url}" target="_blank"><img alt="The figure in the book" src="{url}"></a>'
-            if url
-            else ""
-        )
+        self.closed = True
+        url = self._next_url()
         notice = FROM_BOOK if url else NOT_DRAWN
-        return {"text/html": f"{picture}<p><small>{notice}</small></p>", "text/plain": notice}
+        return {"text/html": str(markup(_FIGURE, url=url, notice=notice)), "text/plain": notice}
 
 
 class MissingMatplotlib:
-    """An importer that provides matplotlib's modules.
+    """An importer that provides matplotlib's modules, and the state of `pyplot`.
 
     `site` is the address of the site, with a final slash.
     """
 
     def __init__(self, site: str):
         self._site = site
-        self._urls = iter(list[str]())
+        self._urls: Iterator[str] = iter(())
         self._figures: list[Figure] = []
 
     def begin_cell(self, figures: Sequence[str]) -> None:
-        """Note the figures that the book has for the next cell, as addresses relative to the site."""
+        """Note the book's figures for the next cell, as addresses relative to the site."""
         self._urls = (self._site + figure for figure in figures)
 
+    # --- The functions of pyplot that keep track of figures
+
     def figure(self, *arguments: Any, **options: Any) -> Figure:
-        self._figures.append(Figure(lambda: next(self._urls, "")))
-        return self._figures[-1]
+        figure = Figure(lambda: next(self._urls, ""))
+        self._figures.append(figure)
+        return figure
 
     def subplots(self, nrows: int = 1, ncols: int = 1, **options: Any) -> tuple[Figure, Blank]:
         figure = self.figure()
-        return figure, figure.subplots(nrows, ncols)
+        return figure, figure.subplots(nrows, ncols, **options)
 
     def close(self, figure: Any = None) -> None:
-        for one in [figure] if isinstance(figure, Figure) else self._figures[-1:]:
-            one.closed = True
+        if isinstance(figure, Figure):
+            figure.closed = True
+        elif self._figures:
+            self._figures[-1].closed = True
 
     def show(self) -> None:
-        """Display the figures that the cell has not displayed itself, as a notebook does when a
-        cell ends.
-        """
+        """Display the figures that are still open, as a notebook does when a cell ends."""
         while self._figures:
-            if not (figure := self._figures.pop(0)).closed:
+            figure = self._figures.pop(0)
+            if not figure.closed:
                 display(figure)  # type: ignore[no-untyped-call]
 
-    def _attribute(self, module: str, name: str) -> Any:
-        if module == "matplotlib.pyplot" and name in ("figure", "subplots", "close", "show"):
-            return getattr(self, name)
-        if (
-            module == "matplotlib.pyplot"
-            and not name.startswith("_")
-            and name not in ("rcParams", "style")
-        ):
-            # it draws in the current figure
-            return Blank(self._figures[-1] if self._figures else self.figure())
-        if (module, name) == ("matplotlib", "pyplot"):
-            raise AttributeError(name)  # so that it is imported
-        return getattr(Blank(), name)
+    # --- The importer
 
     def find_spec(self, name: str, path: Any = None, target: Any = None) -> ModuleSpec | None:
-        provided = name.partition(".")[0] in ("matplotlib", "matplotlib_inline", "cycler")
-        return ModuleSpec(name, self, is_package=True) if provided else None  # type: ignore[arg-type]
+        if name.partition(".")[0] not in ("matplotlib", "matplotlib_inline", "cycler"):
+            return None
+        return ModuleSpec(name, self, is_package=True)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
         vars(module)["__getattr__"] = lambda name: self._attribute(module.__name__, name)
+
+    def _attribute(self, module: str, name: str) -> Any:
+        if module == "matplotlib" and name == "pyplot":
+            raise AttributeError(name)  # so that `from matplotlib import pyplot` imports it
+        if module != "matplotlib.pyplot" or name.startswith("_") or name in ("rcParams", "style"):
+            return getattr(Blank(), name)
+        if name in ("figure", "subplots", "close", "show"):
+            return getattr(self, name)
+        # Any other function of pyplot draws in the current figure, and creates one if necessary.
+        current_figure = self._figures[-1] if self._figures else self.figure()
+        return getattr(Blank(current_figure), name)

@@ -1,6 +1,4 @@
-"""What a browser lacks, and what the kernel does instead: threads, sockets, processes, and perhaps
-matplotlib.
-"""
+"""Makes up for what a browser lacks: threads, sockets, processes, and perhaps matplotlib."""
 
 from __future__ import annotations
 
@@ -23,7 +21,12 @@ NEEDS_OS = (
     "This cell was skipped: it needs sockets, threads or processes, which a browser does not "
     "have. You can go on with the next cell. To run this one, install labkit on your computer."
 )
-PATIENCE = 20.0  # seconds for which a cell's own code may run without a break
+# A browser cannot interrupt its kernel, so a cell's own code is stopped after this many seconds.
+CELL_TIME_LIMIT = 20.0
+# While Python runs, it ticks five times a second. After this many seconds without a tick it must
+# have been idle, so the cell is not in a busy loop.
+IDLE_GAP = 2.0
+# Code that probably draws a figure, so that matplotlib has to be loaded before it runs.
 DRAWS = re.compile(r"matplotlib|\bfigures\b|labkit\.(labs|units)\.\w+(\.| import )display\b")
 
 
@@ -32,26 +35,23 @@ class Kernel:
 
     def __init__(self, shell: Any):
         self._shell = shell
-        self._since = 0.0
-        self._ticked = 0.0
-        has_matplotlib = hasattr(pyodide_js.lockfile.packages, "matplotlib")
-        self._missing = (
-            None
-            if has_matplotlib
-            else MissingMatplotlib(js.location.href.rpartition("lite/ext")[0])
-        )
-        if self._missing:
-            sys.meta_path.insert(0, self._missing)
+        self._busy_since = 0.0  # since when the cell's own code has run without a break
+        self._last_tick = 0.0
+        self._stand_in: MissingMatplotlib | None = None
+        if not hasattr(pyodide_js.lockfile.packages, "matplotlib"):
+            site, _, _ = js.location.href.rpartition("lite/ext")
+            self._stand_in = MissingMatplotlib(site)
+            sys.meta_path.insert(0, self._stand_in)
 
     async def before_cell(self, lines: list[str]) -> list[str]:
         """Return the code to run for a cell. JupyterLab sends the cell's metadata along with it."""
         metadata = self._shell.kernel.get_parent().get("metadata", {})
         figures = metadata.get("labkit", {}).get("figures", [])
-        self._ticked = 0.0
+        self._last_tick = 0.0
         if "needs-os" in metadata.get("tags", ()):
             return [f"print({NEEDS_OS!r})\n"]
-        if self._missing:
-            self._missing.begin_cell(figures)
+        if self._stand_in:
+            self._stand_in.begin_cell(figures)
             return [line for line in lines if not line.startswith("%matplotlib")]
         if figures or DRAWS.search("".join(lines)):
             await pyodide_js.loadPackage("matplotlib", messageCallback=js.console.log)
@@ -59,8 +59,8 @@ class Kernel:
 
     def after_cell(self, result: Any) -> None:
         """Show the cell's figures, and pass on `set_next_input`, which this kernel ignores."""
-        if self._missing:
-            self._missing.show()
+        if self._stand_in:
+            self._stand_in.show()
         if self._shell.rl_next_input is not None:
             text = self._shell.rl_next_input
             self._shell.rl_next_input = None
@@ -69,27 +69,31 @@ class Kernel:
             )
 
     def tick(self, number: int, frame: FrameType | None) -> None:
-        """Stop an endless loop: in a node, as the watchdog's thread would, or in a cell, which has
-        no interrupt.
+        """Stop an endless loop. This is a signal handler, which `ticks.js` triggers regularly.
+
+        It does the work of the watchdog's thread for nodes, and of the Interrupt button for cells.
         """
         watchdog.poll()
-        while (
-            frame
-            and frame.f_globals.get("__name__", "").partition(".")[0] in sys.stdlib_module_names
-        ):
-            frame = frame.f_back
         now = time.monotonic()
+        was_idle = now - self._last_tick >= IDLE_GAP
+        self._last_tick = now
+
+        while frame and _module_of(frame).partition(".")[0] in sys.stdlib_module_names:
+            frame = frame.f_back  # time in the standard library counts for its caller
+        in_labkit = frame is not None and _module_of(frame).startswith("labkit.")
         in_cell = frame is not None and frame.f_globals is self._shell.user_ns
-        if in_cell and now - self._ticked < 2 and now - self._since > PATIENCE:
-            self._since = now
+
+        if was_idle or in_labkit:  # a search or a check may well take longer than the limit
+            self._busy_since = now
+        elif in_cell and now - self._busy_since > CELL_TIME_LIMIT:
+            self._busy_since = now
             raise KeyboardInterrupt(
-                f"this code has run for {PATIENCE:g} seconds: is there an endless loop?"
+                f"this code has run for {CELL_TIME_LIMIT:g} seconds: is there an endless loop?"
             )
-        if now - self._ticked >= 2 or (
-            frame and frame.f_globals.get("__name__", "").startswith("labkit.")
-        ):
-            self._since = now
-        self._ticked = now
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__", ""))
 
 
 def load_ipython_extension(shell: Any) -> None:

@@ -2,7 +2,6 @@
 
 import inspect
 import re
-from contextlib import suppress
 from html import escape, unescape
 from typing import Any
 
@@ -12,9 +11,12 @@ from docutils.utils.math.latex2mathml import tex2mathml
 from pygments.lexers.special import TextLexer
 from sphinx.addnodes import pending_xref
 
-from labkit.site.api import as_rst
-
-extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.githubpages"]
+extensions = [
+    "myst_parser",
+    "sphinx.ext.autodoc",
+    "sphinx.ext.githubpages",
+    "sphinx.ext.napoleon",
+]
 exclude_patterns = ["_extra"]
 suppress_warnings = ["myst.header"]  # a notebook may skip a level of headings
 highlight_language = "none"
@@ -23,6 +25,10 @@ myst_dmath_double_inline = True
 myst_dmath_allow_space = False
 myst_heading_anchors = 6
 myst_all_links_external = True  # labkit.site.links resolves and checks them
+default_role = "literal"  # in docstrings, single backticks mark code
+napoleon_numpy_docstring = False
+napoleon_use_ivar = True  # or an attribute would be indexed twice, by napoleon and by autodoc
+napoleon_use_rtype = False  # the signature has the type
 autodoc_member_order = "bysource"
 autodoc_preserve_defaults = True
 add_module_names = False
@@ -36,12 +42,15 @@ html_favicon = "static/icon.svg"
 html_copy_source = html_show_copyright = False
 html_math_renderer = "mathml"
 
-_MATH = re.compile(r'<(span|div) class="math">(?:\\\(|\$\$)(.*?)(?:\\\)|\$\$)</\1>', re.DOTALL)
-_DOLLARS = re.compile(r"\$(?! )([^$<\n]+)(?<! )\$")
+# A formula as mistune renders it in a cell's output, and one that is still between dollar signs.
+_RENDERED_MATH = re.compile(
+    r'<(?P<tag>span|div) class="math">(?:\\\(|\$\$)(?P<tex>.*?)(?:\\\)|\$\$)</(?P=tag)>', re.DOTALL
+)
+_DOLLAR_MATH = re.compile(r"\$(?! )(?P<tex>[^$<\n]+)(?<! )\$")
 
 
-def _mathml(tex: str, block: bool) -> str:
-    """A formula as MathML, which needs no script. One that docutils cannot convert stays TeX."""
+def _mathml(tex: str, *, block: bool) -> str:
+    """Convert a formula to MathML, which needs no script. If docutils cannot, it stays TeX."""
     try:
         return str(tex2mathml(re.sub(r"\\dots\b", r"\\ldots", tex), as_block=block))
     except MathError:
@@ -49,40 +58,50 @@ def _mathml(tex: str, block: bool) -> str:
 
 
 def _visit_math(translator: Any, node: nodes.Element) -> None:
-    translator.body.append(_mathml(node.astext(), isinstance(node, nodes.math_block)))
+    translator.body.append(_mathml(node.astext(), block=isinstance(node, nodes.math_block)))
     raise nodes.SkipNode
 
 
-def _adapt(app: Any, document: nodes.document) -> None:
-    """Give headings the anchors that they have on GitHub, and typeset the formulas in outputs."""
+def _add_github_anchors(app: Any, document: nodes.document) -> None:
+    """Give headings the anchors that they have on GitHub, so that links work in both places."""
     for section in document.findall(nodes.section):
         if section.get("slug") and section["slug"] not in section["ids"]:
             section["ids"].append(section["slug"])
+
+
+def _link_exact_names_only(app: Any, document: nodes.document) -> None:
+    """Stop Sphinx from linking a type to any class of the same name in another module."""
     for reference in document.findall(pending_xref):
-        # or a type would link to any class of the same name
         reference.attributes.pop("refspecific", None)
-    for output in document.findall(nodes.raw):
-        html = _MATH.sub(
-            lambda found: _mathml(unescape(found[2]), found[1] == "div"), output.astext()
-        )
-        # HTML in a Markdown cell, which Jupyter typesets too
-        if "no-search" not in output["classes"]:
-            html = _DOLLARS.sub(lambda found: _mathml(unescape(found[1]), False), html)
-        output[:] = [nodes.Text(html)]
 
 
-def _docstring(app: Any, kind: str, name: str, value: Any, options: Any, lines: list[str]) -> None:
-    parameters = set(getattr(value, "__annotations__", ())) if kind == "class" else set()
-    with suppress(TypeError, ValueError):
-        parameters |= set(inspect.signature(value).parameters)
+def _typeset_raw_html(app: Any, document: nodes.document) -> None:
+    """Typeset the formulas in the outputs of cells, and in the HTML of Markdown cells."""
+
+    def typeset(formula: re.Match[str]) -> str:
+        is_block = formula.groupdict().get("tag") == "div"
+        return _mathml(unescape(formula["tex"]), block=is_block)
+
+    for raw in document.findall(nodes.raw):
+        html = _RENDERED_MATH.sub(typeset, raw.astext())
+        is_output = "no-search" in raw["classes"]
+        if not is_output:  # in an output, a dollar sign is just a dollar sign
+            html = _DOLLAR_MATH.sub(typeset, html)
+        raw[:] = [nodes.Text(html)]
+
+
+def _drop_docstring_of_type(app: Any, kind: str, name: str, value: Any, *rest: Any) -> None:
+    """Leave a constant without a docstring, instead of showing that of its type."""
+    _options, lines = rest
     if kind == "data" and "\n".join(lines).strip() == inspect.getdoc(type(value)):
         lines.clear()
-    lines[:] = [*as_rst("\n".join(lines), parameters).splitlines(), ""]
 
 
 def setup(app: Any) -> None:
     """Register the hooks above."""
     app.add_html_math_renderer("mathml", (_visit_math, None), (_visit_math, None))
     app.add_lexer("csv", TextLexer)
-    app.connect("doctree-read", _adapt)
-    app.connect("autodoc-process-docstring", _docstring)
+    for hook in (_add_github_anchors, _link_exact_names_only, _typeset_raw_html):
+        app.connect("doctree-read", hook)
+    # A lower priority runs earlier: before napoleon has rewritten the docstring.
+    app.connect("autodoc-process-docstring", _drop_docstring_of_type, priority=400)

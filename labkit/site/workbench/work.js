@@ -1,95 +1,112 @@
-/* The learner's work as one zip file: every file that differs from the site's, which is what the browser stores. */
+/* Exports and imports the learner's work as one zip file. The work is what the browser stores:
+ * every file that differs from the site's. */
 import { unzip, zip } from "./zip.js";
 
-/** @param {IDBRequest} request @returns {Promise<any>} */
-function result(request) {
+/** @typedef {any} JupyterApp JupyterLab's application object, whose types are not installed. */
+/** @typedef {{path: string, type: string, format: string, content: any}} FileModel a file in Jupyter's contents API */
+
+/** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
+function resultOf(request) {
   return new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error);
   });
 }
 
-/** The documents that are open in JupyterLab. @param {any} app */
-function documents(app) {
+/** @param {JupyterApp} app */
+function openDocuments(app) {
   return [...app.shell.widgets("main")].map((widget) => widget.context).filter(Boolean);
 }
 
-/** The files in JupyterLite's storage, as models of Jupyter's contents API. @returns {Promise<any[]>} */
-async function stored() {
+/** The files in JupyterLite's storage. @returns {Promise<FileModel[]>} */
+async function storedFiles() {
   const { baseUrl } = JSON.parse(document.getElementById("jupyter-config-data").textContent);
   const name = `JupyterLite Storage - ${baseUrl}`;
-  if (!(await indexedDB.databases()).some((database) => database.name === name)) return [];
-  const database = await result(indexedDB.open(name));
+  const databases = await indexedDB.databases();
+  if (!databases.some((database) => database.name === name)) return [];
+
+  const database = await resultOf(indexedDB.open(name));
   try {
     if (!database.objectStoreNames.contains("files")) return [];
-    const models = await result(database.transaction("files").objectStore("files").getAll());
+    const models = await resultOf(database.transaction("files").objectStore("files").getAll());
     return models.filter((model) => model.type !== "directory");
   } finally {
     database.close();
   }
 }
 
-/** Saves the open documents, and downloads all work. @param {any} app */
-export async function exportWork(app) {
-  await Promise.all(
-    documents(app).filter((context) => context.model.dirty).map((context) => context.save()),
-  );
-  const files = new Map();
-  for (const { path, format, content } of await stored()) {
-    if (format === "base64") {
-      files.set(
-        path,
-        Uint8Array.from(atob(content), (letter) => letter.charCodeAt(0)),
-      );
-    } else {files.set(
-        path,
-        new TextEncoder().encode(format === "json" ? JSON.stringify(content, null, 1) : content),
-      );}
+/** @param {FileModel} model */
+function toBytes({ format, content }) {
+  if (format === "base64") {
+    return Uint8Array.from(atob(content), (letter) => letter.charCodeAt(0));
   }
-  if (!files.size) throw new Error("you have not changed anything yet");
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(zip(files));
-  link.download = `labkit-work-${new Date().toISOString().slice(0, 10)}.zip`;
-  link.click();
+  const text = format === "json" ? JSON.stringify(content, null, 1) : content;
+  return new TextEncoder().encode(text);
 }
 
-/** A file as a model of the contents API. @param {string} path @param {Uint8Array} bytes */
-function model(path, bytes) {
+/** @param {string} path @param {Uint8Array} bytes @returns {FileModel} */
+function toModel(path, bytes) {
   if (path.split("/").some((part) => ["", ".", ".."].includes(part))) {
     throw new Error(`${path} is outside the course`);
   }
-  const text = () => new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  const decode = () => new TextDecoder("utf-8", { fatal: true }).decode(bytes);
   if (path.endsWith(".ipynb")) {
-    return { path, type: "notebook", format: "json", content: JSON.parse(text()) };
+    return { path, type: "notebook", format: "json", content: JSON.parse(decode()) };
   }
   try {
-    return { path, type: "file", format: "text", content: text() };
+    return { path, type: "file", format: "text", content: decode() };
   } catch {
     const content = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
     return { path, type: "file", format: "base64", content };
   }
 }
 
-/** Adds the files of an export, after asking. Nothing is written unless all of it can be read.
- * @param {any} app @param {File} file @returns {Promise<number>} how many files were written */
+/** Saves the open documents, and downloads all work. @param {JupyterApp} app */
+export async function exportWork(app) {
+  const unsaved = openDocuments(app).filter((context) => context.model.dirty);
+  await Promise.all(unsaved.map((context) => context.save()));
+
+  const models = await storedFiles();
+  if (!models.length) throw new Error("you have not changed anything yet");
+  const files = new Map(models.map((model) => [model.path, toBytes(model)]));
+
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(zip(files));
+  link.download = `labkit-work-${new Date().toISOString().slice(0, 10)}.zip`;
+  link.click();
+}
+
+/** Creates the folders that a file is in. @param {JupyterApp} app @param {string} path */
+async function createFolders(app, path) {
+  const { contents } = app.serviceManager;
+  const parts = path.split("/");
+  for (let depth = 1; depth < parts.length; depth += 1) {
+    const folder = parts.slice(0, depth).join("/");
+    try {
+      await contents.get(folder, { content: false });
+    } catch {
+      await contents.save(folder, { type: "directory", format: "json" });
+    }
+  }
+}
+
+/**
+ * Adds the files of an export, after asking. Nothing is written unless all of it can be read.
+ * @param {JupyterApp} app @param {File} file
+ * @returns {Promise<number>} how many files were written
+ */
 export async function importWork(app, file) {
-  const models = [...await unzip(file)].map(([path, bytes]) => model(path, bytes));
+  const files = await unzip(file);
+  const models = [...files].map(([path, bytes]) => toModel(path, bytes));
   const question =
     `Import ${models.length} files from ${file.name}? They replace your files of the same names.`;
   if (!confirm(question)) return 0;
-  const { contents } = app.serviceManager;
-  for (const one of models) {
-    const parts = one.path.split("/");
-    for (let depth = 1; depth < parts.length; depth += 1) {
-      const folder = parts.slice(0, depth).join("/");
-      await contents.get(folder, { content: false }).catch(() =>
-        contents.save(folder, { type: "directory", format: "json" })
-      );
-    }
-    await contents.save(one.path, one);
-    await Promise.all(
-      documents(app).filter(({ path }) => path === one.path).map((context) => context.revert()),
-    );
+
+  for (const model of models) {
+    await createFolders(app, model.path);
+    await app.serviceManager.contents.save(model.path, model);
+    const outdated = openDocuments(app).filter((context) => context.path === model.path);
+    await Promise.all(outdated.map((context) => context.revert()));
   }
   return models.length;
 }

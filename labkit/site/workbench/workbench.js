@@ -1,98 +1,114 @@
-/* Additions to JupyterLite's page: an animation while Python loads, export and import, and links to the book. */
+/* Additions to JupyterLite's page: an animation while Python loads, export and import, and links
+ * to the book. */
 import { exportWork, importWork } from "./work.js";
+/** @import { JupyterApp } from "./work.js" */
 
 const BOOK = new URL("../../", import.meta.url).href;
+const POLL_MILLISECONDS = 100;
+const NOTIFICATION_MILLISECONDS = 8000; /* long enough to read an error and its advice */
 
-/** @param {string} tag @param {object} properties @param {...(Node | string)} children @returns {any} */
-function element(tag, properties, ...children) {
-  const made = Object.assign(document.createElement(tag), properties);
-  made.append(...children);
-  return made;
+/**
+ * @template {keyof HTMLElementTagNameMap} Tag
+ * @param {Tag} tag @param {object} properties @param {...(Node | string)} children
+ */
+function createElement(tag, properties, ...children) {
+  const element = Object.assign(document.createElement(tag), properties);
+  element.append(...children);
+  return element;
 }
 
-/** @param {() => any} condition @returns {Promise<any>} its first true value */
-async function until(condition) {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 100));
+/** Waits until a function returns a truthy value. @template T @param {() => T} condition */
+async function waitFor(condition) {
+  while (!condition()) await new Promise((resolve) => setTimeout(resolve, POLL_MILLISECONDS));
   return condition();
 }
 
-function showWaiting() {
+function showWaitingPanel() {
+  const panel = createElement("aside", { id: "labkit-waiting" });
   const text = "Python is starting in your browser. The first visit downloads about 14 MB.";
-  const panel = element(
-    "aside",
-    { id: "labkit-waiting" },
-    element(
-      "p",
-      { role: "status" },
-      text,
-      element("button", { onclick: () => panel.remove() }, "Hide"),
-    ),
-    element("iframe", {
-      src: `${BOOK}_media/film.html`,
-      title: "Meanwhile: five Raft servers elect a leader",
-    }),
-  );
+  const hideButton = createElement("button", { onclick: () => panel.remove() }, "Hide");
+  const film = createElement("iframe", {
+    src: `${BOOK}_media/film.html`,
+    title: "Meanwhile: five Raft servers elect a leader",
+  });
+  panel.append(createElement("p", { role: "status" }, text, hideButton), film);
   document.body.append(panel);
   return panel;
 }
 
-/** @param {any} app */
+/** @param {JupyterApp} app @param {"success" | "error"} type @param {string} message */
+function notify(app, type, message) {
+  const options = { autoClose: NOTIFICATION_MILLISECONDS };
+  app.commands.execute("apputils:notify", { message, type, options });
+}
+
+/** @param {JupyterApp} app */
+async function onExport(app) {
+  try {
+    await exportWork(app);
+  } catch (error) {
+    notify(app, "error", `Nothing was exported: ${error.message}.`);
+  }
+}
+
+/** @param {JupyterApp} app @param {HTMLInputElement} chooser */
+async function onImport(app, chooser) {
+  const [file] = chooser.files;
+  try {
+    const count = await importWork(app, file);
+    if (count) notify(app, "success", `Imported ${count} files.`);
+  } catch (error) {
+    const advice = "Choose a file from Export work.";
+    notify(app, "error", `${file.name} was not imported: ${error.message}. ${advice}`);
+  }
+  chooser.value = ""; /* so that choosing the same file again is a change */
+}
+
+/** @param {JupyterApp} app */
 function addButtons(app) {
-  const notify = (message, type) =>
-    app.commands.execute("apputils:notify", { message, type, options: { autoClose: 8000 } });
-  const chooser = element("input", { type: "file", accept: ".zip", hidden: true });
-  chooser.onchange = async () => {
-    const [file] = chooser.files;
-    try {
-      const count = await importWork(app, file);
-      if (count) notify(`Imported ${count} files.`, "success");
-    } catch (error) {
-      notify(
-        `${file.name} was not imported: ${error.message}. Choose a file from Export work.`,
-        "error",
-      );
-    }
-    chooser.value = "";
-  };
-  const save = () =>
-    exportWork(app).catch((error) => notify(`Nothing was exported: ${error.message}.`, "error"));
-  document.getElementById("jp-top-panel").append(element(
-    "nav",
-    { id: "labkit-buttons" },
-    element("a", { href: `${BOOK}notebooks/index.html`, target: "_blank" }, "Book"),
-    element(
-      "button",
-      { onclick: save, title: "Download your notebooks and progress as one file" },
-      "Export work",
-    ),
-    element(
-      "button",
-      { onclick: () => chooser.click(), title: "Continue from an exported file" },
-      "Import work",
-    ),
-    chooser,
-  ));
+  const chooser = createElement("input", { type: "file", accept: ".zip", hidden: true });
+  chooser.onchange = () => onImport(app, chooser);
+
+  const book = createElement(
+    "a",
+    { href: `${BOOK}notebooks/index.html`, target: "_blank" },
+    "Book",
+  );
+  const exportButton = createElement("button", {
+    textContent: "Export work",
+    title: "Download your notebooks and progress as one file",
+    onclick: () => onExport(app),
+  });
+  const importButton = createElement("button", {
+    textContent: "Import work",
+    title: "Continue from an exported file",
+    onclick: () => chooser.click(),
+  });
+  const buttons = createElement("nav", { id: "labkit-buttons" });
+  buttons.append(book, exportButton, importButton, chooser);
+  document.getElementById("jp-top-panel").append(buttons);
 }
 
 /** Opens a link to a guide in the book, where JupyterLite would show its source. @param {MouseEvent} event */
 function openGuide(event) {
   const link = event.target instanceof Element ? event.target.closest("a") : null;
-  const guide = /^(?:lite\/files\/)(.*)\.md(?:\?[^#]*)?(#.*)?$/.exec(
-    link?.href.replace(BOOK, "") ?? "",
-  );
+  const address = link?.href.replace(BOOK, "") ?? "";
+  const guide = /^lite\/files\/(?<path>.*)\.md(?:\?[^#]*)?(?<anchor>#.*)?$/.exec(address);
   if (!guide) return;
   event.preventDefault();
   event.stopPropagation();
-  open(`${BOOK}${guide[1]}.html${guide[2] ?? ""}`, "labkit-book");
+  const { path, anchor = "" } = guide.groups;
+  open(`${BOOK}${path}.html${anchor}`, "labkit-book");
 }
 
-const waiting = showWaiting();
+const waitingPanel = showWaitingPanel();
 addEventListener("click", openGuide, true);
-const app = await until(() => Reflect.get(globalThis, "jupyterapp"));
+const app = await waitFor(() => Reflect.get(globalThis, "jupyterapp"));
 await app.restored;
 addButtons(app);
-navigator.storage?.persist?.(); /* or the browser may delete the work when its disk is full */
+navigator.storage
+  ?.persist?.(); /* otherwise the browser may delete the work when its disk is full */
 if (new URL(location.href).searchParams.has("path")) {
-  await until(() => app.shell.currentWidget?.sessionContext?.session?.kernel?.status === "idle");
+  await waitFor(() => app.shell.currentWidget?.sessionContext?.session?.kernel?.status === "idle");
 }
-waiting.remove();
+waitingPanel.remove();

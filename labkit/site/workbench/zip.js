@@ -1,79 +1,128 @@
-/* Writes zip files without compression, and reads them with or without (PKWARE's APPNOTE, section 4.3). */
+/* Writes zip files without compression, and reads them with or without it (PKWARE's APPNOTE,
+ * section 4.3). A zip file has a local header before each file's data, then a central directory
+ * with an entry for each file, and then an end record. All numbers are little-endian. */
 
-const [LOCAL, CENTRAL, END] = [0x04034b50, 0x02014b50, 0x06054b50];
-const UTF8 = 0x800;
+const LOCAL_SIGNATURE = 0x04034b50;
+const CENTRAL_SIGNATURE = 0x02014b50;
+const END_SIGNATURE = 0x06054b50;
+
+/* The sizes of the records without their names and comments, and the offsets of their fields. */
+const LOCAL = { size: 30, nameLength: 26, extraLength: 28 };
+const CENTRAL = {
+  size: 46,
+  method: 10,
+  crc: 16,
+  compressedSize: 20,
+  nameLength: 28,
+  extraLength: 30,
+  commentLength: 32,
+  localOffset: 42,
+};
+const END = { size: 22, directoryOffset: 16 };
+
+const VERSION = 20; /* 2.0 */
+const UTF8_NAMES = 0x800;
+const UNCOMPRESSED = 0;
+const CRC_POLYNOMIAL = 0xedb88320;
 
 /** @param {Uint8Array} bytes */
 function crc32(bytes) {
   let crc = -1;
   for (const byte of bytes) {
     crc ^= byte;
-    for (let bit = 0; bit < 8; bit += 1) crc = (crc >>> 1) ^ (0xedb88320 & -(crc & 1));
+    for (let bit = 0; bit < 8; bit += 1) {
+      crc = crc & 1 ? (crc >>> 1) ^ CRC_POLYNOMIAL : crc >>> 1;
+    }
   }
-  return ~crc;
+  return ~crc >>> 0;
 }
 
-const u16 = (/** @type {number[]} */ ...values) =>
-  values.flatMap((value) => [value & 255, (value >>> 8) & 255]);
-const u32 = (/** @type {number[]} */ ...values) =>
-  values.flatMap((value) => u16(value, value >>> 16));
+/** The bytes of some 16-bit numbers. @param {...number} values */
+function uint16(...values) {
+  return values.flatMap((value) => [value & 255, (value >>> 8) & 255]);
+}
+
+/** The bytes of some 32-bit numbers. @param {...number} values */
+function uint32(...values) {
+  return values.flatMap((value) => uint16(value, value >>> 16));
+}
+
+/**
+ * The fields that a file's local header and its entry in the directory have in common.
+ * @param {Uint8Array} name @param {Uint8Array} bytes @param {Date} modified
+ */
+function commonFields(name, bytes, modified) {
+  /* Both are in the format of MS-DOS. */
+  const time = modified.getHours() << 11 | modified.getMinutes() << 5;
+  const date = (modified.getFullYear() - 1980) << 9 | (modified.getMonth() + 1) << 5 |
+    modified.getDate();
+  return [
+    ...uint16(VERSION, UTF8_NAMES, UNCOMPRESSED, time, date),
+    ...uint32(crc32(bytes), bytes.length, bytes.length),
+    ...uint16(name.length, /* no extra field */ 0),
+  ];
+}
 
 /** @param {Map<string, Uint8Array<ArrayBuffer>>} files by path @returns {Blob} */
 export function zip(files) {
   const now = new Date();
-  const time = now.getHours() << 11 | now.getMinutes() << 5;
-  const date = (now.getFullYear() - 1980) << 9 | (now.getMonth() + 1) << 5 | now.getDate();
   const parts = [];
   const directory = [];
   let offset = 0;
   for (const [path, bytes] of files) {
     const name = new TextEncoder().encode(path);
-    const sizes = u32(crc32(bytes), bytes.length, bytes.length);
-    const header = [...u16(20, UTF8, 0, time, date), ...sizes, ...u16(name.length, 0)];
-    parts.push(Uint8Array.from([...u32(LOCAL), ...header, ...name]), bytes);
-    directory.push(
-      ...u32(CENTRAL),
-      ...u16(20),
-      ...header,
-      ...u16(0, 0, 0),
-      ...u32(0, offset),
-      ...name,
-    );
-    offset += 30 + name.length + bytes.length;
+    const fields = commonFields(name, bytes, now);
+    parts.push(Uint8Array.from([...uint32(LOCAL_SIGNATURE), ...fields, ...name]), bytes);
+
+    directory.push(...uint32(CENTRAL_SIGNATURE), ...uint16(VERSION), ...fields);
+    directory.push(...uint16(0, 0, 0), ...uint32(0)); /* no comment, disk number or attributes */
+    directory.push(...uint32(offset), ...name);
+    offset += LOCAL.size + name.length + bytes.length;
   }
+
   const end = [
-    ...u32(END),
-    ...u16(0, 0, files.size, files.size),
-    ...u32(directory.length, offset),
-    ...u16(0),
+    ...uint32(END_SIGNATURE),
+    ...uint16(0, 0), /* disk numbers */
+    ...uint16(files.size, files.size),
+    ...uint32(directory.length, offset),
+    ...uint16(0), /* no comment */
   ];
   return new Blob([...parts, Uint8Array.from([...directory, ...end])], { type: "application/zip" });
 }
 
-/** @param {Blob} blob @returns {Promise<Map<string, Uint8Array>>} the files by path; throws if the zip is damaged */
+/**
+ * Returns the files of a zip file by path. Throws if it is damaged.
+ * @param {Blob} blob @returns {Promise<Map<string, Uint8Array>>}
+ */
 export async function unzip(blob) {
   const view = new DataView(await blob.arrayBuffer());
-  const short = (/** @type {number} */ at) => view.getUint16(at, true);
-  const long = (/** @type {number} */ at) => view.getUint32(at, true);
-  let end = view.byteLength - 22;
-  while (end >= 0 && long(end) !== END) end -= 1;
+  const read16 = (/** @type {number} */ offset) => view.getUint16(offset, true);
+  const read32 = (/** @type {number} */ offset) => view.getUint32(offset, true);
+
+  /* A comment may follow the end record, so that has to be searched for. */
+  let end = view.byteLength - END.size;
+  while (end >= 0 && read32(end) !== END_SIGNATURE) end -= 1;
   if (end < 0) throw new Error("it is not a zip file");
+
   const files = new Map();
-  for (
-    let at = long(end + 16);
-    long(at) === CENTRAL;
-    at += 46 + short(at + 28) + short(at + 30) + short(at + 32)
-  ) {
-    const path = await blob.slice(at + 46, at + 46 + short(at + 28)).text();
-    const local = long(at + 42);
-    const start = local + 30 + short(local + 26) + short(local + 28);
-    const stored = blob.slice(start, start + long(at + 20)).stream();
-    const stream = short(at + 10)
-      ? stored.pipeThrough(new DecompressionStream("deflate-raw"))
-      : stored;
+  let entry = read32(end + END.directoryOffset);
+  while (read32(entry) === CENTRAL_SIGNATURE) {
+    const nameStart = entry + CENTRAL.size;
+    const nameEnd = nameStart + read16(entry + CENTRAL.nameLength);
+    const path = await blob.slice(nameStart, nameEnd).text();
+
+    const header = read32(entry + CENTRAL.localOffset);
+    const dataStart = header + LOCAL.size + read16(header + LOCAL.nameLength) +
+      read16(header + LOCAL.extraLength);
+    let stream = blob.slice(dataStart, dataStart + read32(entry + CENTRAL.compressedSize)).stream();
+    if (read16(entry + CENTRAL.method) !== UNCOMPRESSED) {
+      stream = stream.pipeThrough(new DecompressionStream("deflate-raw"));
+    }
     const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
-    if (crc32(bytes) >>> 0 !== long(at + 16)) throw new Error(`${path} is damaged`);
+    if (crc32(bytes) !== read32(entry + CENTRAL.crc)) throw new Error(`${path} is damaged`);
     if (!path.endsWith("/")) files.set(path, bytes);
+
+    entry = nameEnd + read16(entry + CENTRAL.extraLength) + read16(entry + CENTRAL.commentLength);
   }
   return files;
 }

@@ -1,17 +1,20 @@
-/* Plays the replay of this page again and again, until the reader takes over or prefers reduced motion. */
+/* Plays this page's replay in a loop, until the reader takes over or prefers reduced motion. */
 
-const REST = 2500; /* milliseconds for which the end stays */
+const PAUSE_MILLISECONDS = 2500; /* how long the last frame stays before the replay starts again */
+const POLL_MILLISECONDS = 50;
 
-let since = -REST;
+let lastPlaying = -PAUSE_MILLISECONDS;
 const timer = setInterval(() => {
   const button = document.querySelector(".lk-play");
   if (!(button instanceof HTMLElement)) return;
-  if (button.getAttribute("aria-label") === "Pause") since = performance.now();
-  else if (performance.now() - since >= REST) {
-    since = performance.now();
+  const isPlaying = button.getAttribute("aria-label") === "Pause";
+  if (isPlaying) {
+    lastPlaying = performance.now();
+  } else if (performance.now() - lastPlaying >= PAUSE_MILLISECONDS) {
+    lastPlaying = performance.now();
     button.click();
   }
-}, 50);
+}, POLL_MILLISECONDS);
 
 const stop = () => clearInterval(timer);
 addEventListener("pointerdown", stop);

@@ -1,14 +1,14 @@
-/* Tells replays and outputs the theme of the book, in the way in which JupyterLab tells them its own. */
+/* Tells replays and outputs whether the book is light or dark, by the attribute that JupyterLab
+ * uses for this. */
 
 addEventListener("DOMContentLoaded", () => {
-  const system = matchMedia("(prefers-color-scheme: dark)");
-  const follow = () => {
+  const systemIsDark = matchMedia("(prefers-color-scheme: dark)");
+  const updateTheme = () => {
     const { theme } = document.body.dataset;
-    document.body.dataset.jpThemeLight = String(
-      theme === "light" || (theme !== "dark" && !system.matches),
-    );
+    const isLight = theme === "light" || (theme !== "dark" && !systemIsDark.matches);
+    document.body.dataset.jpThemeLight = String(isLight);
   };
-  system.addEventListener("change", follow);
-  new MutationObserver(follow).observe(document.body, { attributeFilter: ["data-theme"] });
-  follow();
+  systemIsDark.addEventListener("change", updateTheme);
+  new MutationObserver(updateTheme).observe(document.body, { attributeFilter: ["data-theme"] });
+  updateTheme();
 });
