@@ -103,7 +103,7 @@ def simpy_processes(nodes: int, messages: int) -> Work:
 
 
 async def rally(delivered: list[int]) -> None:
-    """Plain asyncio, with nothing of labkit: two players, two queues, and a sleep for each flight."""
+    """Plain asyncio without labkit: two players, two queues, and a sleep for each message."""
     here: asyncio.Queue[int] = asyncio.Queue()
     there: asyncio.Queue[int] = asyncio.Queue()
 

@@ -106,7 +106,8 @@ SCRUB = """async count => {
     line.parentElement.setPointerCapture = () => {};
     line.dispatchEvent(new PointerEvent('pointerdown', {...how, clientX: x - 9}));
     line.dispatchEvent(new PointerEvent('pointermove', how));
-    await new Promise(done => requestAnimationFrame(() => setTimeout(done, 0)));  // the frame is drawn
+    // Wait until the frame is drawn.
+    await new Promise(done => requestAnimationFrame(() => setTimeout(done, 0)));
     taken.push(performance.now() - start);
     line.dispatchEvent(new PointerEvent('pointerup', how));
   }
@@ -147,7 +148,8 @@ def opened(browser: Browser, file: Path) -> tuple[Page, float]:
         """new MutationObserver((_, me) => {
              if (!document.querySelector('.labkit-view .lk-clock')?.textContent) return;
              me.disconnect();
-             requestAnimationFrame(() => setTimeout(() => { window.drawnAt = performance.now(); }, 0));
+             const record = () => { window.drawnAt = performance.now(); };
+             requestAnimationFrame(() => setTimeout(record, 0));
            }).observe(document, {subtree: true, childList: true, characterData: true})"""
     )
     page.goto(file.as_uri())

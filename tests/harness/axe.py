@@ -18,8 +18,10 @@ NOT_OURS = [
 ]
 RUN = """async ([of, options]) => {
   const { violations } = await axe.run(of ? document.querySelectorAll(of) : document, options);
-  const why = ({ any, all, none }) => [...any, ...all, ...none].map((check) => check.message).join("; ");
-  return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 160)} ${why(node)}`));
+  const why = ({ any, all, none }) =>
+    [...any, ...all, ...none].map((check) => check.message).join("; ");
+  return violations.flatMap(({ id, nodes }) =>
+    nodes.map((node) => `${id}: ${node.html.slice(0, 160)} ${why(node)}`));
 }"""
 
 

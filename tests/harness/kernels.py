@@ -150,7 +150,7 @@ class Kernel:
         return str(opened["content"]["comm_id"])
 
     def answer(self, comm: str, kind: str, since: int = 0) -> Message:
-        """What a live view sent its frontend in answer to a message of this kind, the first since."""
+        """Return a live view's first reply to a message of this kind from its frontend."""
 
         def wanted(message: Message) -> bool:
             if message["msg_type"] != "comm_msg" or message["content"]["comm_id"] != comm:

@@ -77,7 +77,8 @@ class Workbench:
         """Wait until this notebook is open and its kernel has started."""
         ready = """path => {
           const panel = window.jupyterapp?.shell?.currentWidget;
-          return panel?.context?.path === path && panel.sessionContext?.session?.kernel?.status === 'idle';
+          const status = panel?.sessionContext?.session?.kernel?.status;
+          return panel?.context?.path === path && status === 'idle';
         }"""
         self.page.wait_for_function(ready, arg=path, timeout=240_000, polling=200)
 
@@ -101,7 +102,8 @@ class Workbench:
           if (source !== null) model.sharedModel.source = source;
           await jupyterapp.commands.execute('notebook:run-cell');
           await notebook.scrollToItem(notebook.activeCellIndex, 'start');
-          return model.outputs.toJSON().flatMap(one => one.text ?? one.data?.['text/plain'] ?? one.traceback).join('');
+          const text = output => output.text ?? output.data?.['text/plain'] ?? output.traceback;
+          return model.outputs.toJSON().flatMap(text).join('');
         }"""
         return str(self.page.evaluate(script, [cell, source]))
 

@@ -18,7 +18,8 @@ import time
 from pathlib import Path
 
 DEPENDENCIES = """
-anywidget asyncio click concurrent.futures.process cryptography.x509 IPython jinja2 jupyter_client.manager
+anywidget asyncio click concurrent.futures.process cryptography.x509 IPython jinja2
+jupyter_client.manager
 matplotlib.figure multiprocessing nbformat networkx psutil rich.console sqlite3 ssl sysconfig uuid
 """
 LINUX_ONLY = {

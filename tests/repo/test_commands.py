@@ -1,4 +1,4 @@
-"""The two doors to everything: `make` and `labkit`."""
+"""The two entry points: `make` and the `labkit` command."""
 
 import importlib
 import os

@@ -20,7 +20,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return requirements
 
 
-def test_here_nothing_is_wrong() -> None:
+def test_the_doctor_finds_no_problem_in_this_installation() -> None:
     result = CliRunner().invoke(main, ["doctor", "--json"])
     report = json.loads(result.output)
     wrong = [finding for finding in report["findings"] if finding["status"] == "problem"]
@@ -54,7 +54,7 @@ def test_a_version_that_is_too_old_is_a_problem(asked: list[str]) -> None:
     assert finding.remark == "needs >=1000"
 
 
-def test_what_another_system_or_an_extra_asks_for_is_left_out(asked: list[str]) -> None:
+def test_dependencies_of_other_platforms_and_extras_are_not_checked(asked: list[str]) -> None:
     asked.extend(["nothing; sys_platform == 'amiga'", "nothing; extra == 'dev'"])
     (labkit,) = doctor.check_dependencies()
     assert labkit.name == "labkit"
@@ -71,7 +71,7 @@ def test_the_old_nest_asyncio_under_ipykernel_7_is_noted(monkeypatch: pytest.Mon
     assert list(doctor.check_old_nest_asyncio()) == []
 
 
-def test_a_check_that_breaks_is_reported_and_the_rest_goes_on(
+def test_a_check_that_raises_is_reported_and_the_others_still_run(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def broken() -> None:
@@ -83,14 +83,14 @@ def test_a_check_that_breaks_is_reported_and_the_rest_goes_on(
     assert findings[-1].name.startswith("Chromium")
 
 
-def test_without_chromium_the_report_is_still_good(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_chromium_is_not_a_problem(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(doctor, "find_chromium", lambda: None)
     (finding,) = doctor.check_chromium()
     assert (finding.status, finding.command) == ("note", doctor.CHROMIUM_ADVICE)
     assert doctor.healthy([finding])
 
 
-def test_a_machine_whose_sandbox_protects_no_files_is_still_good(
+def test_a_sandbox_that_protects_no_files_is_not_a_problem(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(sandbox, "probe", lambda: sandbox.Sandbox(sandbox.RLIMITS, ""))

@@ -14,7 +14,7 @@ EVERYTHING = PROJECT["dependencies"] + [
 ]
 
 
-def test_conda_gets_the_versions_that_pyproject_asks_for_and_the_rest_from_there() -> None:
+def test_environment_yml_matches_the_dependencies_in_pyproject() -> None:
     python, *packages, _, pip = yaml.safe_load((REPOSITORY / "environment.yml").read_text())[
         "dependencies"
     ]
@@ -32,7 +32,7 @@ def test_every_dependency_says_why_it_is_there(dependency: str) -> None:
     assert line.partition("  # ")[2].strip(), f"{dependency} has no reason beside it"
 
 
-def test_test_files_have_names_of_their_own() -> None:
+def test_test_file_names_are_unique() -> None:
     """pytest imports them as top-level modules, so two of the same name would be taken for one."""
     names = [path.name for path in (REPOSITORY / "tests").rglob("test_*.py")]
     assert sorted(names) == sorted(set(names))

@@ -15,7 +15,7 @@ TARGETS = set(re.findall(r"^([a-z-]+):.*##", (REPOSITORY / "Makefile").read_text
 (PROGRAM,) = re.findall(r"^```python\n(.*?)^```", README, re.DOTALL | re.MULTILINE)
 
 
-def test_its_program_runs(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_readmes_program_runs(capsys: pytest.CaptureFixture[str]) -> None:
     names: dict[str, object] = {"__name__": "readme"}
     exec(compile(PROGRAM, "README.md", "exec"), names)
     cluster = names["cluster"]
@@ -23,7 +23,7 @@ def test_its_program_runs(capsys: pytest.CaptureFixture[str]) -> None:
     assert cluster.nodes["n1"].rallies > 10
 
 
-def test_every_make_target_and_command_that_it_names_exists() -> None:
+def test_every_make_target_and_command_in_the_readme_exists() -> None:
     text = README.replace(PROGRAM, "") + CONTRIBUTING
     assert (
         set(re.findall(r"\bmake ([a-z-]+)`", text))
@@ -35,7 +35,7 @@ def test_every_make_target_and_command_that_it_names_exists() -> None:
     ) <= set(COMMANDS)
 
 
-def test_its_table_links_to_every_unit_and_lab_in_order() -> None:
+def test_the_readmes_table_links_to_every_unit_and_lab_in_order() -> None:
     for entries, folder in ((COURSE.units, "notebooks"), (COURSE.labs, "exercises")):
         links = re.findall(rf"\]\(({folder}/[^)]+)\)", README)
         assert [REPOSITORY / link for link in links] == [entry.notebook for entry in entries]
@@ -55,5 +55,5 @@ def test_its_table_links_to_every_unit_and_lab_in_order() -> None:
         | {"LICENSE", "environment.yml", "notebooks/00-start.ipynb"}
     ),
 )
-def test_every_file_that_it_names_is_there(path: str) -> None:
+def test_every_file_that_the_readme_names_exists(path: str) -> None:
     assert (REPOSITORY / path).exists()
