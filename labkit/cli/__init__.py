@@ -8,7 +8,8 @@ from typing import Any
 
 import click
 
-Commands = dict[str, tuple[str, str]]  # name: (where the click command is, its line in the help)
+# For each command's name: its location as "module:attribute", and its line in the help.
+Commands = dict[str, tuple[str, str]]
 
 COMMANDS: Commands = {
     "audit": ("labkit.cli.audit:command", "Test labs with correct solutions, mutants and cheats."),
@@ -69,10 +70,9 @@ class LazyGroup(click.Group):
 
     def main(self, *arguments: Any, **options: Any) -> Any:  # type: ignore[override]
         # On Windows, piped output has a legacy encoding that lacks characters such as arrows.
-        if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.encoding.lower().startswith(
-            "utf"
-        ):
-            sys.stdout.reconfigure(errors="replace")
+        stdout = sys.stdout
+        if isinstance(stdout, io.TextIOWrapper) and not stdout.encoding.lower().startswith("utf"):
+            stdout.reconfigure(errors="replace")
         return super().main(*arguments, **options)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
@@ -81,7 +81,8 @@ class LazyGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in self.lazy:
             return None
-        module, _, attribute = self.lazy[cmd_name][0].partition(":")
+        location, _ = self.lazy[cmd_name]
+        module, _, attribute = location.partition(":")
         return getattr(importlib.import_module(module), attribute)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

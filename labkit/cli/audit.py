@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator
+from itertools import chain
 
 import click
 
@@ -61,6 +62,7 @@ from labkit.errors import LabkitError
 )
 @reporting_errors(status=3)
 def command(
+    *,
     names: tuple[str, ...],
     seeds: int,
     depth: float,
@@ -89,51 +91,58 @@ def command(
     Exits with 0 if all is well, with 1 if it finds a problem, and with 3 if the labs cannot be
     loaded.
     """
-    if bool(wrong) + right + mutates > 1:
+    if sum([right, bool(wrong), mutates]) > 1:
         raise LabkitError("--right, --wrong and --mutate are separate searches: choose one of them")
     suites = _suites(names)
-    chosen = range(first, first + (wrong or seeds))
+    seed_range = range(first, first + seeds)
     if right:
-        sys.exit(
-            _print(line for suite in suites for line in soak.false_positives(suite, chosen, depth))
-        )
-    if wrong:
-        sys.exit(_print(line for suite in suites for line in soak.false_negatives(suite, chosen)))
-    if mutates:
-        sys.exit(_print(line for suite in suites for line in mutate.report(suite, sample, first)))
-    audits = [audit(suite, chosen, depth) for suite in suites]
-    click.echo(_table([HEAD, *(found.row() for found in audits)]))
-    sys.exit(
-        _print(
-            (f"{one.suite.exercise.name}: {problem}", False)
-            for one in audits
-            for problem in one.problems
-        )
-    )
+        reports = (soak.false_positives(suite, seed_range, depth) for suite in suites)
+    elif wrong:
+        reports = (soak.false_negatives(suite, range(first, first + wrong)) for suite in suites)
+    elif mutates:
+        reports = (mutate.report(suite, sample, first) for suite in suites)
+    else:
+        sys.exit(_audit_all(suites, seed_range, depth))
+    sys.exit(_print_report(chain.from_iterable(reports)))
 
 
 def _suites(names: tuple[str, ...]) -> Iterator[MutationSuite]:
+    """Load the labs with these names, or all labs, one at a time."""
     course = current_course()
     if not (names or course.labs):
         raise LabkitError(f"{course.file} lists no labs. Add one with `labkit lab new NAME`.")
-    for lab in [course.lab(name) for name in names] or course.labs:
+    labs = [course.lab(name) for name in names] or course.labs
+    for lab in labs:
         click.echo(f"{lab.name} …", err=True)
         yield MutationSuite.of_lab(lab.name)
 
 
-def _print(lines: Iterable[tuple[str, bool]]) -> int:
-    """Print lines, each paired with whether it is good news. Returns the exit status."""
+def _audit_all(suites: Iterable[MutationSuite], seeds: range, depth: float) -> int:
+    """Print a table of the labs' audits, and then their problems. Return the exit status."""
+    audits = [audit(suite, seeds, depth) for suite in suites]
+    click.echo(_table([HEAD, *(result.row() for result in audits)]))
+    return _print_report(
+        (f"{result.suite.exercise.name}: {problem}", False)
+        for result in audits
+        for problem in result.problems
+    )
+
+
+def _print_report(lines: Iterable[tuple[str, bool]]) -> int:
+    """Print lines, each paired with whether it is good news. Return the exit status."""
     status = 0
-    for line, good in lines:
+    for line, is_good in lines:
         click.echo(line)
-        status |= not good
+        if not is_good:
+            status = 1
     return status
 
 
 def _table(rows: list[tuple[str, ...]]) -> str:
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    lines = [[cell.rjust(width) for cell, width in zip(row, widths, strict=True)] for row in rows]
-    return "\n".join(
-        "  ".join([row[0].ljust(widths[0]), *line[1:]])
-        for row, line in zip(rows, lines, strict=True)
-    )
+    """Align the first column to the left, and the others to the right."""
+    name_width, *widths = (max(map(len, column)) for column in zip(*rows, strict=True))
+    lines = []
+    for name, *cells in rows:
+        aligned = [cell.rjust(width) for cell, width in zip(cells, widths, strict=True)]
+        lines.append("  ".join([name.ljust(name_width), *aligned]))
+    return "\n".join(lines)

@@ -19,7 +19,7 @@ from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict
 from labkit.display import bundle
 from labkit.errors import LabkitError
 
-WORKLOADS = ("list-append", "rw-register")  # of transactions
+WORKLOADS = ("list-append", "rw-register")  # the models whose operations are transactions
 LEVELS = (
     "read-uncommitted",
     "read-committed",
@@ -28,14 +28,17 @@ LEVELS = (
     "strong-session-serializable",
     "strict-serializable",
 )
-STATUS = {HOLDS: 0, VIOLATED: 1, UNKNOWN: 2}
+STATUS = {HOLDS: 0, VIOLATED: 1, UNKNOWN: 2}  # the exit status for each verdict
 BAD_INPUT = 3
 REGISTERS = ("register", "cas-register")
-PAGE = '<!doctype html><meta charset="utf-8"><meta name="color-scheme" content="light dark"><title>History</title>'
+PAGE_HEAD = (
+    '<!doctype html><meta charset="utf-8"><meta name="color-scheme" content="light dark">'
+    "<title>History</title>"
+)
 
 
 class CheckCommand(click.Command):
-    """A command whose wrong options are bad input too."""
+    """A command whose usage errors exit with `BAD_INPUT`, since click's 2 means "unknown" here."""
 
     def make_context(self, *arguments: Any, **options: Any) -> click.Context:
         try:
@@ -101,13 +104,14 @@ class CheckCommand(click.Command):
     help="Also write the history over time to this HTML file.",
 )
 def check(
+    *,
     file: str,
     model: str,
     initial: str | None,
     independent: bool | None,
     as_json: bool,
     picture: Path | None,
-    **how: Any,
+    **options: Any,
 ) -> None:
     """Judge the history in FILE: JSON, EDN or Jepsen's text log (see docs/histories.md).
 
@@ -115,17 +119,15 @@ def check(
     unknown, and with 3 if the file cannot be judged.
     """
     try:
-        history = History.open(file, independent=independent, initial=_parsed(initial))
+        history = History.open(file, independent=independent, initial=_parse_initial(initial))
         if not len(history):
             raise LabkitError(f"{file} has no operations, so there is nothing to check")
         if model == "mutex" and history.from_jepsen and all(op.value is None for op in history):
             model = "lock"  # Jepsen's mutex has no owner
-        history, verdict = judge(history, model, **how)
+        history, verdict = _judge(history, model, **options)
         if picture is not None:
-            page = bundle(timeline(history, model, title=file, max_steps=how["max_steps"]))[
-                "text/html"
-            ]
-            picture.write_text(PAGE + page, encoding="utf-8")
+            chart = timeline(history, model, title=file, max_steps=options["max_steps"])
+            picture.write_text(PAGE_HEAD + str(bundle(chart)["text/html"]), encoding="utf-8")
     except (LabkitError, OSError) as error:
         click.echo(f"labkit check: {error}", err=True)
         sys.exit(BAD_INPUT)
@@ -133,44 +135,31 @@ def check(
     sys.exit(STATUS[verdict.outcome])
 
 
-def _parsed(initial: str | None) -> Any:
+def _parse_initial(initial: str | None) -> Any:
+    if initial is None:
+        return None
     try:
-        return None if initial is None else json.loads(initial)
+        return json.loads(initial)
     except ValueError:
         raise LabkitError(
             f"--initial {initial}: invalid JSON; a string needs double quotes"
         ) from None
 
 
-def judge(
+def _judge(
     history: History,
     model: str,
+    *,
     level: str | None,
     max_steps: int,
     nil: str | None,
     linearizable_keys: bool,
 ) -> tuple[History, Any]:
-    """The history as it was understood, and the verdict.
-
-    Raises LabkitError for what cannot be judged.
-    """
+    """Return the history as it was interpreted, and the verdict on it."""
     if nil and model not in REGISTERS:
         raise LabkitError(f"--nil applies only to --model {', '.join(REGISTERS)}")
     if model in WORKLOADS:
-        if level in IMPLIES or level == "all":
-            raise LabkitError(
-                f"--model {model} is for transactions: use --consistency {', '.join(LEVELS)}"
-            )
-        from labkit.check.transactions import serializable
-
-        level = level or "serializable"
-        return history, serializable(
-            history,
-            model,
-            consistency=level,
-            linearizable_keys=linearizable_keys,
-            max_steps=max_steps,
-        )
+        return history, _judge_transactions(history, model, level, max_steps, linearizable_keys)
     if level in LEVELS:
         raise LabkitError(
             f"--consistency {level} is for transactions: use --model list-append or rw-register"
@@ -181,40 +170,66 @@ def judge(
             return consistency(history, model, max_steps=max_steps)
         return consistent(history, model, level or "linearizable", max_steps=max_steps)
 
-    history = history.with_unknown_nil() if nil == "unknown" else history
+    if nil == "unknown":
+        history = history.with_unknown_nil()
     verdict = verdict_on(history)
-    if nil is None and history.from_jepsen and model in REGISTERS and verdict.outcome == VIOLATED:
-        return _either_nil(history, verdict, verdict_on)
+    nil_is_ambiguous = nil is None and history.from_jepsen and model in REGISTERS
+    if nil_is_ambiguous and verdict.outcome == VIOLATED:
+        return _reconsider_nil(history, verdict, verdict_on)
     return history, verdict
 
 
-def _either_nil(
+def _judge_transactions(
+    history: History, model: str, level: str | None, max_steps: int, linearizable_keys: bool
+) -> Any:
+    from labkit.check.transactions import serializable  # it imports networkx, which is slow
+
+    if level in IMPLIES or level == "all":
+        raise LabkitError(
+            f"--model {model} is for transactions: use --consistency {', '.join(LEVELS)}"
+        )
+    return serializable(
+        history,
+        model,
+        consistency=level or "serializable",
+        linearizable_keys=linearizable_keys,
+        max_steps=max_steps,
+    )
+
+
+def _reconsider_nil(
     history: History, strict: Any, verdict_on: Callable[[History], Any]
 ) -> tuple[History, Any]:
-    """Jepsen's files use nil in two senses.
+    """Check whether a violation depends on what a read of nil means.
 
-    `strict` is the violation that follows if it is a value.
+    In Jepsen's files it means either that the register was empty, or that the result is unknown.
+    `strict` is the violation that follows from the first meaning.
     """
-    reads = [
+    nil_reads = [
         op for op in history if op.type == "ok" and op.f in ("read", "get") and op.result is None
     ]
-    if (
-        not reads
-        or (lenient := verdict_on(knossos := history.with_unknown_nil())).outcome == VIOLATED
-    ):
+    if not nil_reads:
         return history, strict
-    read = next((op for op in reads if op is getattr(strict, "operation", None)), reads[0])
+    lenient_history = history.with_unknown_nil()
+    lenient = verdict_on(lenient_history)
+    if lenient.outcome == VIOLATED:
+        return history, strict
+
+    blamed = getattr(strict, "operation", None)
+    read = next((op for op in nil_reads if op is blamed), nil_reads[0])
     place = history.place(read.completed or 0)
     if history.initial is not None:  # then the register is never empty
         click.echo(
             f"labkit check: {place}: reads of nil count as unknown, as in Knossos (see --nil)",
             err=True,
         )
-        return knossos, lenient
+        return lenient_history, lenient
+
     why = (
         f"{place}: “{read}”. If nil means that the register was empty (--nil value), this is a "
         "violation. If it means that the result is unknown, as in Knossos (--nil unknown), the "
         f"verdict is “{lenient.outcome}”."
     )
-    first = strict if isinstance(strict, Verdict) else strict["linearizable"]
-    return history, Verdict(first.consistency, first.model, UNKNOWN, why)
+    # With --consistency all, `strict` is a table of verdicts.
+    verdict = strict if isinstance(strict, Verdict) else strict["linearizable"]
+    return history, Verdict(verdict.consistency, verdict.model, UNKNOWN, why)

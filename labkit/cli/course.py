@@ -37,8 +37,10 @@ def new_course(folder: Path, source: Path | None, stock: bool) -> None:
     """
     if stock and source:
         raise LabkitError("--stock and --from each name a course to copy: give one of them")
-    made = scaffold.new_course(folder, stock_folder() if stock else source)
-    click.echo(f"Created {made.file} with {len(made.units)} units and {len(made.labs)} labs.")
+    created = scaffold.new_course(folder, stock_folder() if stock else source)
+    click.echo(
+        f"Created {created.file} with {len(created.units)} units and {len(created.labs)} labs."
+    )
     click.echo(f"Next, in {folder}: `labkit lab new NAME` adds a lab.")
 
 
@@ -61,10 +63,10 @@ def new_lab(name: str, unit: int | None) -> None:
 
     No existing file is overwritten.
     """
-    made = scaffold.new_lab(current_course(), name, unit)
+    added = scaffold.new_lab(current_course(), name, unit)
     click.echo(f"Added {name} to {current_course().file}.")
-    click.echo(f"  Write the task and its solution in {made.solved}")
-    click.echo(f"  Write the checks in {made.folder / 'checks.py'}")
+    click.echo(f"  Write the task and its solution in {added.solved}")
+    click.echo(f"  Write the checks in {added.folder / 'checks.py'}")
     click.echo(f"Then run `labkit release` and `labkit audit {name}`.")
 
 
@@ -102,13 +104,14 @@ def release(target: Path | None, week: int | None, self_study: bool, check: bool
     if target is None and (week or self_study):
         raise LabkitError("--week and --self-study describe a handout: add --handout DIR")
     source = current_course()
-    status = 0
+    handout_status = 0
     if target is not None:
         changes = handout.write(source, target, week=week, self_study=self_study, dry_run=check)
         for warning in handout.warnings(source, week=week, self_study=self_study):
             click.echo(f"Warning: {warning}", err=True)
-        status = _report(target, changes, check)
-    sys.exit(_report(source.root, release_in_place(source, dry_run=check), check) | status)
+        handout_status = _report(target, changes, check)
+    course_status = _report(source.root, release_in_place(source, dry_run=check), check)
+    sys.exit(max(handout_status, course_status))
 
 
 def _report(folder: Path, changes: Changes, check: bool) -> int:

@@ -1,6 +1,4 @@
-"""`labkit defence`: marks the answers that students gave to `defend`, and records the marks in the
-gradebook.
-"""
+"""`labkit defence`: marks students' answers to `defend`, and records the marks in the gradebook."""
 
 from pathlib import Path
 
@@ -41,30 +39,39 @@ def defence(submissions: Path, word: str, out: Path | None, exercise: str | None
     """
     course = current_course()
     collected = collect(submissions, course, exercise)
-    where = Isolation().probe()
+    sandbox = Isolation().probe()
     with Gradebook(out or course.root / "grades") as book:
         book.identify([submission for submission, _ in collected])
         for submission, notebook in collected:
-            marked = _marked(submission, notebook, normalize_word(word), where)
+            marked = _mark_defence(submission, notebook, normalize_word(word), sandbox)
             book.record_defence(marked)
-            said = (
-                f"{marked.correct} of {marked.asked}"
-                if marked.asked
-                else f"not marked: {marked.message}"
-            )
-            click.echo("\t".join(CONTROL.sub(" ", text) for text in (submission.student, said)))
-        for warning in write_reports(book, course)[1]:
+            if marked.asked:
+                outcome = f"{marked.correct} of {marked.asked}"
+            else:
+                outcome = f"not marked: {marked.message}"
+            click.echo("\t".join(CONTROL.sub(" ", text) for text in (submission.student, outcome)))
+
+        _, warnings = write_reports(book, course)
+        for warning in warnings:
             click.secho(f"WARNING: {warning}.", fg="red", err=True)
 
 
-def _marked(submission: Submission, notebook: Notebook, word: str, where: Sandbox) -> Defence:
+def _mark_defence(
+    submission: Submission, notebook: Notebook, word: str, sandbox: Sandbox
+) -> Defence:
+    """Mark one student's answers. If that is impossible, the result says why and has no score."""
+    student = submission.student
+    lab = submission.lab
     try:
-        code = find_code(notebook, submission.lab, word)
-        if submission.error or code is None:
-            absent = f"the notebook holds no code for {word!r}: was it saved after the last answer?"
-            raise LabkitError(submission.error or absent)
-        exercise = load(submission.lab)
-        correct, asked = mark(exercise, graded_program(exercise, notebook), where, word, code)
+        code = find_code(notebook, lab, word)
+        if submission.error:
+            raise LabkitError(submission.error)
+        if code is None:
+            raise LabkitError(
+                f"the notebook holds no code for {word!r}: was it saved after the last answer?"
+            )
+        exercise = load(lab)
+        correct, asked = mark(exercise, graded_program(exercise, notebook), sandbox, word, code)
     except LabkitError as error:
-        return Defence(submission.student, submission.lab, word, None, None, str(error))
-    return Defence(submission.student, submission.lab, word, correct, asked, "")
+        return Defence(student, lab, word, correct=None, asked=None, message=str(error))
+    return Defence(student, lab, word, correct=correct, asked=asked, message="")

@@ -1,5 +1,4 @@
-"""`labkit doctor`: checks that everything labkit needs is installed, and prints the commands that
-fix what is not.
+"""`labkit doctor`: checks the installation, and prints the commands that fix what is missing.
 
 Packages are imported only where they are checked, because the doctor is needed most when one is
 missing.
@@ -18,10 +17,16 @@ import tempfile
 from collections.abc import Callable, Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 OLDEST_PYTHON = (3, 11)
-HOME = Path(__file__).resolve().parents[1]
+PACKAGE_FOLDER = Path(__file__).resolve().parents[1]
+KERNEL_TIMEOUT = 30  # seconds; a first start on a slow machine has to compile many modules
+# The JupyterLab extensions that live animations need, and the package that installs each.
+WIDGET_EXTENSIONS = {
+    "@jupyter-widgets/jupyterlab-manager": "jupyterlab_widgets",
+    "anywidget": "anywidget",
+}
 
 Status = Literal["ok", "note", "problem"]
 
@@ -40,7 +45,12 @@ CHROMIUM_ADVICE = {
 class Diagnosis:
     """One line of the doctor's report.
 
-    Only a "problem" keeps labkit from working; `command` is what fixes it.
+    Attributes:
+        name: The component that was checked.
+        status: Only a "problem" keeps labkit from working.
+        found: Its version, or what is wrong with it.
+        remark: An explanation.
+        command: The shell command that fixes it.
     """
 
     name: str
@@ -87,62 +97,50 @@ def check_python() -> Diagnosis:
 def check_dependencies() -> Iterator[Diagnosis]:
     """Check that labkit and its dependencies are installed in suitable versions."""
     try:
-        asked = importlib.metadata.requires("labkit-course") or []
+        requirements = importlib.metadata.requires("labkit-course") or []
     except importlib.metadata.PackageNotFoundError:
-        yield Diagnosis(
-            "labkit",
-            "problem",
-            "not installed",
-            "run this in labkit's folder",
-            pip_install("-e", "."),
-        )
+        remark = "run this in labkit's folder"
+        yield Diagnosis("labkit", "problem", "not installed", remark, pip_install("-e", "."))
         return
-    yield Diagnosis("labkit", "ok", importlib.metadata.version("labkit-course"), str(HOME))
+    version = importlib.metadata.version("labkit-course")
+    yield Diagnosis("labkit", "ok", version, str(PACKAGE_FOLDER))
+
     try:
         from packaging.requirements import Requirement
     except ImportError:
-        yield Diagnosis(
-            "packaging",
-            "problem",
-            "not installed",
-            "needed to check the other packages",
-            pip_install("packaging"),
-        )
+        remark = "needed to check the other packages"
+        yield Diagnosis("packaging", "problem", "not installed", remark, pip_install("packaging"))
         return
-    for text in asked:
-        requirement = Requirement(text)
-        if requirement.marker is not None and not requirement.marker.evaluate({"extra": ""}):
-            continue
-        bare = f"{requirement.name}{requirement.specifier}"
-        try:
-            version = importlib.metadata.version(requirement.name)
-        except importlib.metadata.PackageNotFoundError:
-            yield Diagnosis(requirement.name, "problem", "not installed", "", pip_install(bare))
-            continue
-        if requirement.specifier.contains(version, prereleases=True):
-            yield Diagnosis(requirement.name, "ok", version)
-        else:
-            yield Diagnosis(
-                requirement.name,
-                "problem",
-                version,
-                f"needs {requirement.specifier}",
-                pip_install(bare),
-            )
+    for requirement in map(Requirement, requirements):
+        # A marker restricts a requirement to some platforms, or to an extra.
+        if requirement.marker is None or requirement.marker.evaluate({"extra": ""}):
+            yield _check_requirement(requirement)
+
+
+def _check_requirement(requirement: Any) -> Diagnosis:
+    name = requirement.name
+    fix = pip_install(f"{name}{requirement.specifier}")
+    try:
+        version = importlib.metadata.version(name)
+    except importlib.metadata.PackageNotFoundError:
+        return Diagnosis(name, "problem", "not installed", command=fix)
+    if requirement.specifier.contains(version, prereleases=True):
+        return Diagnosis(name, "ok", version)
+    return Diagnosis(name, "problem", version, f"needs {requirement.specifier}", fix)
 
 
 def check_old_nest_asyncio() -> Iterator[Diagnosis]:
     """Warn about the original nest_asyncio, with which ipykernel 7 skips cells under Run All."""
-    if importlib.util.find_spec("nest_asyncio") is None or _release(
-        importlib.metadata.version("ipykernel")
-    ) < (7,):
+    if importlib.util.find_spec("nest_asyncio") is None:
+        return
+    if _major_minor(importlib.metadata.version("ipykernel")) < (7,):
         return
     yield Diagnosis(
         "nest_asyncio",
         "note",
-        importlib.metadata.version("nest_asyncio"),
-        "Run All skips cells in a notebook that uses it; use nest_asyncio2 instead",
-        _python_command("-m", "pip", "uninstall", "nest-asyncio"),
+        found=importlib.metadata.version("nest_asyncio"),
+        remark="Run All skips cells in a notebook that uses it; use nest_asyncio2 instead",
+        command=_python_command("-m", "pip", "uninstall", "nest-asyncio"),
     )
 
 
@@ -150,62 +148,61 @@ def check_kernel() -> Iterator[Diagnosis]:
     """Check that the notebooks' kernel starts and imports this installation of labkit."""
     from jupyter_client.manager import KernelManager
 
-    fix = _python_command("-m", "ipykernel", "install", "--sys-prefix", "--name", "python3")
+    name = "kernel python3"
+    fix = _python_command("-m", "ipykernel", "install", "--sys-prefix", "--name=python3")
     manager = KernelManager(kernel_name="python3")
-    try:  # in another folder, where labkit is found only if it is installed
+    try:
+        # In another folder than the clone, labkit is found only if it is installed.
         manager.start_kernel(
             cwd=tempfile.gettempdir(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
         )
     except Exception as error:
-        yield Diagnosis("kernel python3", "problem", "does not start", str(error), fix)
+        yield Diagnosis(name, "problem", "does not start", str(error), fix)
         return
     try:
-        client = manager.blocking_client()
-        client.start_channels()
-        client.wait_for_ready(timeout=30)
-        code = "import importlib.util as u, sys; s = u.find_spec('labkit')"
-        asked = {"python": "sys.executable", "labkit": "s and s.submodule_search_locations[0]"}
-        reply = client.execute(code, user_expressions=asked, reply=True, timeout=30)["content"][
-            "user_expressions"
-        ]
-        client.stop_channels()
+        python, labkit_folder = _locate_in_kernel(manager.blocking_client())
     finally:
         manager.shutdown_kernel(now=True)
-    answer = {name: ast.literal_eval(value["data"]["text/plain"]) for name, value in reply.items()}
-    if answer["labkit"] is None:
-        remark = f"it runs {answer['python']}, where labkit is not installed"
-        yield Diagnosis("kernel python3", "problem", "runs without labkit", remark, fix)
-    elif Path(answer["labkit"]).resolve() != HOME:
-        yield Diagnosis(
-            "kernel python3",
-            "note",
-            "runs",
-            f"it imports another copy of labkit, from {answer['labkit']}",
-        )
+
+    if labkit_folder is None:
+        remark = f"it runs {python}, where labkit is not installed"
+        yield Diagnosis(name, "problem", "runs without labkit", remark, fix)
+    elif Path(labkit_folder).resolve() != PACKAGE_FOLDER:
+        remark = f"it imports another copy of labkit, from {labkit_folder}"
+        yield Diagnosis(name, "note", "runs", remark)
     else:
-        yield Diagnosis("kernel python3", "ok", "starts and finds labkit")
+        yield Diagnosis(name, "ok", "starts and finds labkit")
+
+
+def _locate_in_kernel(client: Any) -> tuple[str, str | None]:
+    """Return a kernel's Python executable, and the folder of its labkit if it has one."""
+    client.start_channels()
+    client.wait_for_ready(timeout=KERNEL_TIMEOUT)
+    code = "import importlib.util, sys; spec = importlib.util.find_spec('labkit')"
+    expression = "sys.executable, spec and spec.submodule_search_locations[0]"
+    reply = client.execute(
+        code, user_expressions={"paths": expression}, reply=True, timeout=KERNEL_TIMEOUT
+    )
+    client.stop_channels()
+    result = reply["content"]["user_expressions"]["paths"]
+    python, labkit_folder = ast.literal_eval(result["data"]["text/plain"])
+    return python, labkit_folder
 
 
 def check_widgets() -> Iterator[Diagnosis]:
     """Check for the two JupyterLab extensions that live animations need."""
     from jupyter_core.paths import jupyter_path
 
-    for extension, package in {
-        "@jupyter-widgets/jupyterlab-manager": "jupyterlab_widgets",
-        "anywidget": "anywidget",
-    }.items():
+    folders = jupyter_path("labextensions")
+    for extension, package in WIDGET_EXTENSIONS.items():
         name = f"Lab extension {extension.rpartition('/')[2]}"
-        files = (
-            Path(folder, extension, "package.json") for folder in jupyter_path("labextensions")
-        )
-        description = next((file for file in files if file.is_file()), None)
-        if description is None:
+        candidates = [Path(folder, extension, "package.json") for folder in folders]
+        manifests = [file for file in candidates if file.is_file()]
+        if manifests:
+            yield Diagnosis(name, "ok", json.loads(manifests[0].read_bytes())["version"])
+        else:
             fix = pip_install("--force-reinstall", "--no-deps", package)
             yield Diagnosis(name, "problem", "not found", "live animations need it", fix)
-        else:
-            yield Diagnosis(
-                name, "ok", json.loads(description.read_text(encoding="utf-8"))["version"]
-            )
 
 
 def check_sandbox() -> Iterator[Diagnosis]:
@@ -241,28 +238,24 @@ def check_engines() -> Iterator[Diagnosis]:
 
 def check_chromium() -> Iterator[Diagnosis]:
     """Look for the browser that labkit's own tests use."""
-    path = find_chromium()
-    if path is None:
-        yield Diagnosis(
-            "Chromium (tests only)",
-            "note",
-            "not found",
-            "browser tests are skipped",
-            CHROMIUM_ADVICE,
-        )
+    name = "Chromium (tests only)"
+    if path := find_chromium():
+        yield Diagnosis(name, "ok", path)
     else:
-        yield Diagnosis("Chromium (tests only)", "ok", path)
+        yield Diagnosis(name, "note", "not found", "browser tests are skipped", CHROMIUM_ADVICE)
 
 
 def find_chromium() -> str | None:
-    """The path of an installed Chromium or Chrome, or None."""
-    found = (shutil.which(name) for name in [*CHROMIUM_NAMES, *CHROMIUM_ELSEWHERE])
-    return next((path for path in found if path), None)
+    """Return the path of an installed Chromium or Chrome, or None."""
+    for name in (*CHROMIUM_NAMES, *CHROMIUM_ELSEWHERE):
+        if path := shutil.which(name):
+            return path
+    return None
 
 
-def pip_install(*what: str) -> str:
-    """The command that installs `what` for the Python that runs the doctor."""
-    return _python_command("-m", "pip", "install", *what)
+def pip_install(*arguments: str) -> str:
+    """Return a `pip install` command for the Python that runs the doctor."""
+    return _python_command("-m", "pip", "install", *arguments)
 
 
 def _python_command(*arguments: str) -> str:
@@ -272,7 +265,7 @@ def _python_command(*arguments: str) -> str:
     return " ".join(f'"{word}"' if set(word) & set(" <>") else word for word in words)
 
 
-def _release(version: str) -> tuple[int, ...]:
+def _major_minor(version: str) -> tuple[int, ...]:
     return tuple(int(part) for part in version.split(".")[:2] if part.isdigit())
 
 
@@ -298,17 +291,16 @@ def as_text(findings: list[Diagnosis]) -> str:
 
 
 def advice(findings: list[Diagnosis]) -> list[str]:
-    """The closing lines: the verdict, and the commands to run."""
-    lines = [
-        "labkit has what it needs."
-        if healthy(findings)
-        else "labkit will not work until these problems are fixed."
-    ]
+    """Return the report's closing lines: the verdict, and the commands to run."""
+    if healthy(findings):
+        lines = ["labkit has what it needs."]
+    else:
+        lines = ["labkit will not work until these problems are fixed."]
     for status, heading in (("problem", "To fix them, run:"), ("note", "Optional:")):
-        commands = [
-            f"{one.name}: {one.command}" for one in findings if one.command and one.status == status
-        ]
-        lines += [heading, *commands] if commands else []
+        fixable = [finding for finding in findings if finding.command and finding.status == status]
+        if fixable:
+            lines.append(heading)
+            lines += [f"{finding.name}: {finding.command}" for finding in fixable]
     return lines
 
 

@@ -7,9 +7,11 @@ import importlib.util
 import json
 import sys
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 import click
+import cloudpickle
 
 from labkit.catalog.plugins import protocol_modules
 from labkit.check import invariants
@@ -99,26 +101,27 @@ def _search(program: str, options: dict[str, Any]) -> Any:
     file, _, name = program.rpartition(":")
     if not file or not name:
         raise LabkitError(f"{program}: name a class or function in the file, as in my_raft.py:Raft")
-    module = load(file)
-    make = _named(module, name, file)
-    wanted = options.pop("properties")
-    checks = [_found(module, check, file) for check in wanted]
+    module = _load_file(file)
+    make = _callable_in(module, name, file)
+    properties = [_resolve(name, module, file) for name in options.pop("properties")]
     scenario = options.pop("scenario")
-    chosen = options.pop("faults")
-    faults: Any = True
-    if chosen is not None:
-        faults = [] if chosen == "none" else [kind.strip() for kind in chosen.split(",")]
-    return search(
-        make,
-        None if scenario is None else _found(module, scenario, file),
-        checks,
-        faults=faults,
-        **options,
-    )
+    if scenario is not None:
+        scenario = _resolve(scenario, module, file)
+    faults = _parse_faults(options.pop("faults"))
+    return search(make, scenario, properties, faults=faults, **options)
 
 
-def load(file: str) -> Any:
-    """The module in a file. Raises LabkitError if there is none, or if it fails."""
+def _parse_faults(text: str | None) -> Any:
+    """Return the kinds of fault that --faults names, or True for all of them."""
+    if text is None:
+        return True
+    if text == "none":
+        return []
+    return [kind.strip() for kind in text.split(",")]
+
+
+def _load_file(file: str) -> ModuleType:
+    """Import a Python file as a module. Raises LabkitError if there is none, or if it fails."""
     path = Path(file)
     if not path.is_file():
         raise LabkitError(f"{file}: no such file")
@@ -126,47 +129,42 @@ def load(file: str) -> Any:
     spec = importlib.util.spec_from_file_location(path.stem, path)
     if spec is None or spec.loader is None:
         raise LabkitError(f"{file} is not a Python file")
+
     module = importlib.util.module_from_spec(spec)
     sys.modules[path.stem] = module
     try:
         spec.loader.exec_module(module)
     except (Exception, SystemExit) as error:
         raise LabkitError(f"{file} cannot be loaded: {type(error).__name__}: {error}") from error
-    _send_by_value(module)
+    # Workers on other machines do not have the file, so they are sent its definitions.
+    cloudpickle.register_pickle_by_value(module)
     return module
 
 
-def _send_by_value(module: Any) -> None:
-    """Workers elsewhere do not have the file: send them what it defines."""
-    import cloudpickle
-
-    cloudpickle.register_pickle_by_value(module)
-
-
-def _found(module: Any, name: str, file: str) -> Any:
-    """A function of the file, of the protocols' invariants, or of the module named before a colon."""
-    place, _, attribute = name.rpartition(":")
-    if place:
+def _resolve(name: str, module: ModuleType, file: str) -> Any:
+    """Find a rule or function: as "module:name", in the user's file, or among labkit's rules."""
+    module_name, _, attribute = name.rpartition(":")
+    if module_name:
         try:
-            return _named(importlib.import_module(place), attribute, place)
+            return _callable_in(importlib.import_module(module_name), attribute, module_name)
         except ImportError as error:
             raise LabkitError(f"{name}: {error}") from error
-    if hasattr(module, name):
-        return _named(module, name, file)
-    for ready in (invariants, *protocol_modules("invariants")):
-        if hasattr(ready, name):
-            return getattr(ready, name)
-    return _named(module, name, file)
+    if not hasattr(module, name):
+        for built_in in (invariants, *protocol_modules("invariants")):
+            if hasattr(built_in, name):
+                return getattr(built_in, name)
+    return _callable_in(module, name, file)
 
 
-def _named(module: Any, name: str, file: str) -> Any:
-    if not callable(getattr(module, name, None)):
-        known = [
-            key
-            for key, value in vars(module).items()
-            if callable(value) and not key.startswith("_")
-        ]
-        raise LabkitError(
-            f"{file} has no class or function {name!r}; it has {', '.join(known) or 'none'}"
-        )
-    return getattr(module, name)
+def _callable_in(module: ModuleType, name: str, file: str) -> Any:
+    value = getattr(module, name, None)
+    if callable(value):
+        return value
+    available = [
+        other
+        for other, value in vars(module).items()
+        if callable(value) and not other.startswith("_")
+    ]
+    raise LabkitError(
+        f"{file} has no class or function {name!r}; it has {', '.join(available) or 'none'}"
+    )

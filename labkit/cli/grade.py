@@ -1,6 +1,4 @@
-"""`labkit grade`: adds submissions to the gradebook, grades what is new or has changed, and writes
-the reports.
-"""
+"""`labkit grade`: adds submissions, grades what is new or has changed, and writes the reports."""
 
 import sys
 from collections import Counter
@@ -25,7 +23,7 @@ from labkit.grade.batch import Task, grade_all, stale
 from labkit.grade.collect import collect
 from labkit.grade.gradebook import FILE, Attempt, Gradebook
 from labkit.grade.grader import earlier_answers, lowered_runs
-from labkit.grade.grades import INFRASTRUCTURE, STATUSES, Verdict
+from labkit.grade.grades import INFRASTRUCTURE, STATUSES, Submission, Verdict
 from labkit.grade.marks import ADJUSTMENTS, Mark
 from labkit.grade.reports import write_reports
 from labkit.grade.roster import Roster
@@ -33,7 +31,9 @@ from labkit.grade.sheets import CONTROL
 from labkit.grade.workers import Isolation, open_pool
 
 INTERRUPTED = 130  # the shell's own status for Ctrl-C
-LISTED = 15  # students in one list on the terminal
+# The summary should fit on a terminal's screen. class.html has everything.
+MAX_LISTED_STUDENTS = 15
+MAX_LINE_LENGTH = 200
 PATH = click.Path(path_type=Path)
 
 
@@ -126,41 +126,47 @@ def grade(**arguments: Any) -> None:
     course = current_course()
     out = options.out or course.root / "grades"
     if options.exercise is not None:
-        course.lab(options.exercise)
+        course.lab(options.exercise)  # raises if there is no such lab
     if options.submissions is None and not (out / FILE).is_file():
         raise LabkitError(
             f"{out} holds no gradebook yet. Give the submissions: labkit grade submissions.zip"
         )
+
     with Gradebook(out) as book:
-        before = book.current()
-        labs = {*(lab.name for lab in course.labs), *(one.submission.lab for one in before)}
-        # a mistake in it shows now, not after an hour
+        earlier_attempts = book.current()
+        labs = {lab.name for lab in course.labs}
+        labs |= {attempt.submission.lab for attempt in earlier_attempts}
+        # This is read now so that a mistake in it is reported before grading, not an hour later.
         read_adjustments(out / ADJUSTMENTS, sorted(labs))
-        seeds = _seeds(course, options, before)
-        wanted = _import(book, course, options)
-        tasks = stale(wanted, seeds, options.seeds)
+        seeds = _seeds(course, options, earlier_attempts)
+        attempts = _import(book, course, options)
+        tasks = stale(attempts, seeds, options.seeds)
         finished = _grade(book, course, options, tasks)
         marks, warnings = write_reports(book, course)
-    graded = {one.submission.lab for one in wanted}
-    marks = [mark for mark in marks if mark.lab in graded]
-    _summarize(marks, before, out, tasks)
-    for warning in filter(None, [*warnings, lowered_runs(options.seeds)]):
-        _say(f"WARNING: {warning}.", fg="red")
+
+    graded_labs = {attempt.submission.lab for attempt in attempts}
+    marks = [mark for mark in marks if mark.lab in graded_labs]
+    _summarize(marks, earlier_attempts, out, tasks)
+    for warning in (*warnings, lowered_runs(options.seeds)):
+        if warning:
+            _say(f"WARNING: {warning}.", fg="red")
     if not finished:
         _say("Interrupted. Run the same command to resume.")
         sys.exit(INTERRUPTED)
-    sys.exit(int(any(mark.verdict.status == INFRASTRUCTURE for mark in marks)))
+    work_undone = any(mark.verdict.status == INFRASTRUCTURE for mark in marks)
+    sys.exit(1 if work_undone else 0)
 
 
 def _seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> Seeds:
+    """Return the class's secret seeds, refusing to replace a lost key without being asked to."""
     if options.replay is not None:
         return recorded_seeds(options.replay)
-    file = options.key or course.root / KEY
-    if (
-        options.key is None
-        and not file.exists()
-        and any(one.verdict and one.verdict.secret for one in attempts)
-    ):
+    if options.key is not None:
+        return Seeds(read_key(options.key))
+
+    file = course.root / KEY
+    had_key = any(attempt.verdict and attempt.verdict.secret for attempt in attempts)
+    if had_key and not file.exists():
         raise LabkitError(
             f"{file} is missing, and a new key would regrade everyone with other runs. Copy the "
             "key here from where the class was graded, or name its file with --key; `--key "
@@ -170,54 +176,89 @@ def _seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> See
 
 
 def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
-    """Add the submissions, the roster and the deadline.
-
-    Returns the attempts that this command is about.
-    """
-    roster = options.roster and Roster(options.roster.read_bytes(), str(options.roster))
-    collected = (
-        []
-        if options.submissions is None
-        else collect(options.submissions, course, options.exercise)
-    )
+    """Add the submissions, the roster and the deadline, and return the attempts to grade."""
+    roster = None
+    if options.roster is not None:
+        roster = Roster(options.roster.read_bytes(), str(options.roster))
+    collected = []
+    if options.submissions is not None:
+        collected = collect(options.submissions, course, options.exercise)
     submissions = [submission for submission, _ in collected]
-    labs = {one.lab for one in submissions} or ({options.exercise} if options.exercise else set())
-    if (roster or options.due) and (
-        not labs or (len(labs) > 1 and (options.due or (roster and roster.kind == "moodle")))
-    ):
-        raise LabkitError("--roster and --due are for one lab: name it with --exercise")
+
+    labs = {submission.lab for submission in submissions}
+    if not labs and options.exercise:
+        labs = {options.exercise}
+    _check_labs_are_unambiguous(labs, roster, options.due)
     if options.student is not None:
-        if len(submissions) != 1:
-            raise LabkitError(
-                "--student is for a single notebook, but SUBMISSIONS holds several or none"
-            )
-        submissions[0].student = options.student
-        submissions[0].lms_id = ""
+        _assign_student(submissions, options.student)
     for lab in labs:
-        earlier_answers(course.lab(lab))
+        earlier_answers(course.lab(lab))  # raises if one that the lab builds on is missing
         if options.due is not None:
             book.set_due(lab, _deadline(options.due))
-        if sheet := roster or (book.roster(lab) or [None])[0]:
-            sheet.check(one for one in submissions if one.lab == lab)
-        if roster:
-            book.set_roster(lab, roster, roster.column(lab, options.column))
+        of_lab = [submission for submission in submissions if submission.lab == lab]
+        _apply_roster(book, lab, of_lab, roster, options.column)
+
     book.identify(submissions)
     book.add(collected)
-    labs = labs or {lab.name for lab in course.labs}
-    imported = {(one.student, one.lab) for one in submissions}
-    # which must not replace the grades of the others
-    is_trial = imported and (options.seeds or options.replay)
-    attempts = [one for one in book.current() if one.submission.lab in labs]
+    return _attempts_to_grade(book, labs or {lab.name for lab in course.labs}, submissions, options)
+
+
+def _check_labs_are_unambiguous(labs: set[str], roster: Roster | None, due: str | None) -> None:
+    """Refuse a roster or a deadline if it is unclear which lab it is for."""
+    if not (roster or due):
+        return
+    # Canvas's export has a column for each lab, but Moodle's worksheet is for one assignment.
+    is_for_one_lab = due or (roster and roster.kind == "moodle")
+    if not labs or (is_for_one_lab and len(labs) > 1):
+        raise LabkitError("--roster and --due are for one lab: name it with --exercise")
+
+
+def _assign_student(submissions: list[Submission], student: str) -> None:
+    if len(submissions) != 1:
+        raise LabkitError(
+            "--student is for a single notebook, but SUBMISSIONS holds several or none"
+        )
+    submissions[0].student = student
+    submissions[0].lms_id = ""
+
+
+def _apply_roster(
+    book: Gradebook,
+    lab: str,
+    submissions: list[Submission],
+    roster: Roster | None,
+    column: str | None,
+) -> None:
+    """Check a lab's submissions against a new roster and store it, or against the stored one."""
+    if roster:
+        roster.check(submissions)
+        book.set_roster(lab, roster, roster.column(lab, column))
+    elif stored := book.roster(lab):
+        stored_roster, _ = stored
+        stored_roster.check(submissions)
+
+
+def _attempts_to_grade(
+    book: Gradebook, labs: set[str], submissions: list[Submission], options: Options
+) -> list[Attempt]:
+    attempts = [attempt for attempt in book.current() if attempt.submission.lab in labs]
+    is_trial = submissions and (options.seeds or options.replay)
+    if not is_trial:
+        return attempts
+    # A trial with fewer or other runs must not replace the grades of the rest of the class.
+    imported = {(submission.student, submission.lab) for submission in submissions}
     return [
-        one
-        for one in attempts
-        if not is_trial or (one.submission.student, one.submission.lab) in imported
+        attempt
+        for attempt in attempts
+        if (attempt.submission.student, attempt.submission.lab) in imported
     ]
 
 
 def _deadline(text: str) -> float:
+    """Return the timestamp of a deadline. A date without a time means the end of that day."""
+    moment = text if ":" in text else f"{text} 23:59:59"
     try:
-        return datetime.fromisoformat(text if ":" in text else f"{text} 23:59:59").timestamp()
+        return datetime.fromisoformat(moment).timestamp()
     except ValueError:
         raise LabkitError(
             f"--due {text!r} is not a time. Write '2027-03-01 23:59', or add a zone, as in '+01:00'"
@@ -230,8 +271,8 @@ def _grade(book: Gradebook, course: Course, options: Options, tasks: Sequence[Ta
         return True
     isolation = Isolation(options.sandbox, options.unsafe)
     if options.scheduler is None:
-        where = isolation.probe()
-        _say(f"Sandbox: {where.name} ({where.detail})")
+        available = isolation.probe()
+        _say(f"Sandbox: {available.name} ({available.detail})")
     columns = (TextColumn("Grading"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     try:
         with (
@@ -245,22 +286,28 @@ def _grade(book: Gradebook, course: Course, options: Options, tasks: Sequence[Ta
     return True
 
 
-# -- output
+# --- The summary on the terminal
 
 
 def _say(text: str, **style: Any) -> None:
+    """Print a line, without any control characters that a submission may have put into it."""
     click.secho(CONTROL.sub(" ", text), err=True, **style)
 
 
-def _list(title: str, lines: Sequence[str]) -> None:
-    if lines:
-        _say(f"  {title} ({len(lines)}):")
-        for line in [*lines[:LISTED], *["... and more, in class.html"] * (len(lines) > LISTED)]:
-            _say(f"    {line:.200}")
+def _say_list(title: str, lines: Sequence[str]) -> None:
+    if not lines:
+        return
+    _say(f"  {title} ({len(lines)}):")
+    for line in lines[:MAX_LISTED_STUDENTS]:
+        _say(f"    {line[:MAX_LINE_LENGTH]}")
+    if len(lines) > MAX_LISTED_STUDENTS:
+        _say("    ... and more, in class.html")
 
 
-def _who(mark: Mark) -> str:
-    return f"{mark.name} ({mark.student})" if mark.name not in ("", mark.student) else mark.student
+def _student(mark: Mark) -> str:
+    if mark.name in ("", mark.student):
+        return mark.student
+    return f"{mark.name} ({mark.student})"
 
 
 def _points(score: float | None) -> str:
@@ -272,52 +319,65 @@ def _outcome(verdict: Verdict) -> str:
 
 
 def _summarize(
-    marks: Sequence[Mark], before: Sequence[Attempt], out: Path, tasks: Sequence[Task]
+    marks: Sequence[Mark], earlier_attempts: Sequence[Attempt], out: Path, tasks: Sequence[Task]
 ) -> None:
-    earlier = {
-        (one.submission.student, one.submission.lab): one
-        for one in before
-        if one.verdict or one.submission.error
-    }
     for lab in sorted({mark.lab for mark in marks}):
-        those = [mark for mark in marks if mark.lab == lab]
-        counts = Counter(mark.verdict.status for mark in those)
-        _say(
-            f"{lab}: "
-            + ", ".join(f"{counts[status]} {status}" for status in STATUSES if counts[status]),
-            bold=True,
-        )
-        for mark in those:
-            old = earlier.get((mark.student, lab))
-            was = old and _outcome(old.verdict or Verdict(status="unreadable"))
-            if old and mark.attempt and was != _outcome(mark.verdict):
-                cause = "regraded" if old.id == mark.attempt.id else "new submission"
-                _say(f"  changed: {_who(mark)}: {was} -> {_outcome(mark.verdict)} ({cause})")
-        _list(
-            "to review",
-            [f"{_who(mark)}: {'; '.join(mark.review)}" for mark in those if mark.review],
-        )
-        adjusted = (mark for mark in those if mark.adjustments)
-        _list(
-            "adjusted",
-            [f"{_who(one)}: {_outcome(one.verdict)} -> {_points(one.score)}" for one in adjusted],
-        )
-        _list("late", [_who(mark) for mark in those if mark.late])
-        _list("missing", [_who(mark) for mark in those if mark.attempt is None])
-        for upload in (out / "upload" / f"{lab}-{name}" for name in ("marks.csv", "feedback.zip")):
+        lab_marks = [mark for mark in marks if mark.lab == lab]
+        counts = Counter(mark.verdict.status for mark in lab_marks)
+        statuses = ", ".join(f"{counts[status]} {status}" for status in STATUSES if counts[status])
+        _say(f"{lab}: {statuses}", bold=True)
+        _say_changes(lab_marks, earlier_attempts)
+        _say_special_cases(lab_marks)
+        for name in ("marks.csv", "feedback.zip"):
+            upload = out / "upload" / f"{lab}-{name}"
             if upload.exists():
                 _say(f"  to upload: {upload}")
-    ids = {task.attempt.id for task in tasks}
-    attempts = [
-        (mark.attempt.id in ids, mark)
+
+    graded, unchanged = _count_graded(marks, tasks)
+    _say(f"{graded} graded, {unchanged} unchanged. Overview: {out / 'class.html'}")
+
+
+def _say_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -> None:
+    """List the students whose outcome differs from the one before this command."""
+    earlier = {
+        (attempt.submission.student, attempt.submission.lab): attempt
+        for attempt in earlier_attempts
+        if attempt.verdict or attempt.submission.error
+    }
+    for mark in marks:
+        old = earlier.get((mark.student, mark.lab))
+        if old is None or mark.attempt is None:
+            continue
+        before = _outcome(old.verdict or Verdict(status="unreadable"))
+        after = _outcome(mark.verdict)
+        if before != after:
+            cause = "regraded" if old.id == mark.attempt.id else "new submission"
+            _say(f"  changed: {_student(mark)}: {before} -> {after} ({cause})")
+
+
+def _say_special_cases(marks: Sequence[Mark]) -> None:
+    to_review = [f"{_student(mark)}: {'; '.join(mark.review)}" for mark in marks if mark.review]
+    adjusted = [
+        f"{_student(mark)}: {_outcome(mark.verdict)} -> {_points(mark.score)}"
         for mark in marks
-        if mark.attempt and not mark.submission.error
+        if mark.adjustments
     ]
-    done = sum(
-        is_task and mark.verdict.status != "pending" and not mark.stale
-        for is_task, mark in attempts
-    )
-    _say(
-        f"{done} graded, {sum(not is_task for is_task, _ in attempts)} unchanged. Overview: "
-        f"{out / 'class.html'}"
-    )
+    _say_list("to review", to_review)
+    _say_list("adjusted", adjusted)
+    _say_list("late", [_student(mark) for mark in marks if mark.late])
+    _say_list("missing", [_student(mark) for mark in marks if mark.attempt is None])
+
+
+def _count_graded(marks: Sequence[Mark], tasks: Sequence[Task]) -> tuple[int, int]:
+    """Return how many attempts this command has graded, and how many needed no grading."""
+    task_ids = {task.attempt.id for task in tasks}
+    graded = 0
+    unchanged = 0
+    for mark in marks:
+        if mark.attempt is None or mark.submission.error:
+            continue
+        if mark.attempt.id not in task_ids:
+            unchanged += 1
+        elif mark.verdict.status != "pending" and not mark.stale:
+            graded += 1
+    return graded, unchanged

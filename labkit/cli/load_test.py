@@ -7,7 +7,9 @@ import os
 import select
 import signal
 import sys
-from collections.abc import Callable, Iterator
+import threading
+import time
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -19,13 +21,25 @@ from labkit.course.load_testing import service as services
 from labkit.course.load_testing.result import LoadResult
 from labkit.course.load_testing.runner import BACK, RATE, SECONDS, LoadTest
 from labkit.course.load_testing.timing import brief, latency, percentile
-from labkit.display import bundle
+from labkit.display import bundle, markup
 from labkit.errors import LabkitError
 
-PAGE = """<!doctype html><html lang="en"><meta charset="utf-8"><title>{title}</title>
-<meta name="color-scheme" content="light dark"><body style="font:15px system-ui,sans-serif;
-max-width:760px;margin:2em auto;padding:0 1em">
-<h1>{title}</h1>{result}</body></html>
+STDIN = 0  # the file descriptor
+CLEAR_LINE = "\r\x1b[K"
+REFRESH_INTERVAL = 0.05  # seconds between two steps of the test, and updates of the status line
+STATUS_WINDOW = 1.2  # the status line summarizes the answers of this many recent seconds
+
+PAGE = """
+    <!doctype html>
+    <html lang="en">
+    <meta charset="utf-8">
+    <title>{{ title }}</title>
+    <meta name="color-scheme" content="light dark">
+    <body style="font:15px system-ui,sans-serif;max-width:760px;margin:2em auto;padding:0 1em">
+        <h1>{{ title }}</h1>
+        {{ chart|safe }}
+    </body>
+    </html>
 """
 
 
@@ -72,6 +86,7 @@ max-width:760px;margin:2em auto;padding:0 1em">
     help="Save the history of requests and replies, for labkit check.",
 )
 def load_test(
+    *,
     service: str,
     file: Path | None,
     kills: tuple[str, ...],
@@ -89,23 +104,25 @@ def load_test(
     \b
     labkit load-test LAB
     labkit load-test LAB LAB.ipynb --rate 50 --kill leader@5
-    """
+    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
     try:
-        found = services.find(service) if file is None else services.of_file(service, file)
-        planned_kills = [_planned_kill(kill) for kill in kills] if kills or no_kill else None
-        test = LoadTest(found, planned_kills=planned_kills, **options)
-        click.echo(f"{service}: starting {len(found.load.nodes)} processes ...")
+        program = services.find(service) if file is None else services.of_file(service, file)
+        planned_kills = None  # the lab's own plan
+        if kills or no_kill:
+            planned_kills = [_planned_kill(kill) for kill in kills]
+        test = LoadTest(program, planned_kills=planned_kills, **options)
+
+        click.echo(f"{service}: starting {len(program.load.nodes)} processes ...")
         with test:
             result = _run(test)
         click.echo("\n".join(result.sentences()))
-        out.write_text(
-            PAGE.format(title=f"{service} under load", result=bundle(result)["text/html"]), "utf-8"
-        )
+
+        chart = bundle(result)["text/html"]
+        out.write_text(markup(PAGE, title=f"{service} under load", chart=chart), "utf-8")
         click.echo(f"The chart is in {out}")
         if history is not None:
-            history.write_text(
-                "".join(json.dumps(event) + "\n" for event in result.history.events), "utf-8"
-            )
+            lines = [json.dumps(event) + "\n" for event in result.history.events]
+            history.write_text("".join(lines), "utf-8")
     except OSError as error:
         raise click.ClickException(
             f"{error.filename} cannot be written: {error.strerror}"
@@ -115,92 +132,101 @@ def load_test(
 
 
 def _planned_kill(text: str) -> tuple[str, float]:
-    who, _, when = text.partition("@")
+    server, _, seconds = text.partition("@")
     with suppress(ValueError):
-        return who, float(when)
+        return server, float(seconds)
     raise LabkitError(f"--kill {text}: specify a server and a time, such as leader@5")
 
 
 def _run(test: LoadTest) -> LoadResult:
     """Run the test until it ends or the user quits, and handle key presses."""
     servers = test.service.load.servers
-    digits = [*"123456789"]
+    victim_of_key = {"l": "leader"} | dict(zip("123456789", servers, strict=False))
     click.echo("  ".join(f"{id}: process {test.processes.pid(id)}" for id in servers))
-    with _keys() as key, _interrupts() as interrupted:
+
+    with _unbuffered_keyboard(), _catching_interrupts() as interrupted:
         if sys.stdin.isatty():
             leader = ", l for the leader" if test.service.load.role else ""
             click.echo(
                 f"Press 1 to {len(servers)} to kill a server{leader}, q to quit; or use kill -9 "
                 "yourself."
             )
-        pressed = ""
-        while not (test.over or interrupted or pressed == "q"):
+        key = ""
+        while not (test.over or interrupted.is_set() or key == "q"):
             test.step()
-            pressed = key(0.05)
-            if pressed == "l":
-                test.kill("leader")
-            if pressed in digits[: len(servers)]:
-                test.kill(servers[digits.index(pressed)])
+            key = _wait_for_key(REFRESH_INTERVAL)
+            if key in victim_of_key:
+                test.kill(victim_of_key[key])
             if sys.stdout.isatty():
-                click.echo(f"\r\x1b[K{status(test)}", nl=False)
+                click.echo(f"{CLEAR_LINE}{status(test)}", nl=False)
         if sys.stdout.isatty():
             click.echo()
     return test.result()
 
 
 def status(test: LoadTest) -> str:
-    """A status line: recent throughput and latency, pending requests, and the state of each server."""
+    """Return a line with recent throughput and latency, the backlog, and the servers' states."""
     now = test.now
-    recent = [op for op in test.result().history if (op.end or 0.0) > now - 1.2 and op.type == "ok"]
-    times = sorted(map(latency, recent))
-    waiting = len(test.asked) - 2 * sum(event["type"] != "invoke" for event in test.asked)
-    numbers = (
-        f"p50 {brief(percentile(times, 0.5)):>6}   p99 {brief(percentile(times, 0.99)):>6}"
-        if times
-        else "no answers"
-    )
-    leader = test.leader
-    servers = "  ".join(
-        f"{id} leads" if id == leader else id if test.processes.listens(id) else f"{id} ✗"
-        for id in test.service.load.servers
-    )
+    recent = [
+        op
+        for op in test.result().history
+        if op.type == "ok" and (op.end or 0.0) > now - STATUS_WINDOW
+    ]
+    throughput = len(recent) / STATUS_WINDOW
+    if latencies := sorted(map(latency, recent)):
+        median = brief(percentile(latencies, 0.5))
+        tail = brief(percentile(latencies, 0.99))
+        percentiles = f"p50 {median:>6}   p99 {tail:>6}"
+    else:
+        percentiles = "no answers"
+
+    invoked = sum(event["type"] == "invoke" for event in test.asked)
+    completed = len(test.asked) - invoked
+    servers = "  ".join(_server_status(test, id) for id in test.service.load.servers)
     return (
-        f"{now:5.1f} s   {len(recent) / 1.2:4.0f} answers/s   {numbers}   {waiting:3} waiting   "
-        f"{servers}"
+        f"{now:5.1f} s   {throughput:4.0f} answers/s   {percentiles}   "
+        f"{invoked - completed:3} waiting   {servers}"
     )
 
 
+def _server_status(test: LoadTest, id: str) -> str:
+    if id == test.leader:
+        return f"{id} leads"
+    return id if test.processes.listens(id) else f"{id} ✗"
+
+
 @contextmanager
-def _interrupts() -> Iterator[list[int]]:
-    """A list that is empty until somebody presses Ctrl-C."""
-    found: list[int] = []
-    before = signal.signal(signal.SIGINT, lambda number, _: found.append(number))
+def _catching_interrupts() -> Iterator[threading.Event]:
+    """Make Ctrl-C set an event instead of raising, so that the test can end in good order."""
+    interrupted = threading.Event()
+    previous_handler = signal.signal(signal.SIGINT, lambda number, frame: interrupted.set())
     try:
-        yield found
+        yield interrupted
     finally:
-        signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGINT, previous_handler)
 
 
 @contextmanager
-def _keys() -> Iterator[Callable[[float], str]]:
-    """Yield a function that waits some seconds for a key and returns it, or "". Restores the
-    terminal afterwards.
-    """
+def _unbuffered_keyboard() -> Iterator[None]:
+    """Make a terminal pass on each key at once, without waiting for Enter."""
     if not sys.stdin.isatty():
-        yield lambda seconds: str(*select.select([], [], [], seconds)[0])
+        yield
         return
-    import termios
+    import termios  # Windows has neither module
     import tty
 
-    before = termios.tcgetattr(0)
-    tty.setcbreak(0)
+    previous_settings = termios.tcgetattr(STDIN)
+    tty.setcbreak(STDIN)
     try:
-        yield (
-            lambda seconds: (
-                os.read(0, 1).decode(errors="replace")
-                if select.select([0], [], [], seconds)[0]
-                else ""
-            )
-        )
+        yield
     finally:
-        termios.tcsetattr(0, termios.TCSADRAIN, before)
+        termios.tcsetattr(STDIN, termios.TCSADRAIN, previous_settings)
+
+
+def _wait_for_key(seconds: float) -> str:
+    """Return the next key that is pressed, or "" after some seconds."""
+    if not sys.stdin.isatty():
+        time.sleep(seconds)
+        return ""
+    readable, _, _ = select.select([STDIN], [], [], seconds)
+    return os.read(STDIN, 1).decode(errors="replace") if readable else ""

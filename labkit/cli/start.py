@@ -25,35 +25,34 @@ def start(arguments: tuple[str, ...], no_lab: bool) -> None:
     and never overwrites your work. If DIR is a folder that your instructor handed out, it is opened
     as it is.
 
-    The default for DIR is the handout or copy that you are in, and otherwise labkit-work. Further options, such as
-    --port=8890 or --no-browser, go to JupyterLab.
+    The default for DIR is the handout or copy that you are in, and otherwise labkit-work. Further
+    options, such as --port=8890 or --no-browser, go to JupyterLab.
     """
-    named = bool(arguments) and not arguments[0].startswith("-")
     with reporting_errors():
-        folder = (
-            Path(arguments[0]).expanduser().resolve()
-            if named
-            else self_study.default_folder(Path.cwd())
-        )
+        if arguments and not arguments[0].startswith("-"):
+            folder = Path(arguments[0]).expanduser().resolve()
+            lab_options = arguments[1:]
+        else:
+            folder = self_study.default_folder(Path.cwd())
+            lab_options = arguments
         is_new = not (folder / self_study.ORIGIN).exists()
         changes = self_study.prepare(folder)
         title = read_course(folder).title
+
     if changes is not None and is_new:
         click.echo(f'Copied the course "{title}" into {folder}. Your work is saved there.')
     elif changes is not None:
         _report(folder, changes)
     if not no_lab:
         click.echo(f"Opening JupyterLab in {folder}. To stop it, press Ctrl-C twice.")
-        _open_lab(folder, arguments[named:])
+        _open_lab(folder, lab_options)
 
 
 def _report(folder: Path, changes: Changes) -> None:
-    updated = len(changes.written) + len(changes.removed)
-    click.echo(
-        f"Updated {updated} of the files in {folder}."
-        if updated
-        else f"No file in {folder} was replaced."
-    )
+    if updated := len(changes.written) + len(changes.removed):
+        click.echo(f"Updated {updated} of the files in {folder}.")
+    else:
+        click.echo(f"No file in {folder} was replaced.")
     if changes.conflicts:
         click.echo(
             "You have changed these files, so they were kept, although the course has changed "
@@ -67,14 +66,13 @@ def _open_lab(folder: Path, options: tuple[str, ...]) -> None:
     from jupyterlab.labapp import LabApp
 
     os.environ.pop(VARIABLE, None)  # a kernel uses the course around its notebook
-    settings = {
+    defaults = {
         "ServerApp.root_dir": folder,
         "LabApp.default_url": f"/lab/tree/{START}" if (folder / START).exists() else "/lab",
         "LabApp.app_settings_dir": Path(__file__).with_name("jupyterlab"),
         "ServerApp.log_level": "WARN",
-        "ServerApp.allow_root": True,  # as in a container
+        "ServerApp.allow_root": True,  # a container usually runs as root
     }
-    given = {option.partition("=")[0].removeprefix("--") for option in options}
-    LabApp.launch_instance(
-        [*(f"--{name}={value}" for name, value in settings.items() if name not in given), *options]
-    )
+    overridden = {option.partition("=")[0].removeprefix("--") for option in options}
+    arguments = [f"--{name}={value}" for name, value in defaults.items() if name not in overridden]
+    LabApp.launch_instance([*arguments, *options])

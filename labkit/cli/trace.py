@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Any
 
 import click
 
+from labkit import Trace
+from labkit.engine.descriptions import describe
 from labkit.engine.faults import KINDS
 from labkit.errors import LabkitError
+from labkit.view.director import transcript
+from labkit.view.reprs import trace_text
 
-FORMS = (".html", ".json", ".jsonl")
+SUFFIXES = (".html", ".json", ".jsonl")
+BAD_INPUT = 3  # the exit status
 
 
 @click.command()
@@ -42,6 +46,7 @@ FORMS = (".html", ".json", ".jsonl")
     help="With --events: only events of this kind. Repeatable.",
 )
 def trace(
+    *,
     file: Path,
     target: Path | None,
     views: str | None,
@@ -60,56 +65,45 @@ def trace(
     if (target is None or target.suffix != ".html") and views:
         raise click.UsageError("--views requires --to run.html")
     try:
+        run = Trace.open(file)
         if story:
-            _tell(file)
+            click.echo(transcript(run))
+        elif target is not None:
+            _convert(run, target, views, at)
+        elif events:
+            _print_events(run, node, kinds, until=at)
         else:
-            _act(file, target, views, at, (node, kinds) if events else None)
+            click.echo(trace_text(run, at))
     except BrokenPipeError:
-        raise  # of `| head`: click ends quietly
+        raise  # the output went to a program such as `head`, and click ends quietly
     except LabkitError as error:
         click.echo(f"labkit trace: {error}", err=True)
-        sys.exit(3)
+        sys.exit(BAD_INPUT)
     except OSError as error:
         click.echo(f"labkit trace: {target} cannot be written: {error.strerror or error}", err=True)
-        sys.exit(3)
+        sys.exit(BAD_INPUT)
 
 
-def _tell(file: Path) -> None:
-    from labkit import Trace
-    from labkit.view.director import transcript
-
-    click.echo(transcript(Trace.open(file)))
-
-
-def _act(file: Path, target: Path | None, views: str | None, at: float | None, events: Any) -> None:
-    # From the package: whoever saves a page needs to have loaded what writes it.
-    from labkit import Trace
-    from labkit.engine.descriptions import describe
-    from labkit.view.reprs import trace_text
-
-    run = Trace.open(file)
-    if target is not None:
-        if target.suffix not in FORMS:
-            raise LabkitError(f"{target}: use a name that ends in {', '.join(FORMS)}")
-        page: dict[str, Any] = {}
-        if target.suffix == ".html":
-            page = {"views": views.split(",") if views else None, "at": at}
-        run.save(target, **page)
-        click.echo(f"{target}: {len(run)} events, {target.stat().st_size / 1000:.0f} KB")
-    elif events is not None:
-        node, kinds = events
-        known = [
-            *run.nodes,
-            *dict.fromkeys(event.node for event in run.select("invoke") if event.node),
-        ]
-        if node is not None and node not in known:
-            raise LabkitError(
-                f"there is no node or client {node!r} in this run; the ids are {', '.join(known)}"
-            )
-        for event in run.select(*kinds, node=node):
-            if at is None or event.time <= at:
-                click.echo(
-                    f"{event.seq:6}  {event.time:10.6f} s  {event.kind:9}  {describe(event, run)}"
-                )
+def _convert(run: Trace, target: Path, views: str | None, at: float | None) -> None:
+    if target.suffix not in SUFFIXES:
+        raise LabkitError(f"{target}: use a name that ends in {', '.join(SUFFIXES)}")
+    if target.suffix == ".html":
+        run.save(target, views=views.split(",") if views else None, at=at)
     else:
-        click.echo(trace_text(run, at))
+        run.save(target)
+    click.echo(f"{target}: {len(run)} events, {target.stat().st_size / 1000:.0f} KB")
+
+
+def _print_events(
+    run: Trace, node: str | None, kinds: tuple[str, ...], until: float | None
+) -> None:
+    clients = dict.fromkeys(event.node for event in run.select("invoke") if event.node)
+    ids = [*run.nodes, *clients]
+    if node is not None and node not in ids:
+        raise LabkitError(
+            f"there is no node or client {node!r} in this run; the ids are {', '.join(ids)}"
+        )
+    for event in run.select(*kinds, node=node):
+        if until is None or event.time <= until:
+            description = describe(event, run)
+            click.echo(f"{event.seq:6}  {event.time:10.6f} s  {event.kind:9}  {description}")

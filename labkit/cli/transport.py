@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+import msgspec
 
 from labkit.engine.values import plain
 from labkit.errors import LabkitError, NodeDown
@@ -67,11 +68,11 @@ def node(
 
     \b
     labkit node player.py:Player --id n1 --listen 127.0.0.1:7001 --peer n2=127.0.0.1:7002
-    """
+    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
     try:
-        sys.exit(
-            run(load(program, Node), id, *_addresses(id, listen, peers, cluster_file), **options)
-        )
+        node_class = load(program, Node)
+        address, peer_addresses = _addresses(id, listen, peers, cluster_file)
+        sys.exit(run(node_class, id, address, peer_addresses, **options))
     except LabkitError as error:
         raise click.ClickException(str(error)) from None
 
@@ -79,21 +80,16 @@ def node(
 def _addresses(
     id: str, listen: str | None, peers: tuple[str, ...], cluster_file: Path | None
 ) -> tuple[Address, dict[str, Address]]:
-    """Where this node listens, and where the others do."""
-    others: dict[str, Address] = {}
+    """Return the address on which this node listens, and those of the others."""
     own = None if listen is None else parse_address(listen)
+    others: dict[str, Address] = {}
     if cluster_file is not None:
-        try:
-            table = tomllib.loads(cluster_file.read_text(encoding="utf-8"))["nodes"]
-            others = {name: parse_address(address) for name, address in table.items()}
-        except (OSError, ValueError, KeyError, AttributeError) as error:
-            raise LabkitError(
-                f'{cluster_file} has no table [nodes] with lines like n1 = "host:port": {error}'
-            ) from None
+        others = _read_cluster_file(cluster_file)
         if id not in others:
             raise LabkitError(f"{cluster_file} has no node {id}; it has {', '.join(others)}")
-        own = own or others.pop(id)
-        others.pop(id, None)
+        listed_address = others.pop(id)
+        own = own or listed_address
+
     for peer in peers:
         name, _, address = peer.partition("=")
         if not name or not address:
@@ -103,11 +99,22 @@ def _addresses(
         if name == id:
             raise LabkitError(f"--peer {peer}: that is this node; list only the other nodes")
         others[name] = parse_address(address)
+
     if own is None:
         raise LabkitError(
             "no address to listen on: pass --listen 127.0.0.1:7001, or --cluster with all addresses"
         )
     return own, others
+
+
+def _read_cluster_file(file: Path) -> dict[str, Address]:
+    try:
+        table = tomllib.loads(file.read_text(encoding="utf-8"))["nodes"]
+        return {name: parse_address(address) for name, address in table.items()}
+    except (OSError, ValueError, KeyError, AttributeError) as error:
+        raise LabkitError(
+            f'{file} has no table [nodes] with lines like n1 = "host:port": {error}'
+        ) from None
 
 
 @click.command()
@@ -122,7 +129,7 @@ def _addresses(
 )
 @click.option("--tls", type=FOLDER, help="Use TLS, with the certificates in this directory.")
 def call(
-    address: str, message: str, fields: str, timeout: float, id: str | None, tls: Path | None
+    *, address: str, message: str, fields: str, timeout: float, id: str | None, tls: Path | None
 ) -> None:
     """Ask a node that runs in another process, and print its answer as JSON.
 
@@ -130,21 +137,24 @@ def call(
 
     \b
     labkit call 127.0.0.1:7001 player.py:Ping '{"n": 1}'
-    """
-    import msgspec
-
+    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
     try:
-        kind = load(message, Message)
-        try:
-            request = msgspec.convert({"$": kind.__struct_config__.tag} | json.loads(fields), kind)
-        except (ValueError, TypeError) as error:
-            raise LabkitError(
-                f"{fields} is not a JSON object with the fields of a {kind.__name__}: {error}"
-            ) from None
+        request = _build_message(load(message, Message), fields)
         with connect(address, id=id, tls=tls) as remote:
-            click.echo(json.dumps(plain(remote.call(request, timeout=timeout))))
+            reply = remote.call(request, timeout=timeout)
+            click.echo(json.dumps(plain(reply)))
     except (LabkitError, TimeoutError, NodeDown) as error:
         raise click.ClickException(str(error)) from None
+
+
+def _build_message(message_class: type[Message], fields: str) -> Message:
+    try:
+        data = {"$": message_class.__struct_config__.tag} | json.loads(fields)
+        return msgspec.convert(data, message_class)
+    except (ValueError, TypeError) as error:
+        raise LabkitError(
+            f"{fields} is not a JSON object with the fields of a {message_class.__name__}: {error}"
+        ) from None
 
 
 @click.command()
@@ -154,18 +164,18 @@ def call(
     "--days", type=int, default=365, help="How many days the certificates are valid (default 365)."
 )
 def certificates(directory: Path, ids: tuple[str, ...], days: int) -> None:
-    """Make a certificate for each of these nodes and clients, and the lab's own authority if there
-    is none yet.
+    """Make a certificate for each of these nodes and clients.
+
+    The lab's own authority is created too, if there is none yet.
 
     \b
     labkit certificates certs n1 n2 n3 c1
-    """
-    try:
-        # raises without the extra `tls`
-        from labkit.transport.certificates import make_certificates
+    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
+    from labkit.transport.certificates import make_certificates  # cryptography is slow to import
 
-        made = make_certificates(directory, ids, days)
+    try:
+        paths = make_certificates(directory, ids, days)
     except LabkitError as error:
         raise click.ClickException(str(error)) from None
-    for path in made:
+    for path in paths:
         click.echo(path)
