@@ -22,13 +22,13 @@ class ReadsWithoutWritingBack(Register):
 class ReadsOneReplica(Register):
     """A read asks nobody but its own server."""
 
-    def go_on(self, number):
+    def advance(self, number):
         operation = self.pending[number]
         if operation["kind"] == "read" and operation["phase"] == "query":
             operation["answers"] = dict.fromkeys(
                 [self.id, *self.peers], self.stored(operation["key"])
             )
-        super().go_on(number)
+        super().advance(number)
 
 
 class HalfIsEnough(Register):
@@ -80,7 +80,7 @@ class CountsBothPhasesTogether(Register):
         super().update(number, tag, value)
         if number in self.pending:
             self.pending[number]["answers"] = answers
-            self.go_on(number)
+            self.advance(number)
 
 
 class AnswersTooEarly(Register):

@@ -84,7 +84,7 @@ class TakesSlowForFailed(Master):
     They don't know, and go on.
     """
 
-    PATIENCE = 0.06
+    FAILURE_TIMEOUT = 0.06
 
 
 MUTANTS = (

@@ -17,7 +17,7 @@ class RelaysEveryReply(Checking):
     """Late replies and duplicates reach the client too."""
 
     def answered(self, msg, sender):
-        self.settle(msg.number, sender, well=True)
+        self.settle(msg.number, sender, succeeded=True)
         self.send("crowd", msg)
 
 
