@@ -100,7 +100,7 @@ def test_two_choices_never_picks_the_most_loaded_server(loads, seed):
 
 class Insistent(retrying.Impatient):
     RATE = 5.6
-    PATIENCE = 2.0
+    TIMEOUT = 2.0
 
     def work(self):
         return self.random.uniform(0.25, 0.75)

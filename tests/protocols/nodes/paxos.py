@@ -58,7 +58,7 @@ class Accepted(Message):
 class Paxos(Node):
     """A process that proposes, accepts and learns."""
 
-    PATIENCE = (0.1, 0.3)  # seconds until a proposer tries again, times how often it has tried
+    RETRY_TIMEOUT = (0.1, 0.3)  # seconds until a proposer tries again, times how often it has tried
 
     def start(self):
         """On boot: an acceptor keeps its promise and what it accepted, a proposer the highest
@@ -118,7 +118,7 @@ class Paxos(Node):
         self.send_to_all(Prepare(n=self.tried))
         self.tries += 1
         self.retry_timer = self.after(
-            self.tries * self.random.uniform(*self.PATIENCE), self.try_again
+            self.tries * self.random.uniform(*self.RETRY_TIMEOUT), self.try_again
         )
 
     def try_again(self):

@@ -17,7 +17,7 @@ class Impatient(Crowd):
     `served` counts the replies that arrived while a client was still waiting.
     """
 
-    PATIENCE = 1.0  # seconds to wait for an answer
+    TIMEOUT = 1.0  # seconds to wait for an answer
     RETRIES = 3  # how often to retry before giving up
     BACKOFF = 0.0  # retry number n waits a random time of up to BACKOFF * 2 ** n seconds
     BUDGET = None  # the retries that each first attempt earns, or None for no limit
@@ -37,7 +37,7 @@ class Impatient(Crowd):
 
     def attempt(self, request, attempt):
         self.sent += 1
-        timer = self.after(self.PATIENCE, self.no_answer, request, attempt)
+        timer = self.after(self.TIMEOUT, self.no_answer, request, attempt)
         self._open[request.number] = (request, attempt, timer)
         self.send(self.BALANCER, request)
 
