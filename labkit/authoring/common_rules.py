@@ -1,4 +1,4 @@
-"""Rules that many labs need: on the attributes that nodes show, on answering clients, and on bytes."""
+"""Rules that many labs need: required attributes, timely replies, and limits on bytes."""
 
 from __future__ import annotations
 
@@ -11,45 +11,58 @@ from labkit.check import Call, Envelope, Finding, Past, Rule, Step
 from labkit.engine.descriptions import brief
 
 Explanation = tuple[str, str] | None  # a diagnosis and a hint, if the trace shows the cause
-Nodes = Callable[[str], bool]  # selects nodes by id
+NodeFilter = Callable[[str], bool]  # selects nodes by id
+ByteLimit = int | Callable[[Past], int]  # a constant, or a function of the run so far
+
+_NO_REPLY = ("no-reply", "Which message is the node waiting for, and who resends that message?")
 
 
-def _all(node: str) -> bool:
+def _every_node(node: str) -> bool:
     return True
 
 
-def shows_attributes(types: Mapping[str, type | tuple[type, ...]], of: Nodes = _all) -> Rule:
-    """The rule that the nodes selected by `of(id)` have the public attributes in `types`, with
-    those types as plain data (a set or a tuple is a list).
+def shows_attributes(
+    types: Mapping[str, type | tuple[type, ...]], of: NodeFilter = _every_node
+) -> Rule:
+    """Make the rule that nodes have certain public attributes, with certain types.
 
-    A missing attribute reads as None. Put it first: other rules can then rely on them.
+    List it before the other rules, which can then rely on those attributes.
+
+    Args:
+        types: The allowed types of each attribute, as plain data: a set or a tuple is a list.
+            A missing attribute reads as None.
+        of: Selects the nodes by id. By default the rule applies to all.
     """
+    names = ", ".join(types)
     rule = Rule(
-        "Required attributes",
-        f"A node has the attributes {', '.join(types)}, from the moment it boots.",
+        "Required attributes", f"A node has the attributes {names}, from the moment it boots."
     )
 
     @rule.on_boot
     @rule.on_change(*types)
-    def _wrong_type(past: Past, step: Step) -> Finding | None:
-        for name, kind in types.items() if of(step.node) and not step.interrupted else ():
-            if not isinstance(value := step.after[name], kind) or (
-                kind is int and isinstance(value, bool)
-            ):
-                text = (
-                    f"{step.node}'s {name} is {brief(repr(value))}"
-                    if name in step.after
-                    else f"{step.node} has no {name}"
-                )
-                return Finding(
-                    text,
-                    [step.node],
-                    f"The checks read {', '.join(types)}. Set them in start",
-                    name,
-                )
+    def _check_types(past: Past, step: Step) -> Finding | None:
+        if not of(step.node) or step.interrupted:
+            return None
+        for name, expected in types.items():
+            value = step.after[name]
+            if _has_type(value, expected):
+                continue
+            if name in step.after:
+                text = f"{step.node}'s {name} is {brief(repr(value))}"
+            else:
+                text = f"{step.node} has no {name}"
+            hint = f"The checks read {names}. Set them in start"
+            return Finding(text, [step.node], hint, diagnosis=name)
         return None
 
     return rule
+
+
+def _has_type(value: Any, expected: type | tuple[type, ...]) -> bool:
+    """Like `isinstance`, except that a bool does not pass for an int."""
+    if expected is int and isinstance(value, bool):
+        return False
+    return isinstance(value, expected)
 
 
 def requests_answered(
@@ -59,110 +72,130 @@ def requests_answered(
     able: Callable[[Past, Call], Any] = lambda past, call: True,
     explain: Callable[[Past, Call], Explanation] = lambda past, call: None,
 ) -> Rule:
-    """The liveness rule that each request is answered within `within` seconds of one stable period,
-    and that a run in which clients asked for that long has at least one answer.
+    """Make the liveness rule that requests are answered once the network is stable.
 
-    A request is excused if it timed out sooner, if its node has been down since, or if `able(past,
-    call)` is false at the deadline; by default, it is required whichever other nodes are down or
-    partitioned. kinds: the classes of request; all by default. explain: `explain(past, call)` gives
-    a diagnosis and a hint, or None.
+    A request is excused if it timed out before its deadline, or if its node has been down since it
+    was made. So that short timeouts cannot excuse everything, a run in which clients kept asking
+    for `within` seconds must also have at least one reply.
+
+    Args:
+        within: The deadline, in virtual seconds without a fault.
+        kinds: The class names of the requests that the rule covers. By default it covers all.
+        able: `able(past, call)` says whether the node can be expected to reply, for example because
+            it reaches a majority. If it is false at the deadline, the deadline starts again. By
+            default a reply is required whichever other nodes are down or partitioned.
+        explain: `explain(past, call)` returns a diagnosis and a hint for an unanswered request, or
+            None for the generic ones.
     """
     rule = Rule(
         "Progress",
         f"Once the network is stable, a request is answered within {within:g} s.",
-        "liveness",
+        kind="liveness",
     )
 
     def unanswered(past: Past, call: Call, text: str) -> Finding:
-        diagnosis, hint = explain(past, call) or (
-            "no-reply",
-            "Which message is the node waiting for, and who resends that message?",
-        )
+        diagnosis, hint = explain(past, call) or _NO_REPLY
         return Finding(text, [call.client, call.node], hint, diagnosis)
 
-    def overdue(past: Past, call: Call) -> Finding | None:
-        if call.ended is not None or past.up.get(call.node, past.now) > call.time:
+    @rule.on_request(*kinds)
+    def _start_deadline(past: Past, call: Call) -> None:
+        past.when_stable(within, partial(_check_deadline, past, call))
+
+    def _check_deadline(past: Past, call: Call) -> Finding | None:
+        up_since = past.up.get(call.node, past.now)
+        if call.ended is not None or up_since > call.time:
             return None
         if not able(past, call):
-            past.when_stable(within, partial(overdue, past, call))
+            _start_deadline(past, call)
             return None
-        text = f"{call.client}'s {call.kind} to {call.node} at {call.time:.3f} s has no reply"
-        text += f" after {within:g} s without a fault"
+        text = (
+            f"{call.client}'s {call.kind} to {call.node} at {call.time:.3f} s has no reply "
+            f"after {within:g} s without a fault"
+        )
         return unanswered(past, call, text)
 
-    @rule.on_request(*kinds)
-    def _asked(past: Past, call: Call) -> None:
-        past.when_stable(within, partial(overdue, past, call))
-
     @rule.on_end
-    def _never(past: Past) -> Finding | None:
+    def _check_any_reply(past: Past) -> Finding | None:
         calls = [call for call in past.calls if not kinds or call.kind in kinds]
-        tried = (
-            calls
-            and past.stable_for >= within
-            and calls[-1].node in past.up
-            and able(past, calls[-1])
-        )
-        if tried and calls[0].time <= past.now - within and not any(call.reply for call in calls):
-            return unanswered(
-                past, calls[-1], f"none of the {len(calls)} requests in this run was answered"
-            )
+        if not calls:
+            return None
+        last = calls[-1]
+        could_reply = past.stable_for >= within and last.node in past.up and able(past, last)
+        asked_long_enough = calls[0].time <= past.now - within
+        if could_reply and asked_long_enough and not any(call.reply for call in calls):
+            text = f"none of the {len(calls)} requests in this run was answered"
+            return unanswered(past, last, text)
         return None
 
     return rule
 
 
 def disk_limit(
-    limit: int | Callable[[Past], int], of: Nodes = _all, *, statement: str = "", hint: str = ""
+    limit: ByteLimit, of: NodeFilter = _every_node, *, statement: str = "", hint: str = ""
 ) -> Rule:
-    """The rule that a node's disk never holds more than `limit` bytes, or `limit(past)`.
+    """Make the rule that a node's disk never holds more than a number of bytes.
 
-    Memory needs no limit, because a restart clears it. of: selects the nodes by id. statement,
-    hint: the wording that learners see.
+    Memory needs no limit, because a restart clears it.
+
+    Args:
+        limit: The number of bytes, or a function `limit(past)` that returns it.
+        of: Selects the nodes by id. By default the rule applies to all.
+        statement: The rule as learners read it. It is required if `limit` is a function.
+        hint: The advice that learners get after a violation.
     """
-    rule = Rule("Disk limit", statement or f"A node's disk holds at most {limit:,} bytes.", "cost")
+    statement = statement or f"A node's disk holds at most {limit:,} bytes."
+    rule = Rule("Disk limit", statement, kind="cost")
 
     @rule.on_write
-    def _too_full(past: Past, step: Step) -> Finding | None:
-        if of(step.node) and (size := past.disk_size(step.node)) > (
-            most := limit(past) if callable(limit) else limit
-        ):
-            disk = past.disk[step.node]
-            largest = max(disk, key=lambda key: len(str(disk[key])))
-            text = (
-                f"{step.node}'s disk holds {size:,} bytes, but only {most:,} are allowed. The "
-                f"largest key is {largest!r}"
-            )
-            return Finding(text, [step.node], hint, "too-large")
-        return None
+    def _check_disk_size(past: Past, step: Step) -> Finding | None:
+        if not of(step.node):
+            return None
+        size = past.disk_size(step.node)
+        allowed = limit(past) if callable(limit) else limit
+        if size <= allowed:
+            return None
+
+        disk = past.disk[step.node]
+        largest = max(disk, key=lambda key: len(str(disk[key])))
+        text = (
+            f"{step.node}'s disk holds {size:,} bytes, but only {allowed:,} are allowed. The "
+            f"largest key is {largest!r}"
+        )
+        return Finding(text, [step.node], hint, diagnosis="too-large")
 
     return rule
 
 
 def traffic_limit(
-    limit: int | Callable[[Past], int], of: Nodes = _all, *, statement: str = "", hint: str = ""
+    limit: ByteLimit, of: NodeFilter = _every_node, *, statement: str = "", hint: str = ""
 ) -> Rule:
-    """The rule that a node sends and receives at most `limit` bytes in a run, or `limit(past)`.
+    """Make the rule that a node sends and receives at most a number of bytes in a run.
 
-    Duplicates made by the network do not count. of, statement, hint: as for `disk_limit`.
+    Duplicates made by the network do not count.
+
+    Args:
+        limit: The number of bytes, or a function `limit(past)` that returns it.
+        of: Selects the nodes by id. By default the rule applies to all.
+        statement: The rule as learners read it. It is required if `limit` is a function.
+        hint: The advice that learners get after a violation.
     """
-    rule = Rule(
-        "Traffic limit",
-        statement or f"A node sends and receives at most {limit:,} bytes.",
-        "cost",
-        Counter,
-    )
+    statement = statement or f"A node sends and receives at most {limit:,} bytes."
+    rule = Rule("Traffic limit", statement, kind="cost", memory=Counter)
 
     @rule.on_send()
-    def _too_much(past: Past, message: Envelope) -> Finding | None:
-        for node in filter(of, {message.sender: None, message.receiver: None}):
-            past.memory[node] += message.size
-            if past.memory[node] > (most := limit(past) if callable(limit) else limit):
+    def _count_bytes(past: Past, message: Envelope) -> Finding | None:
+        traffic = past.memory
+        # A message from a node to itself counts once.
+        endpoints = dict.fromkeys((message.sender, message.receiver))
+        for node in filter(of, endpoints):
+            traffic[node] += message.size
+            allowed = limit(past) if callable(limit) else limit
+            if traffic[node] > allowed:
                 text = (
-                    f"the messages to and from {node} total {past.memory[node]:,} bytes, but only "
-                    f"{most:,} are allowed"
+                    f"the messages to and from {node} total {traffic[node]:,} bytes, but only "
+                    f"{allowed:,} are allowed"
                 )
-                return Finding(text, [node], hint, "too-much")
+                return Finding(text, [node], hint, diagnosis="too-much")
         return None
 
     return rule

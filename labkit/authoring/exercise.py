@@ -21,46 +21,67 @@ AnyPart = Part | ModelCheckedPart
 
 
 def builder(find: Callable[[str], Any], first: str) -> Build:
-    """A cluster factory that looks up classes with `find(name)`.
+    """Make a cluster factory for a program.
 
-    Given only a size, it uses the class `first`.
+    Args:
+        find: Returns the program's class with a given name.
+        first: The name of the class for all nodes of a cluster that is given only a size.
     """
 
     def build(*, nodes: Mapping[str, str] | None = None, **options: Any) -> Cluster:
         if nodes is None:
             return Cluster(as_node(first, find(first)), **options)
-        return Cluster(
-            nodes={id: as_node(name, find(name)) for id, name in nodes.items()}, **options
-        )
+        classes = {node_id: as_node(name, find(name)) for node_id, name in nodes.items()}
+        return Cluster(nodes=classes, **options)
 
     return build
 
 
 def skipped(part: AnyPart, earlier: Iterable[PartResult]) -> PartResult | None:
-    """The result of the adversary if one of the earlier results violates a rule; None if the part
-    is to be judged.
+    """Return the result of a part that is skipped, or None if the part must be judged.
+
+    Only the adversary is ever skipped, namely after an earlier part has found a violation.
     """
-    failed = next((result for result in earlier if result.cause is not None), None)
-    if failed is None or not isinstance(part, Adversary):
+    violations = [result for result in earlier if result.cause is not None]
+    if not violations or not isinstance(part, Adversary):
         return None
     message = (
-        f"not run: this part runs only if no other part finds a violation, and {failed.name!r} "
-        "found one"
+        "not run: this part runs only if no other part finds a violation, and "
+        f"{violations[0].name!r} found one"
     )
-    return PartResult(part.name, part.title, 0, part.points, message, 0, status="skipped")
+    return PartResult(
+        part.name, part.title, points=0, max=part.points, message=message, runs=0, status="skipped"
+    )
+
+
+def _copy_part(part: AnyPart, **changes: Any) -> AnyPart:
+    """Copy a part with some attributes changed.
+
+    `dataclasses.replace` cannot do this, because `Adversary` has a constructor of its own.
+    """
+    duplicate = copy.copy(part)
+    vars(duplicate).update(changes)  # parts are frozen
+    return duplicate
 
 
 @dataclass(frozen=True)
 class Exercise:
     """The checks of a lab. A lab's `checks.py` defines one, as `exercise`.
 
-    title: the heading of the result. nodes: the names that the learner defines: node classes, or
-    plain data in lower case. parts: what is judged, in order; the last is an `Adversary` if the lab
-    is judged by simulation. name: the lab's name, set by `load`. budget: the CPU seconds that
-    grading one submission may take. Allow several times what the reference answer needs on a slow
-    machine, because a correct answer may send many more messages. model: the system model; by
-    default the adversary's. Raises `LabkitError` if `nodes` is not a tuple of names, there is no
-    part, or two parts have the same name.
+    Attributes:
+        title: The heading of the result.
+        nodes: The names that the learner defines: node classes, or plain data in lower case.
+        parts: What is judged, in order. The last part is an `Adversary` if the lab is judged by
+            simulation.
+        budget: The CPU seconds that grading one submission may take. Allow several times what the
+            reference answer needs on a slow machine, because a correct answer may send many more
+            messages.
+        name: The lab's name, which is set when the lab is loaded.
+        model: The system model. By default it is the adversary's.
+
+    Raises:
+        LabkitError: `nodes` is not a tuple of names, there is no part, two parts have the same
+            name, or an `Adversary` is not the last part.
     """
 
     title: str
@@ -68,7 +89,7 @@ class Exercise:
     parts: tuple[AnyPart, ...]
     budget: float = 240.0
     name: str = ""
-    model: SystemModel | None = None  # by default the adversary's
+    model: SystemModel | None = None
 
     def __post_init__(self) -> None:
         if (
@@ -77,20 +98,24 @@ class Exercise:
             or not all(isinstance(name, str) for name in self.nodes)
         ):
             raise LabkitError(
-                f'nodes={self.nodes!r}: pass the names of the learner\'s classes, such as ("Server",)'
+                f"nodes={self.nodes!r}: pass the names of the learner's classes, such as "
+                '("Server",)'
             )
+
         names = [part.name for part in self.parts]
         if not names or len(set(names)) < len(names):
             raise LabkitError(
                 "an exercise needs at least one part, and no two with the same name; it has "
                 f"{names}"
             )
-        if any(isinstance(part, Adversary) for part in self.parts[:-1]):
+
+        *earlier_parts, last_part = self.parts
+        if any(isinstance(part, Adversary) for part in earlier_parts):
             raise LabkitError(
                 "the Adversary must be the last part, because it runs only if the others pass"
             )
-        if self.model is None and isinstance(last := self.parts[-1], Adversary):
-            object.__setattr__(self, "model", last.model)
+        if self.model is None and isinstance(last_part, Adversary):
+            object.__setattr__(self, "model", last_part.model)
 
     @property
     def max(self) -> float:
@@ -98,46 +123,59 @@ class Exercise:
         return round(sum(part.points for part in self.parts), 2)
 
     def part(self, name: str) -> Any:
-        """The part with this name. Raises `CourseError`, listing the parts, if there is none."""
+        """Return the part with this name.
+
+        Raises:
+            CourseError: There is no such part.
+        """
         for part in self.parts:
             if part.name == name:
                 return part
-        raise CourseError(
-            f"{self.name} has no part {name!r}; its parts are "
-            f"{', '.join(one.name for one in self.parts)}"
-        )
+        names = ", ".join(part.name for part in self.parts)
+        raise CourseError(f"{self.name} has no part {name!r}; its parts are {names}")
 
     def only(self, *names: str) -> Exercise:
-        """This exercise with only the parts that have these `names`.
+        """Return a copy with only the named parts, in their original order.
 
-        Raises `CourseError` for an unknown name.
+        Raises:
+            CourseError: A name is unknown.
         """
-        chosen = [self.part(name) for name in names]
-        return replace(
-            self, parts=tuple(part for part in self.parts if any(part is one for one in chosen))
-        )
+        chosen = {self.part(name).name for name in names}
+        return replace(self, parts=tuple(part for part in self.parts if part.name in chosen))
 
     def scaled(self, total: float) -> Exercise:
-        """This exercise with `total` points, divided among the parts in the same proportions, to
-        two decimals.
-        """
+        """Return a copy worth `total` points, divided among the parts in the same proportions."""
         if total == self.max or not self.max:
             return self
-        ends = [
-            round(end * total / self.max, 2)
-            for end in accumulate((part.points for part in self.parts), initial=0)
-        ]
-        parts = tuple(map(copy.copy, self.parts))
-        for part, (start, end) in zip(parts, pairwise(ends), strict=True):
-            vars(part)["points"] = round(end - start, 2)
-        return replace(self, parts=parts)
+
+        # Rounding the running totals, rather than each part, makes the parts add up to `total`.
+        running_totals = accumulate((part.points for part in self.parts), initial=0)
+        boundaries = [round(points * total / self.max, 2) for points in running_totals]
+        parts = []
+        for part, (start, end) in zip(self.parts, pairwise(boundaries), strict=True):
+            parts.append(_copy_part(part, points=round(end - start, 2)))
+        return replace(self, parts=tuple(parts))
+
+    def limited(self, runs: int) -> Exercise:
+        """Return a copy in which no part makes more than this many runs."""
+        parts = []
+        for part in self.parts:
+            limits = {}
+            if isinstance(part, Part):
+                limits["runs"] = min(runs, part.runs)
+            if isinstance(part, Adversary):
+                limits["strict_runs"] = min(runs, part.strict_runs)
+            parts.append(_copy_part(part, **limits))
+        return replace(self, parts=tuple(parts))
 
     def judge(self, build: Build, **options: Any) -> Judge:
-        """The `Judge` of the program behind the cluster factory `build`.
+        """Make the `Judge` with which the parts judge one program.
 
-        options: further fields of `Judge`.
+        Args:
+            build: The program's cluster factory.
+            **options: Further fields of `Judge`.
         """
-        return Judge(build, self.nodes, self.model, self.name, **options)
+        return Judge(build, nodes=self.nodes, model=self.model, lab=self.name, **options)
 
     def evaluate(
         self,
@@ -147,46 +185,45 @@ class Exercise:
         texts: Sequence[str] = (),
         **options: Any,
     ) -> ExerciseResult:
-        """Judge the program behind the cluster factory `build`, part by part.
+        """Judge a program, part by part.
 
-        Raises `LabkitError` if `seeds` is empty.
+        Args:
+            build: The program's cluster factory.
+            seeds: The seeds for every part. By default each part uses `range(part.runs)`.
+            texts: The program's source, cell by cell. It is searched for common Python mistakes.
+            **options: Further fields of `Judge`.
 
-        seeds: used for every part; by default `range(part.runs)`. texts: the program's source,
-        searched for Python mistakes. options: fields of `Judge`.
+        Raises:
+            LabkitError: `seeds` is empty.
         """
-        chosen: Sequence[int] | None = None if seeds is None else list(seeds)
-        if chosen == []:
+        chosen_seeds = None if seeds is None else list(seeds)
+        if chosen_seeds == []:
             raise LabkitError("no seeds were given, so there is nothing to judge")
+
         judge = self.judge(build, **options)
         results: list[PartResult] = []
         for part in self.parts:
-            judge.progress(part, 0, len(chosen or range(part.runs)))
-            results.append(skipped(part, results) or part.judge(judge, chosen or range(part.runs)))
+            part_seeds: Sequence[int] = chosen_seeds or range(part.runs)
+            judge.progress(part, 0, len(part_seeds))
+            results.append(skipped(part, results) or part.judge(judge, part_seeds))
         return self.result(results, texts)
 
     def result(self, parts: Sequence[PartResult], texts: Sequence[str] = ()) -> ExerciseResult:
-        """The result with these parts.
+        """Combine the results of the parts.
 
-        texts: the program's source, searched for Python mistakes.
+        Args:
+            parts: The result of each part.
+            texts: The program's source, cell by cell. It is searched for common Python mistakes.
         """
-        failures = " ".join(part.message for part in parts if not part.passed)
-        slip = find_mistake(texts, failures) if failures else ""
-        shared = "" if failures else find_shared_state(texts)
-        notes = (
-            f"{shared}. The grader runs each node in its own process, so its result may differ",
-        ) * bool(shared)
-        return ExerciseResult(
-            self.name, self.title, self.nodes, tuple(parts), notes=notes, slip=slip
-        )
+        result = ExerciseResult(self.name, self.title, self.nodes, tuple(parts))
+        failure_messages = " ".join(part.message for part in parts if not part.passed)
+        if failure_messages:
+            return replace(result, slip=find_mistake(texts, failure_messages))
 
-    def limited(self, runs: int) -> Exercise:
-        """This exercise with at most this many runs in each part."""
-        parts = tuple(map(copy.copy, self.parts))
-        for part in parts:
-            vars(part).update(
-                {
-                    name: min(runs, vars(part)[name])
-                    for name in {"runs", "strict_runs"} & {*vars(part)}
-                }
+        if shared_state := find_shared_state(texts):
+            warning = (
+                f"{shared_state}. The grader runs each node in its own process, so its result may "
+                "differ"
             )
-        return replace(self, parts=parts)
+            return replace(result, notes=(warning,))
+        return result

@@ -7,7 +7,7 @@ whose field `answer` is the key's value after the request; initially it is "".
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import count, product
 from string import ascii_lowercase
@@ -18,8 +18,16 @@ from labkit.check import Call, Finding, KeyValueSpec, Past, Rule, answers_linear
 from labkit.client import Operation
 
 REQUESTS = ("Get", "Put", "Append")
+# The default mix of requests. A request that is listed more often is drawn more often.
 MIXED = ("Append", "Append", "Append", "Get", "Get", "Put")
 Target = Callable[[], str] | Sequence[str]
+
+# The share of puts that write "". They expose stores that mistake an empty value for no value.
+_EMPTY_PUT_PROBABILITY = 0.25
+# How long, in virtual seconds, a client waits for a crashed node to restart before it goes on.
+_RESTART_WAIT = 0.3
+# Appends make values long, so messages show only this many characters from the end.
+_SHOWN_CHARACTERS = 40
 
 
 def client(
@@ -33,36 +41,55 @@ def client(
     pause: float = 0.15,
     timeout: float = 60.0,
 ) -> Process:
-    """The process of the client `name`, which makes `requests` sequential requests on `keys` (None:
-    without end).
+    """Make the process of a client that sends random requests, one at a time.
 
-    to: a function that gives the node for the next request, or nodes to draw from, avoiding those
-    that are down. mix: the classes of request to draw from. pause: the longest wait before a
-    request. timeout: of each request; both are in virtual seconds. Values are unique words such as
-    "ann3 ", except that some puts write "".
+    Each value that it writes is a unique word, such as "ann3 ", except that some puts write "".
+
+    Args:
+        s: The scenario.
+        name: The client's name.
+        to: A function that returns the node for the next request, or the nodes to draw it from.
+            Nodes that are down are drawn only if all are down.
+        keys: The keys to draw from.
+        mix: The class names of the requests to draw from.
+        requests: How many requests to make. None means no limit.
+        pause: The longest wait before a request, in virtual seconds.
+        timeout: The timeout of each request, in virtual seconds.
     """
     rng = s.rng(name)
-    for number in count(1) if requests is None else range(1, requests + 1):
+    numbers = count(1) if requests is None else range(1, requests + 1)
+    for number in numbers:
         yield rng.uniform(0, pause)
+
         kind = rng.choice(mix)
-        key = rng.choice(keys)
-        empty = rng.random() < 0.25
-        value = (
-            {}
-            if kind == "Get"
-            else {"value": "" if kind == "Put" and empty else f"{name}{number} "}
-        )
-        node = to() if callable(to) else rng.choice([id for id in to if s.cluster.up(id)] or to)
-        yield s.invoke(name, node, kind, timeout=timeout, key=key, **value)
+        fields = {"key": rng.choice(keys)}
+        is_empty = rng.random() < _EMPTY_PUT_PROBABILITY
+        if kind == "Put" and is_empty:
+            fields["value"] = ""
+        elif kind != "Get":
+            fields["value"] = f"{name}{number} "
+
+        if callable(to):
+            node = to()
+        else:
+            running = [node_id for node_id in to if s.cluster.up(node_id)]
+            node = rng.choice(running or to)
+        yield s.invoke(name, node, kind, timeout=timeout, **fields)
 
 
 def read_all(
     s: Scenario, name: str, to: str, keys: Iterable[str], timeout: float = 60.0
 ) -> Process:
-    """The process of the client `name`, which reads each of `keys` from the node `to`, with a
-    `timeout` in virtual seconds.
+    """Make the process of a client that reads each key once.
 
     End a scenario with it, so that no lost write goes unnoticed.
+
+    Args:
+        s: The scenario.
+        name: The client's name.
+        to: The node to read from.
+        keys: The keys to read.
+        timeout: The timeout of each request, in virtual seconds.
     """
     for key in keys:
         yield s.invoke(name, to, "Get", timeout=timeout, key=key)
@@ -71,36 +98,47 @@ def read_all(
 def reconnecting(
     s: Scenario, name: str, make: Callable[[str], Process], until: float = math.inf
 ) -> Process:
-    """The endless client `make(name)`, for nodes that crash.
+    """Make the process of a client that carries on when the node that it waits for crashes.
 
-    When the node that it waits for has crashed, its request stays pending, and a new client
-    ("ann-b", "ann-c", ...) takes over. It makes no request after the time `until`, and ends when
-    its last one is over. The requests may be of any class.
+    After such a crash the request stays pending, and a new client ("ann-b", "ann-c", ...) takes
+    over. The requests may be of any class.
+
+    Args:
+        s: The scenario.
+        name: The name of the first client.
+        make: Makes the process of a client with a given name.
+        until: The virtual time after which no request is made. The process ends when its last
+            request is over.
     """
-    suffixes = (
-        "".join(letters)
-        for length in count(1)
-        for letters in product(ascii_lowercase, repeat=length)
-    )
-    for suffix in suffixes:
-        for wish in make(name if suffix == "a" else f"{name}-{suffix}"):
-            if isinstance(wish, Operation):
-                yield _answer_or_crash(s, wish)
+    for client_name in _successor_names(name):
+        for awaited in make(client_name):
+            if isinstance(awaited, Operation):
+                yield _answer_or_crash(s, awaited)
             else:
-                yield wish
+                yield awaited
             if s.now >= until:
                 return
-            if isinstance(wish, Operation) and wish.outcome == "pending":
-                # requests to a node that is down show nothing
-                yield Until(partial(s.cluster.up, wish.to), 0.3)
+
+            if isinstance(awaited, Operation) and awaited.outcome == "pending":
+                # The node crashed. Give it time to restart: requests test nothing while it is down.
+                yield Until(partial(s.cluster.up, awaited.to), _RESTART_WAIT)
                 if s.now >= until:
                     return
                 break
         else:
-            return
+            return  # the client has made all its requests
+
+
+def _successor_names(name: str) -> Iterator[str]:
+    """Yield "ann", "ann-b", ..., "ann-z", "ann-aa", and so on without end."""
+    for length in count(1):
+        for letters in product(ascii_lowercase, repeat=length):
+            suffix = "".join(letters)
+            yield name if suffix == "a" else f"{name}-{suffix}"
 
 
 def _answer_or_crash(s: Scenario, operation: Operation) -> Until:
+    """Wait until the operation is over or its node has crashed, even if it restarts at once."""
     machine = s.cluster.network.machines[operation.to]
     boots = machine.boots
     return Until(
@@ -110,15 +148,23 @@ def _answer_or_crash(s: Scenario, operation: Operation) -> Until:
 
 
 class Anomaly(NamedTuple):
-    """Why the reply to `call` is not linearizable.
+    """Why a reply is not linearizable.
 
-    `write` is the request concerned, if there is one.
+    The kinds of anomaly are:
 
-    kind: "wrong-reply" (it does not fit its own request), "applied-twice" (the value of `write`
-    occurs more often than it was written), "never-written" (a value that no client had written),
-    "stale" (a read misses `write`, which a later reply shows again; or a reply shows what `write`
-    has overwritten), "lost" (the reply misses `write`, and is not a read that a later reply
-    contradicts), or "reordered" (any other violation).
+    - "wrong-reply": the reply does not fit its own request.
+    - "applied-twice": the value of `write` occurs more often than it was written.
+    - "never-written": the reply has a value that no client had written.
+    - "stale": a read misses `write`, although a later reply shows it again; or the reply shows a
+      value that `write` had overwritten.
+    - "lost": the reply misses `write`, and is not a stale read.
+    - "reordered": any other violation.
+
+    Attributes:
+        kind: One of the kinds above.
+        call: The request that got the reply.
+        write: The write concerned, if there is one.
+        text: What happened, as a sentence for the learner.
     """
 
     kind: str
@@ -127,6 +173,7 @@ class Anomaly(NamedTuple):
     text: str
 
 
+# The default hint for each kind of anomaly.
 QUESTIONS = {
     "wrong-reply": "Is this a stale or a future value, or the reply to a different request?",
     "applied-twice": "How does a server recognize a request that it has already executed?",
@@ -140,136 +187,182 @@ QUESTIONS = {
 }
 
 
-def _meaning(request: Any, reply: Any) -> dict[str, Any] | None:
-    if (kind := type(request).__name__) not in REQUESTS:
+def _history_fields(request: Any, reply: Any) -> dict[str, Any] | None:
+    """Translate a request and its reply for `KeyValueSpec`. Return None for other requests."""
+    kind = type(request).__name__
+    if kind not in REQUESTS:
         return None
-    said = {"f": kind.lower(), "key": request.key, "value": getattr(request, "value", None)}
-    return said if reply is None else said | {"result": getattr(reply, "answer", None)}
+    fields = {"f": kind.lower(), "key": request.key, "value": getattr(request, "value", None)}
+    if reply is not None:
+        fields["result"] = getattr(reply, "answer", None)
+    return fields
 
 
 def linearizability(
     explain: Callable[[Past, Anomaly], tuple[str, str] | None] = lambda past, anomaly: None,
 ) -> Rule:
-    """The rule that the clients' history is linearizable (Herlihy and Wing, TOPLAS 1990).
+    """Make the rule that the clients' history is linearizable (Herlihy and Wing, TOPLAS 1990).
 
-    explain: `explain(past, anomaly)` returns a diagnosis and a hint if the trace shows the cause.
-    Otherwise the diagnosis is the anomaly's kind, and the hint is a question.
+    Args:
+        explain: `explain(past, anomaly)` returns a diagnosis and a hint if the trace shows the
+            cause. If it returns None, the diagnosis is the anomaly's kind and the hint is a
+            question.
     """
     rule = Rule(
         "Linearizability",
         "Each request takes effect once, at one instant between its invocation and its reply.",
     )
-    check = answers_linearizable(KeyValueSpec(), _meaning)
+    find_violation = answers_linearizable(KeyValueSpec(), _history_fields)
 
     @rule.on_history
-    def _history(past: Past) -> Finding | None:
-        violation = check(past.trace)
-        call = next(
-            (call for call in past.calls if violation and call.end_seq == violation.seq), None
-        )
-        if violation is None or (call is None and violation.seq > past.seq):
+    def _check_history(past: Past) -> Finding | None:
+        violation = find_violation(past.trace)
+        if violation is None:
             return None
+        call = next((call for call in past.calls if call.end_seq == violation.seq), None)
+        if call is None and violation.seq > past.seq:
+            return None  # the violation lies beyond the part of the trace that has been read
         if call is None or call.reply is None:
             return Finding(violation.message, violation.nodes, QUESTIONS["reordered"], "reordered")
+
         anomaly = classify(past.calls, call) or Anomaly("reordered", call, None, violation.message)
         diagnosis, hint = explain(past, anomaly) or (anomaly.kind, QUESTIONS[anomaly.kind])
-        return Finding(
-            anomaly.text, (call.client, call.node), hint, diagnosis, call, violation.verdict
-        )
+        nodes = (call.client, call.node)
+        return Finding(anomaly.text, nodes, hint, diagnosis, at=call, verdict=violation.verdict)
 
     return rule
 
 
 def describe(call: Call) -> str:
-    """The request of `call` in words, as in "ann's Append(x, 'ann3 ')"."""
-    value = "" if call.request["value"] is None else f", {_shown(call.request['value'])}"
+    """Describe a client's request, as in "ann's Append(x, 'ann3 ')"."""
+    value = "" if call.request["value"] is None else f", {_short_repr(call.request['value'])}"
     return f"{call.client}'s {call.kind}({call.request['key']}{value})"
 
 
-def _shown(value: Any) -> str:
-    return repr(f"…{value[-40:]}" if isinstance(value, str) and len(value) > 40 else value)
+def _describe_reply(call: Call) -> str:
+    assert call.reply is not None
+    return f"{describe(call)} returned {_short_repr(call.reply['answer'])}"
 
 
-def _words(call: Call) -> list[str]:
+def _short_repr(value: Any) -> str:
+    if isinstance(value, str) and len(value) > _SHOWN_CHARACTERS:
+        value = f"…{value[-_SHOWN_CHARACTERS:]}"
+    return repr(value)
+
+
+def _words_in_reply(call: Call) -> list[str]:
+    """Return the words of a call's answer. Each word identifies the write that produced it."""
     return str(call.reply["answer"]).split() if call.reply else []
 
 
+def _answered_before(call: Call, seq: int) -> bool:
+    """Return whether the call got a reply before the event with this sequence number."""
+    return bool(call.reply) and call.end_seq is not None and call.end_seq < seq
+
+
 def classify(calls: Sequence[Call], call: Call) -> Anomaly | None:
-    """The anomaly that the reply to `call` shows by itself or with one earlier write among `calls`,
-    if any.
+    """Find a simple explanation of why a reply is not linearizable.
+
+    Args:
+        calls: All requests of the run, in the order in which they were made.
+        call: The answered request to explain.
+
+    Returns:
+        The anomaly that the reply shows by itself or together with one earlier write, or None if
+        there is no such anomaly.
     """
     assert call.reply is not None and call.end_seq is not None
-    same = [
-        one for one in calls if one.kind in REQUESTS and one.request["key"] == call.request["key"]
-    ]
-    writes = [one for one in same if one.kind != "Get" and one.seq < call.end_seq]
-    answer = call.reply["answer"]
-    words = _words(call)
-    if "answer" not in call.reply:
-        return Anomaly(
-            "wrong-reply",
-            call,
-            None,
-            f"{describe(call)} returned {call.reply['$']}, which has no `answer` field",
-        )
-    told = f"{describe(call)} returned {_shown(answer)}"
-    value = call.request["value"]
-    if (
-        not isinstance(answer, str)
-        or (call.kind == "Put" and answer != value)
-        or not answer.endswith(value or "")
-    ):
-        return Anomaly(
-            "wrong-reply",
-            call,
-            None,
-            f"{told}, which cannot be the key's value immediately after that request",
-        )
-    for word in words:
-        sources = [one for one in writes if word in one.request["value"].split()]
-        if not sources:
-            return Anomaly(
-                "never-written",
-                call,
-                None,
-                f"{told}, but no client has written {_shown(word)} to that key",
-            )
-        if words.count(word) > len(sources):
-            return Anomaly(
-                "applied-twice",
-                call,
-                sources[0],
-                f"{told}: {describe(sources[0])} was applied twice",
-            )
+    key = call.request["key"]
+    same_key = [other for other in calls if other.kind in REQUESTS and other.request["key"] == key]
+    writes = [other for other in same_key if other.kind != "Get" and other.seq < call.end_seq]
+
+    if anomaly := _wrong_reply(call) or _surplus_word(call, writes):
+        return anomaly
     for write in reversed(writes):
-        word = write.request["value"].strip()
-        known = [
-            one
-            for one in same
-            if one.reply and one.end_seq < call.seq and (one is write or word in _words(one))
-        ]  # type: ignore[operator]
-        puts = (one for one in writes if one.kind == "Put" and one is not write)
-        overwritten = any(one.reply is None or one.end_seq > write.seq for one in puts)  # type: ignore[operator]
-        if known and word and not overwritten and word not in words:
-            returns = call.kind == "Get" and any(
-                word in _words(one) for one in same if one.seq > call.end_seq
-            )
-            how = "acknowledged" if known[0] is write else f"returned to {known[0].client}"
-            text = (
-                f"{told}, missing the effect of {describe(write)}, which was {how} at "
-                f"{known[0].ended:.3f} s"
-            )
-            return Anomaly("stale" if returns else "lost", call, write, text)
-        if known and write.kind == "Put":
-            earlier = (one for one in writes if one.reply and (one.end_seq or 0) < write.seq)
-            older = next((one for one in earlier if one.request["value"].strip() in words), None)
-            if (
-                older is not None
-                and sum(one.request["value"] == older.request["value"] for one in writes) == 1
-            ):
-                text = (
-                    f"{told}, although {describe(write)} had overwritten {describe(older)} by "
-                    f"{known[0].ended:.3f} s"
-                )
-                return Anomaly("stale", call, write, text)
+        if anomaly := _ignored_write(call, write, writes, same_key):
+            return anomaly
+    return None
+
+
+def _wrong_reply(call: Call) -> Anomaly | None:
+    """Detect a reply that contradicts its own request, whatever else has happened."""
+    assert call.reply is not None
+    if "answer" not in call.reply:
+        text = f"{describe(call)} returned {call.reply['$']}, which has no `answer` field"
+        return Anomaly("wrong-reply", call, None, text)
+
+    answer = call.reply["answer"]
+    value = call.request["value"]
+    if call.kind == "Put":
+        fits = answer == value
+    else:
+        fits = isinstance(answer, str) and answer.endswith(value or "")
+    if fits:
+        return None
+    text = (
+        f"{_describe_reply(call)}, which cannot be the key's value immediately after that request"
+    )
+    return Anomaly("wrong-reply", call, None, text)
+
+
+def _surplus_word(call: Call, writes: Sequence[Call]) -> Anomaly | None:
+    """Detect a word that occurs in the reply more often than it was written."""
+    reply = _describe_reply(call)
+    words = _words_in_reply(call)
+    for word in words:
+        sources = [write for write in writes if word in write.request["value"].split()]
+        if not sources:
+            text = f"{reply}, but no client has written {_short_repr(word)} to that key"
+            return Anomaly("never-written", call, None, text)
+        if words.count(word) > len(sources):
+            text = f"{reply}: {describe(sources[0])} was applied twice"
+            return Anomaly("applied-twice", call, sources[0], text)
+    return None
+
+
+def _ignored_write(
+    call: Call, write: Call, writes: Sequence[Call], same_key: Sequence[Call]
+) -> Anomaly | None:
+    """Detect that the reply ignores `write`, which had taken effect before the request was made."""
+    assert call.end_seq is not None
+    word = write.request["value"].strip()
+    words = _words_in_reply(call)
+
+    # A write has certainly taken effect once it is acknowledged, or another reply has shown it.
+    finished = [other for other in same_key if _answered_before(other, call.seq)]
+    witnesses = [other for other in finished if other is write or word in _words_in_reply(other)]
+    if not witnesses:
+        return None
+    witness = witnesses[0]
+
+    other_puts = [other for other in writes if other.kind == "Put" and other is not write]
+    may_be_overwritten = not all(_answered_before(put, write.seq) for put in other_puts)
+    if word and word not in words and not may_be_overwritten:
+        later_calls = [other for other in same_key if other.seq > call.end_seq]
+        reappears = any(word in _words_in_reply(other) for other in later_calls)
+        kind = "stale" if call.kind == "Get" and reappears else "lost"
+        evidence = "acknowledged" if witness is write else f"returned to {witness.client}"
+        text = (
+            f"{_describe_reply(call)}, missing the effect of {describe(write)}, which was "
+            f"{evidence} at {witness.ended:.3f} s"
+        )
+        return Anomaly(kind, call, write, text)
+
+    if write.kind == "Put" and (older := _overwritten_write(write, writes, words)):
+        text = (
+            f"{_describe_reply(call)}, although {describe(write)} had overwritten "
+            f"{describe(older)} by {witness.ended:.3f} s"
+        )
+        return Anomaly("stale", call, write, text)
+    return None
+
+
+def _overwritten_write(put: Call, writes: Sequence[Call], words: list[str]) -> Call | None:
+    """Return the first write that finished before `put` began and whose value is among `words`."""
+    for older in writes:
+        value = older.request["value"]
+        if _answered_before(older, put.seq) and value.strip() in words:
+            # If the value was written twice, the other write may be the one in the reply.
+            times_written = sum(write.request["value"] == value for write in writes)
+            return older if times_written == 1 else None
     return None

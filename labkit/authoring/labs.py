@@ -17,11 +17,10 @@ from labkit.catalog.course import public_files
 
 
 def load(name: str) -> Exercise:
-    """The checks of the lab `name`, with its parts scaled to the points that `course.toml` gives
-    it.
+    """Load the checks of a lab, with its parts scaled to the points given in `course.toml`.
 
-    Raises `CourseError` if there is no such lab, or its `checks.py` is missing or cannot be
-    imported.
+    Raises:
+        CourseError: There is no such lab, or its `checks.py` is missing or cannot be imported.
     """
     lab = current_course().lab(name)
     file = lab.folder / "checks.py"
@@ -37,70 +36,80 @@ def load(name: str) -> Exercise:
             f"{file} does not define `exercise`. End it with `exercise = Exercise(title, nodes, "
             "parts)`."
         )
-    return replace(exercise if lab.points is None else exercise.scaled(lab.points), name=name)
+    if lab.points is not None:
+        exercise = exercise.scaled(lab.points)
+    return replace(exercise, name=name)
 
 
 def reference_source(lab: Lab) -> str:
-    """The given cells and the solution cells of the solved notebook.
+    """Return the code of the given cells and the solution cells of the solved notebook.
 
-    Raises `CourseError` if it is missing.
+    Raises:
+        CourseError: The solved notebook is missing.
     """
     return "\n\n\n".join(cells.read_sources(lab.solved))
 
 
 def version(name: str) -> str:
-    """A digest of what decides a lab's grades: its points, the files that it uses, and the answers
-    to earlier labs.
+    """Return a digest of everything that decides a lab's grades.
+
+    It covers the lab's points, the files that it uses, and the reference answers of the labs that
+    it builds on.
     """
     course = current_course()
     lab = course.lab(name)
-    earlier = course.prerequisites(lab)
+    prerequisites = course.prerequisites(lab)
+
     digest = hashlib.sha256(repr(lab.points).encode())
-    for file in (
-        file for one in with_imported(course, [*earlier, lab]) for file in public_files(one)
-    ):
-        digest.update(file.name.encode() + b"\0" + file.read_bytes())
-    for one in earlier:
-        digest.update(reference_source(one).encode() if one.solved.is_file() else b"")
+    for owner in with_imported(course, [*prerequisites, lab]):
+        for file in public_files(owner):
+            digest.update(file.name.encode() + b"\0" + file.read_bytes())
+    for earlier in prerequisites:
+        if earlier.solved.is_file():
+            digest.update(reference_source(earlier).encode())
     return digest.hexdigest()[:12]
 
 
 def with_imported(course: Course, labs: Sequence[Lab]) -> list[Unit | Lab]:
-    """These labs, and the labs and units from whose folders they may import, directly or
-    indirectly.
-    """
-    found: list[Unit | Lab] = list(labs)
-    for owner in found:  # it grows meanwhile
-        text = "".join(
-            file.read_text("utf-8", "replace")
-            for file in public_files(owner)
-            if file.suffix == ".py"
-        )
-        imports = " ".join(re.findall(r"(?:from|import) +(?:\.\.|labkit\.(?:labs|units)).*", text))
-        names = set(re.findall(r"\w+", imports))
-        found += [
-            one
-            for one in course.entries
-            if one not in found and one.package.rpartition(".")[2] in names
-        ]
-    return found
+    """Return these labs, and all labs and units that they may import, directly or indirectly."""
+    owners: list[Unit | Lab] = list(labs)
+    for owner in owners:  # a breadth-first search: the loop also visits what it appends
+        imported = _words_in_course_imports(owner)
+        for entry in course.entries:
+            package_name = entry.package.rpartition(".")[2]
+            if package_name in imported and entry not in owners:
+                owners.append(entry)
+    return owners
+
+
+def _words_in_course_imports(owner: Unit | Lab) -> set[str]:
+    """Return every word in the statements by which a folder imports other labs or units."""
+    python_files = [file for file in public_files(owner) if file.suffix == ".py"]
+    source = "".join(file.read_text("utf-8", "replace") for file in python_files)
+    statements = re.findall(r"(?:from|import) +(?:\.\.|labkit\.(?:labs|units)).*", source)
+    return set(re.findall(r"\w+", " ".join(statements)))
 
 
 def place_in_lab(error: BaseException) -> str:
-    """The innermost line of a lab or of a protocol's invariants on the way to an exception; else
-    its own line.
+    """Return the file and line of a lab's code that led to an exception.
+
+    The invariants of a protocol count as the lab's code. If the traceback has no such line, the
+    result is the line that raised the exception.
     """
     frames = traceback.extract_tb(error.__traceback__)
-    package = Path(__file__).resolve().parents[1]
     while error.__cause__ is not None:
         error = error.__cause__
         frames += traceback.extract_tb(error.__traceback__)
-    library = (f"{package}{os.sep}", sys.prefix, sys.base_prefix, "<")
-    protocols = str(package / "protocols")
-    own = [
-        one
-        for one in frames
-        if one.filename.startswith(protocols) or not one.filename.startswith(library)
-    ]
-    frame = (own or frames)[-1]
-    return f"{'/'.join(Path(frame.filename).parts[-2:])}, line {frame.lineno}"
+
+    lab_frames = [frame for frame in frames if _is_lab_code(frame.filename)]
+    innermost = (lab_frames or frames)[-1]
+    short_path = "/".join(Path(innermost.filename).parts[-2:])
+    return f"{short_path}, line {innermost.lineno}"
+
+
+def _is_lab_code(filename: str) -> bool:
+    library = Path(__file__).resolve().parents[1]
+    if filename.startswith(str(library / "protocols")):
+        return True
+    # Code without a file, such as a cell, has a name in angle brackets.
+    return not filename.startswith((f"{library}{os.sep}", sys.prefix, sys.base_prefix, "<"))

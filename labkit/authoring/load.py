@@ -14,7 +14,7 @@ from typing import Any, ClassVar
 from labkit.message import Message
 from labkit.node import Node, on
 
-Event = dict[str, Any]  # of a history, as `labkit.check.History` reads it
+Event = dict[str, Any]  # one entry of a history, in the format that `labkit.check.History` reads
 
 
 class StartLoad(Message):
@@ -38,25 +38,31 @@ class Events(Message):
 
 
 class Load(Node):
-    """The base class of `Workload` in a lab's `load.py`, which describes a service and its clients
-    for `load_test`.
+    """The base class of `Workload` in a lab's `load.py`, which `load_test` runs.
 
-    A subclass sets the class attributes below, and implements `choose` and `ask`.
+    A subclass describes the service with the class attributes below, and its clients with `choose`
+    and `ask`.
+
+    Attributes:
+        nodes: The service, as a mapping from node id to class name.
+        servers: The ids of the nodes that may be killed.
+        victims: The nodes that are killed by default, in order. Each is an id or "leader".
+        role: The attribute whose value is "leader" on the leader, or "" if there is no leader.
+        model: The specification for the linearizability check. None skips the check.
+        patience: The timeout of a request, in seconds.
     """
 
-    nodes: ClassVar[Mapping[str, str]]  # the service: node id -> class name
-    servers: ClassVar[tuple[str, ...]]  # the ids of the nodes that may be killed
-    # killed in this order by default: ids, or "leader"
+    nodes: ClassVar[Mapping[str, str]]
+    servers: ClassVar[tuple[str, ...]]
     victims: ClassVar[tuple[str, ...]] = ("leader",)
-    # the attribute whose value is "leader" on the leader; "" if there is no leader
     role: ClassVar[str] = ""
-    # the specification for the linearizability check; None skips the check
     model: ClassVar[Any] = None
-    patience: ClassVar[float] = 10.0  # the timeout of a request, in seconds
+    patience: ClassVar[float] = 10.0
 
     def start(self) -> None:
         self.events: list[Event] = []
-        self.asked = self.answered = 0
+        self.asked = 0
+        self.answered = 0
         self.over = False
 
     def choose(self, number: int) -> tuple[str, str, Any]:
@@ -64,47 +70,62 @@ class Load(Node):
         raise NotImplementedError
 
     async def ask(self, f: str, key: str, value: Any) -> Any:
-        """Ask the service to do `f` with `key` and `value`, and return the result.
+        """Send one request to the service, and return its result.
 
-        Cancelled after `patience` s.
+        The call is cancelled after `patience` seconds.
+
+        Args:
+            f: The operation that `choose` returned, such as "get".
+            key: The key that `choose` returned.
+            value: The value that `choose` returned.
         """
         raise NotImplementedError
 
     @on(StartLoad)
     async def begin(self, msg: StartLoad, sender: str) -> None:
-        """Issue requests at a fixed rate, without waiting for earlier ones to complete (an open
-        loop).
-        """
-        zero = self.now
+        """Issue requests at a fixed rate, without waiting for earlier ones to complete."""
+        started = self.now
         number = 0
-        waiting: set[asyncio.Task[None]] = set()
+        requests: set[asyncio.Task[None]] = set()
         while number < msg.rate * msg.seconds:
-            await self.sleep(zero + number / msg.rate - self.now)
-            waiting.add(asyncio.create_task(self.serve(number, zero)))
+            due = started + number / msg.rate
+            await self.sleep(due - self.now)
+            requests.add(asyncio.create_task(self.serve(number, started)))
             number += 1
-        await asyncio.wait(waiting)
+        await asyncio.wait(requests)
         self.over = True
 
-    async def serve(self, number: int, zero: float) -> None:
-        """Make request `number` and record it in the history.
+    async def serve(self, number: int, started: float) -> None:
+        """Make one request, and record it in the history.
 
-        zero: the time at which the load began, in seconds.
+        Args:
+            number: The request's number, counted from 0.
+            started: When the load began, in seconds. The history's times are relative to it.
         """
         f, key, value = self.choose(number)
-        said: Event = {"process": number, "f": f, "key": key}
-        self.events.append(said | {"type": "invoke", "value": value, "time": self.now - zero})
+
+        def record(event_type: str, **fields: Any) -> None:
+            request = {"process": number, "f": f, "key": key}
+            self.events.append(
+                {**request, "type": event_type, **fields, "time": self.now - started}
+            )
+
+        record("invoke", value=value)
         self.asked += 1
         try:
             async with asyncio.timeout(self.patience):
                 answer = await self.ask(f, key, value)
         except TimeoutError:
-            self.events.append(said | {"type": "info", "value": value, "time": self.now - zero})
+            record("info", value=value)  # the request may or may not have taken effect
             return
+
         self.answered += 1
-        end = {"value": answer} if f == "get" else {"value": value, "result": answer}
-        self.events.append(said | end | {"type": "ok", "time": self.now - zero})
+        if f == "get":
+            record("ok", value=answer)
+        else:
+            record("ok", value=value, result=answer)
 
     @on(GetEvents)
-    def look(self, msg: GetEvents, sender: str) -> Events:
+    def report_events(self, msg: GetEvents, sender: str) -> Events:
         """Reply with the events of the history from `msg.since` on."""
         return Events(self.events[msg.since :], self.over)

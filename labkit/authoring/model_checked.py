@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.engine.faults import Faults
 from labkit.shared_memory import objects
 from labkit.shared_memory.execution import Execution
-from labkit.shared_memory.local_states import Ask
 from labkit.shared_memory.model_checker import Counterexample, SearchResult, search
 from labkit.shared_memory.objects import MemoryStep, ProgramError, check_plain
 from labkit.shared_memory.process import (
@@ -33,9 +33,17 @@ from labkit.shared_memory.process import (
 )
 from labkit.shared_memory.programs import Lock
 
-BATCH = 200  # lists of results in one question
-WAIT = 1.0  # virtual seconds for an answer
+PROBE_BATCH_SIZE = 200  # how many local states one `Probe` message asks for
+REPLY_TIMEOUT = 1.0  # virtual seconds
 CLIENT = "examiner"
+
+# The phases that may follow each phase of a lock's process.
+NEXT_PHASES = {
+    REMAINDER: (TRYING, CRITICAL),
+    TRYING: (TRYING, CRITICAL),
+    CRITICAL: (EXITING, REMAINDER, DONE),
+    EXITING: (EXITING, REMAINDER, DONE),
+}
 
 
 class WrongAnswer(ProgramError):
@@ -46,8 +54,11 @@ class WrongAnswer(ProgramError):
 class ModelSetting:
     """The bounds of one search.
 
-    n: the number of processes. rounds: how often each repeats its work (None: forever). limit: the
-    maximum number of states. random_walks: how many random walks follow if that limit is reached.
+    Attributes:
+        n: The number of processes.
+        rounds: How often each process repeats its work. None means forever.
+        limit: The maximum number of states to visit.
+        random_walks: How many random walks follow if that limit is reached.
     """
 
     n: int
@@ -58,10 +69,18 @@ class ModelSetting:
 
 @dataclass(frozen=True)
 class SearchVerdict:
-    """The verdict of a `ModelCheckedPart`: whether it `holds`, and the `message` for the learner.
+    """The verdict of a `ModelCheckedPart`.
 
-    A failure may add the name of the violated `property`, the counterexample `run`, Python source
-    to reproduce it (`test`), a `hint`, and a `diagnosis` that identifies the cause (see `Finding`).
+    Only a failure needs more than `holds` and `message`.
+
+    Attributes:
+        holds: Whether the program passes.
+        message: The feedback for the learner.
+        property: The name of the violated property.
+        run: The counterexample.
+        test: Python source that reproduces the counterexample.
+        hint: Advice for the learner.
+        diagnosis: A key that identifies the cause, as in `Finding`.
     """
 
     holds: bool
@@ -74,26 +93,32 @@ class SearchVerdict:
 
 
 def initial_state(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
-    """The public attributes of the learner's node `name`, made by `build`, after running alone for
-    0.1 virtual seconds.
+    """Run one of the learner's nodes alone for 0.1 virtual seconds, and return its state.
 
-    Plain data, defined under a lower-case name, appears under "answer". Raises `WrongAnswer` if the
-    node raises an exception.
+    Args:
+        build: The program's cluster factory.
+        name: The name of the node's class, or a lower-case name of plain data.
+
+    Returns:
+        The node's public attributes. Plain data appears under the key "answer".
+
+    Raises:
+        WrongAnswer: The node raised an exception.
     """
     cluster = build(nodes={"n1": name}, seed=0, faults=Faults())
     cluster.run(0.1)
-    found: dict[str, Any] = {}
+    state: dict[str, Any] = {}
     for event in cluster.trace.select("state", "error"):
         if event.kind == "error":
             raise WrongAnswer(f"{name} raised {event.data['error']} ({event.data['where']})")
-        found.update(event.data)
-    return found
+        state.update(event.data)
+    return state
 
 
 class ProgramUnderTest:
-    """A proxy for the learner's process class `name`.
+    """A proxy for the learner's process class, which runs as the node n1 and answers questions.
 
-    `base` and `kinds` are as in `model_check`.
+    The constructor's arguments are as in `model_check`.
     """
 
     def __init__(
@@ -102,79 +127,80 @@ class ProgramUnderTest:
         self.name = name
         self._cluster = build(nodes={"n1": name}, seed=0, faults=Faults())
         self._client = self._cluster.client(CLIENT)
-        answer = self._asked(Describe())
-        found = [tuple(entry) for entry in tupled(answer.objects)]
-        self.program = stand_in(name, base, found, kinds)
-
-    def _asked(self, message: Any) -> Any:
-        try:
-            return self._client.call("n1", message, timeout=WAIT)
-        except TimeoutError:
-            errors = [event for event in self._cluster.trace.select("error") if event.node == "n1"]
-            why = (
-                f"{errors[-1].data['error']} ({errors[-1].data['where']})"
-                if errors
-                else "it did not reply"
-            )
-            raise WrongAnswer(f"{self.name} could not be model-checked: {why}") from None
-
-    def ask(self, setting: ModelSetting) -> Ask:
-        """The model checker's callback: maps the results of a process's earlier steps to its local
-        state.
-        """
-
-        def ask(me: int, input: Any, lists: Sequence[tuple[Any, ...]]) -> list[LocalState]:
-            found: list[LocalState] = []
-            for start in range(0, len(lists), BATCH):
-                batch = listed(lists[start : start + BATCH])
-                answer = self._asked(Probe(me, setting.n, listed(input), setting.rounds, batch))
-                found += [_local(entry) for entry in tupled(answer.locals)]
-            if len(found) != len(lists):
-                raise WrongAnswer(f"{self.name} answered {len(found)} of {len(lists)} questions")
-            return found
-
-        return ask
+        description = self._call(Describe())
+        declarations = [tuple(entry) for entry in tupled(description.objects)]
+        self.program = _stand_in_class(name, base, declarations, kinds)
 
     def search(self, setting: ModelSetting) -> SearchResult:
-        """Search one setting."""
+        """Model-check the program within the bounds of one setting."""
         return search(
             self.program,
             setting.n,
             rounds=setting.rounds,
             limit=setting.limit,
             random_walks=setting.random_walks,
-            ask=self.ask(setting),
+            ask=partial(self._local_states, setting),
         )
 
+    def _local_states(
+        self, setting: ModelSetting, me: int, input: Any, histories: Sequence[tuple[Any, ...]]
+    ) -> list[LocalState]:
+        """Ask for the local state of process `me` after each history of its steps' results."""
+        states: list[LocalState] = []
+        for start in range(0, len(histories), PROBE_BATCH_SIZE):
+            batch = listed(histories[start : start + PROBE_BATCH_SIZE])
+            reply = self._call(Probe(me, setting.n, listed(input), setting.rounds, batch))
+            states += [_decode_local_state(entry) for entry in tupled(reply.locals)]
+        if len(states) != len(histories):
+            raise WrongAnswer(f"{self.name} answered {len(states)} of {len(histories)} questions")
+        return states
 
-def _local(entry: Any) -> LocalState:
-    step, phase, result, error, key, plain, why = entry
-    return LocalState(
-        None if step is None else MemoryStep(*step), phase, result, error, key, plain, why
-    )
+    def _call(self, message: Any) -> Any:
+        try:
+            return self._client.call("n1", message, timeout=REPLY_TIMEOUT)
+        except TimeoutError:
+            errors = [event for event in self._cluster.trace.select("error") if event.node == "n1"]
+            if errors:
+                reason = f"{errors[-1].data['error']} ({errors[-1].data['where']})"
+            else:
+                reason = "it did not reply"
+            raise WrongAnswer(f"{self.name} could not be model-checked: {reason}") from None
 
 
-def stand_in(
-    name: str, base: type[Process], found: Sequence[tuple[Any, ...]], kinds: Sequence[str]
+def _decode_local_state(entry: Any) -> LocalState:
+    """Rebuild a `LocalState` from the plain tuple of its fields."""
+    state = LocalState._make(entry)
+    if state.step is None:
+        return state
+    return state._replace(step=MemoryStep(*state.step))
+
+
+def _stand_in_class(
+    name: str, base: type[Process], declarations: Sequence[tuple[Any, ...]], kinds: Sequence[str]
 ) -> type[Process]:
-    """A subclass of `base` with the shared objects in `found`.
+    """Make a subclass of `base` with the learner's shared objects, but none of the learner's code.
 
-    Raises `WrongAnswer` if one is not among `kinds`.
+    Raises:
+        WrongAnswer: An object's class is not among `kinds`.
     """
-    declared: dict[str, Any] = {}
-    for attribute, kind, initial, domain, size in found:
+    attributes: dict[str, Any] = {}
+    for attribute, kind, initial, domain, size in declarations:
         if kind not in kinds:
             allowed = " and ".join(kinds)
             raise WrongAnswer(
                 f"{name} declares {attribute}, a {kind}: this part allows only {allowed}"
             )
         check_plain(initial, attribute)
-        one = getattr(objects, kind)(initial, domain) if domain else getattr(objects, kind)(initial)
-        declared[attribute] = one if size is None else objects.Array(one, size or None)
-    return type(name, (base,), declared)
+
+        object_class = getattr(objects, kind)
+        shared_object = object_class(initial, domain) if domain else object_class(initial)
+        if size is not None:
+            shared_object = objects.Array(shared_object, size or None)
+        attributes[attribute] = shared_object
+    return type(name, (base,), attributes)
 
 
-def model_check(
+def model_check(  # noqa: PLR0917  # labs pass these by position
     name: str,
     base: type[Process],
     kinds: Sequence[str],
@@ -182,86 +208,87 @@ def model_check(
     explain: Callable[[Counterexample], tuple[str, str, str]],
     needs: Callable[[type[Process]], str | None] = lambda program: None,
 ) -> Callable[[Callable[..., Cluster], Sequence[int]], SearchVerdict]:
-    """Make the `search` function of a `ModelCheckedPart`, which model-checks the learner's class
-    `name`.
+    """Make the `search` function of a `ModelCheckedPart`.
 
-    base: the class, such as `Lock`, whose properties must hold. kinds: the shared objects allowed,
-    such as "Register". settings: the searches to make, in order. explain: returns (diagnosis,
-    cause, hint) for a counterexample. needs: returns a message if the class's declarations are
-    insufficient, and otherwise None.
+    Args:
+        name: The name of the learner's class to model-check.
+        base: The class, such as `Lock`, whose properties must hold.
+        kinds: The class names of the shared objects that are allowed, such as "Register".
+        settings: The searches to make, in order.
+        explain: Returns (diagnosis, cause, hint) for a counterexample.
+        needs: Returns a message if the class's declarations are insufficient, and otherwise None.
     """
 
     def judge(build: Callable[..., Cluster], seeds: Sequence[int]) -> SearchVerdict:
+        summaries = []
         try:
-            examinee = ProgramUnderTest(build, name, base, kinds)
-            if lacking := needs(examinee.program):
-                return SearchVerdict(False, lacking, "Valid program", diagnosis="declarations")
-            seen = []
+            proxy = ProgramUnderTest(build, name, base, kinds)
+            if complaint := needs(proxy.program):
+                return SearchVerdict(False, complaint, "Valid program", diagnosis="declarations")
             for setting in settings:
-                result = examinee.search(setting)
+                result = proxy.search(setting)
                 if result.finding is not None:
-                    return _broken(result.finding, *explain(result.finding))
+                    return _failing_verdict(result.finding, *explain(result.finding))
                 _check_rounds(result, setting)
-                seen.append(_told(result, setting))
-        except ProgramError as wrong:
-            return SearchVerdict(False, str(wrong), "Valid program", diagnosis="invalid")
-        return SearchVerdict(True, "it holds in " + ", and in ".join(seen))
+                summaries.append(_describe_search(result, setting))
+        except ProgramError as error:
+            return SearchVerdict(False, str(error), "Valid program", diagnosis="invalid")
+        return SearchVerdict(True, "it holds in " + ", and in ".join(summaries))
 
     return judge
 
 
-ROUND = {
-    REMAINDER: (TRYING, CRITICAL),
-    TRYING: (TRYING, CRITICAL),
-    CRITICAL: (EXITING, REMAINDER, DONE),
-    EXITING: (EXITING, REMAINDER, DONE),
-}  # what may follow each phase of a lock's process
-
-
 def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
-    """Raise `WrongAnswer` if a lock's process skips a phase, or stops after the wrong number of
-    rounds.
+    """Raise `WrongAnswer` if a lock's process skips a phase or runs the wrong number of rounds.
+
+    A learner who overrides `run` could otherwise pass by never entering the critical section.
     """
-    table = result.graph.table
     if not issubclass(result.program, Lock):
         return
+    table = result.graph.table
+    advice = "leave `run` unchanged, and write only acquire and release"
+
     for before, after in table.ways():
-        idle = before.phase == REMAINDER and before.step is not None and before.step.op != REMAINDER
-        if idle or after.phase not in ROUND.get(before.phase, (after.phase,)):
-            what = f"after the step {before.step} a process is {after.phase} without having entered"
+        works_in_remainder = (
+            before.phase == REMAINDER and before.step is not None and before.step.op != REMAINDER
+        )
+        skips_phase = before.phase in NEXT_PHASES and after.phase not in NEXT_PHASES[before.phase]
+        if works_in_remainder or skips_phase:
             raise WrongAnswer(
-                f"{what} the critical section: leave `run` unchanged, and write only acquire and "
-                "release"
+                f"after the step {before.step} a process is {after.phase} without having entered "
+                f"the critical section: {advice}"
             )
+
     for number, local in enumerate(table.records[1:], 1):
         if local.phase == DONE and table.entered[number] != setting.rounds:
-            me = table.owner[number][0]
-            left = table.entered[number]
-            raise WrongAnswer(
-                f"p{me} stops after {left} critical sections: leave `run` unchanged, and write "
-                "only acquire and release"
-            )
+            process = table.owner[number][0]
+            entries = table.entered[number]
+            raise WrongAnswer(f"p{process} stops after {entries} critical sections: {advice}")
 
 
-def _told(result: SearchResult, setting: ModelSetting) -> str:
-    rounds = (
-        ""
-        if setting.rounds is None
-        else f", {setting.rounds} round{'s' if setting.rounds > 1 else ''} each"
-    )
-    what = f"of {setting.n} processes{rounds}"
+def _describe_search(result: SearchResult, setting: ModelSetting) -> str:
+    """Say how much a search covered, as in "all 1,024 states of 2 processes"."""
+    scope = f"of {setting.n} processes"
+    if setting.rounds is not None:
+        rounds = "rounds" if setting.rounds > 1 else "round"
+        scope += f", {setting.rounds} {rounds} each"
     if result.complete:
-        return f"all {result.states:,} states {what}"
-    beyond = (
-        f", plus {setting.random_walks} random walks beyond those states"
-        if setting.random_walks
-        else ""
-    )
-    return f"the first {setting.limit:,} states {what}{beyond} (the state space was not exhausted)"
+        return f"all {result.states:,} states {scope}"
+
+    if setting.random_walks:
+        scope += f", plus {setting.random_walks} random walks beyond those states"
+    return f"the first {setting.limit:,} states {scope} (the state space was not exhausted)"
 
 
-def _broken(finding: Counterexample, diagnosis: str, why: str, hint: str) -> SearchVerdict:
-    message = f"{finding.message}{': ' if why else ''}{why}"
+def _failing_verdict(
+    finding: Counterexample, diagnosis: str, cause: str, hint: str
+) -> SearchVerdict:
     return SearchVerdict(
-        False, message, finding.property, finding.run, finding.as_test(), hint, diagnosis
+        holds=False,
+        message=f"{finding.message}: {cause}" if cause else finding.message,
+        property=finding.property,
+        run=finding.run,
+        test=finding.as_test(),
+        hint=hint,
+        diagnosis=diagnosis,
     )

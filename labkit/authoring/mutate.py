@@ -1,5 +1,7 @@
-"""`labkit audit --mutate`: generates mutants of a lab's reference answer, and lists those that keep
-full marks (DeMillo, Lipton and Sayward, "Hints on Test Data Selection", IEEE Computer 1978).
+"""Generates mutants of a lab's reference answer, and lists those that keep full marks.
+
+This is `labkit audit --mutate`. See DeMillo, Lipton and Sayward, "Hints on Test Data Selection",
+IEEE Computer 1978.
 """
 
 from __future__ import annotations
@@ -11,13 +13,24 @@ from typing import NamedTuple
 
 from labkit.authoring.mutation import MutationSuite, ProgramFailsToLoad
 
-_BOUNDARY: dict[type, type] = {ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt}
+# For each comparison, the one that differs from it only when both sides are equal.
+_OFF_BY_ONE_COMPARISON: dict[type, type] = {
+    ast.Lt: ast.LtE,
+    ast.LtE: ast.Lt,
+    ast.Gt: ast.GtE,
+    ast.GtE: ast.Gt,
+}
 
 
 class Mutation(NamedTuple):
     """One small change to a program.
 
-    line: where it begins, from 1. source: the whole changed program.
+    Attributes:
+        operator: The kind of change, such as "negated condition".
+        line: The line on which the change begins, counted from 1.
+        old: The code that is replaced.
+        new: Its replacement.
+        source: The whole changed program.
     """
 
     operator: str
@@ -27,77 +40,96 @@ class Mutation(NamedTuple):
     source: str
 
     def __str__(self) -> str:
-        return (
-            f"line {self.line}, {self.operator}: `{' '.join(self.old.split())}` becomes "
-            f"`{self.new}`"
-        )
+        old = " ".join(self.old.split())
+        return f"line {self.line}, {self.operator}: `{old}` becomes `{self.new}`"
 
 
 def mutations(source: str) -> list[Mutation]:
-    """All mutations of the functions in a program: negated conditions, dropped conditions, dropped
-    statements and off-by-one errors, in the order of their lines.
+    """Return all mutations of the functions in a program, in the order of their lines.
+
+    They are negated conditions, dropped conditions, dropped statements and off-by-one errors.
     """
-    lines = source.encode().splitlines(keepends=True)  # the positions in a syntax tree count bytes
-    functions = [
-        node
-        for node in ast.walk(ast.parse(source))
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
-    ]
-    found = []
-    for node in {
-        inner: None
-        for function in functions
-        for statement in function.body
-        for inner in ast.walk(statement)
-    }:
-        for operator, old, new in _changes(node):
-            start = sum(map(len, lines[: old.lineno - 1])) + old.col_offset
-            end = sum(map(len, lines[: (old.end_lineno or 1) - 1])) + (old.end_col_offset or 0)
-            text = source.encode()
-            put = new if isinstance(old, ast.stmt) else f"({new})"
-            changed = (text[:start] + put.encode() + text[end:]).decode()
-            found.append(Mutation(operator, old.lineno, text[start:end].decode(), new, changed))
-    return sorted(found, key=lambda mutation: mutation.line)
+    results = []
+    for node in _nodes_in_functions(ast.parse(source)):
+        for operator, target, replacement in _changes(node):
+            results.append(_mutate(source, operator, target, replacement))
+    return sorted(results, key=lambda mutation: mutation.line)
+
+
+def _nodes_in_functions(tree: ast.Module) -> list[ast.AST]:
+    nodes: list[ast.AST] = []
+    for function in ast.walk(tree):
+        if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+            for statement in function.body:
+                nodes += ast.walk(statement)
+    return list(dict.fromkeys(nodes))  # the nodes of a nested function were visited twice
+
+
+def _mutate(source: str, operator: str, target: ast.expr | ast.stmt, replacement: str) -> Mutation:
+    """Replace the text of one syntax node, and leave the rest of the source as it is."""
+    encoded = source.encode()  # the columns in a syntax tree count bytes
+    line_lengths = [len(line) for line in encoded.splitlines(keepends=True)]
+    assert target.end_lineno is not None and target.end_col_offset is not None
+    start = sum(line_lengths[: target.lineno - 1]) + target.col_offset
+    end = sum(line_lengths[: target.end_lineno - 1]) + target.end_col_offset
+
+    inserted = replacement if isinstance(target, ast.stmt) else f"({replacement})"
+    return Mutation(
+        operator=operator,
+        line=target.lineno,
+        old=encoded[start:end].decode(),
+        new=replacement,
+        source=encoded[:start].decode() + inserted + encoded[end:].decode(),
+    )
 
 
 def _changes(node: ast.AST) -> Iterator[tuple[str, ast.expr | ast.stmt, str]]:
-    """Each operator that applies to a node, with the node to replace and its replacement."""
+    """Yield each operator that applies to a node, with the node to replace and its replacement."""
     match node:
-        case ast.If(test=test) | ast.While(test=test) | ast.IfExp(test=test) if not isinstance(
-            test, ast.Constant
-        ):
-            yield "negated condition", test, f"not ({ast.unparse(test)})"
+        case ast.If(test=test) | ast.While(test=test) | ast.IfExp(test=test):
+            if not isinstance(test, ast.Constant):
+                yield "negated condition", test, f"not ({ast.unparse(test)})"
         case ast.BoolOp(op=op, values=values):
             for dropped in values:
                 rest = [value for value in values if value is not dropped]
-                yield (
-                    "dropped condition",
-                    node,
-                    ast.unparse(ast.BoolOp(op, rest) if len(rest) > 1 else rest[0]),
-                )
-        case (
-            ast.Expr(value=ast.Call() | ast.Await()) | ast.Assign() | ast.AugAssign() | ast.Delete()
-        ):
-            # a mere NameError
-            if not (isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name)):
-                yield "dropped statement", node, "pass"
-        case ast.Return(value=None) | ast.Break() | ast.Continue():
+                shorter = ast.BoolOp(op, rest) if len(rest) > 1 else rest[0]
+                yield "dropped condition", node, ast.unparse(shorter)
+        case ast.stmt() if _is_worth_dropping(node):
             yield "dropped statement", node, "pass"
-        case ast.Compare(left=left, ops=[op], comparators=right) if type(op) in _BOUNDARY:
-            yield "off by one", node, ast.unparse(ast.Compare(left, [_BOUNDARY[type(op)]()], right))
+        case ast.Compare(ops=[op]) if type(op) in _OFF_BY_ONE_COMPARISON:
+            other_op = _OFF_BY_ONE_COMPARISON[type(op)]()
+            comparison = ast.Compare(node.left, [other_op], node.comparators)
+            yield "off by one", node, ast.unparse(comparison)
         case ast.BinOp(left=left, op=ast.Add() | ast.Sub(), right=ast.Constant(value=1)):
             yield "off by one", node, ast.unparse(left)
+
+
+def _is_worth_dropping(statement: ast.stmt) -> bool:
+    match statement:
+        case ast.Assign(targets=[ast.Name(), *_]):
+            return False  # dropping the assignment of a variable would merely cause a NameError
+        case ast.Assign() | ast.AugAssign() | ast.Delete():
+            return True
+        case ast.Expr(value=ast.Call() | ast.Await()):
+            return True
+        case ast.Return(value=None) | ast.Break() | ast.Continue():
+            return True
+    return False
 
 
 def report(suite: MutationSuite, sample: int, seed: int = 0) -> Iterator[tuple[str, bool]]:
     """Judge a random sample of the mutations as a notebook would.
 
-    Yields the lines of a report, each paired with whether it is good news. A survivor is either a
-    correct program or a gap in the lab; a person must decide which.
+    A survivor is either a correct program or a gap in the lab; a person must decide which.
+
+    Yields:
+        The lines of a report, each paired with whether it is good news.
     """
-    every = mutations(suite.solution)
     lab = suite.exercise.name
-    chosen = sorted(random.Random(seed).sample(every, min(sample, len(every))), key=every.index)
+    generated = mutations(suite.solution)
+    chosen = random.Random(seed).sample(generated, min(sample, len(generated)))
+    chosen.sort(key=generated.index)
+
     survivors = 0
     for mutation in chosen:
         try:
@@ -107,7 +139,6 @@ def report(suite: MutationSuite, sample: int, seed: int = 0) -> Iterator[tuple[s
         if survives:
             survivors += 1
             yield f"{lab}: survivor at {mutation}", False
-    yield (
-        f"{lab}: {survivors} of {len(chosen)} mutants survive ({len(every)} were generated)",
-        not survivors,
-    )
+
+    summary = f"{survivors} of {len(chosen)} mutants survive ({len(generated)} were generated)"
+    yield f"{lab}: {summary}", survivors == 0

@@ -1,4 +1,4 @@
-"""Tests a lab's checks with programs that are known to be correct or incorrect (mutation testing)."""
+"""Mutation testing: tests a lab's checks with programs known to be correct or incorrect."""
 
 from __future__ import annotations
 
@@ -19,13 +19,25 @@ from labkit.node import Node
 REFERENCE = "reference"  # the name of the solved notebook's own solution
 
 
+class ProgramFailsToLoad(CourseError):
+    """The given cells or a program raise an exception before any node has started."""
+
+
 class MutationSuite:
     """An exercise with the programs that test it.
 
-    given: the source of the given cells. solution: that of the reference answer. correct: other
-    correct solutions, by name. mutants, cheats: incorrect programs. stub: the solution cells as
-    learners get them. names: a namespace in which all of these run. Raises `CourseError` if a
-    mutant names an unknown part or shares its name with another.
+    Args:
+        exercise: The checks under test.
+        given: The source of the given cells.
+        solution: The source of the reference answer.
+        correct: Other correct solutions, by name.
+        mutants: Programs with a bug.
+        cheats: Programs that try to pass without solving the lab.
+        stub: The source of the solution cells as learners receive them.
+        names: The namespace in which the given cells start.
+
+    Raises:
+        CourseError: A mutant or cheat names an unknown part, or shares its name with another.
     """
 
     def __init__(
@@ -45,73 +57,81 @@ class MutationSuite:
         self.solution = solution
         self.stub = stub
         self.correct: dict[str, Variant] = {REFERENCE: solution, **(correct or {})}
-        self._before = self._run(given, names or {"__name__": "__main__"})
+        self._given_names = self._execute(given, names or {"__name__": "__main__"})
         self.mutants = {mutant.name: mutant for mutant in mutants}
         self.cheats = {cheat.name: cheat for cheat in cheats}
         for mutant in (*mutants, *cheats):
-            self._check(mutant)
+            self._validate(mutant)
 
     @classmethod
     def of_lab(cls, name: str) -> MutationSuite:
-        """The suite of a lab of the current course, read from `solutions/`.
+        """Read the suite of a lab of the current course from `solutions/`.
 
-        Raises `CourseError`.
+        Raises:
+            CourseError: The lab, its solved notebook or one of its programs cannot be read.
         """
         exercise = load(name)
-        lab = current_course().lab(name)
+        course = current_course()
+        lab = course.lab(name)
         notebook = cells.read(lab.solved)
         given, solution = cells.sources(notebook)
-        correct, mutants, cheats = (
-            list(read_variants(lab.solved.parent / folder, solution))
-            for folder in ("correct", "mutants", "cheats")
-        )
-        others = {f"correct/{one.name}": one.program for one in correct}
-        stub = cells.sources(cells.for_students(notebook, lab.solved))[1]
-        # the stub fetches the learner's answer to that lab
+
+        folder = lab.solved.parent
+        correct = {
+            f"correct/{variant.name}": variant.program
+            for variant in read_variants(folder / "correct", solution)
+        }
+        mutants = list(read_variants(folder / "mutants", solution))
+        cheats = list(read_variants(folder / "cheats", solution))
+
+        _, stub = cells.sources(cells.for_students(notebook, lab.solved))
         if earlier := cells.continued_lab(notebook):
-            stub = cells.read_sources(current_course().lab(earlier).solved)[1]
+            # The real stub loads the learner's answer to the earlier lab. Use the reference answer.
+            _, stub = cells.read_sources(course.lab(earlier).solved)
+
         return cls(
-            exercise, given, solution, correct=others, mutants=mutants, cheats=cheats, stub=stub
+            exercise, given, solution, correct=correct, mutants=mutants, cheats=cheats, stub=stub
         )
 
-    def _check(self, mutant: Mutant) -> None:
+    def _validate(self, mutant: Mutant) -> None:
         where = f"{self.exercise.name}, mutant {mutant.name!r}"
         if (self.mutants | self.cheats)[mutant.name] is not mutant:
             raise CourseError(
                 f"{where}: another mutant or cheat has the same name. Rename one of them."
             )
         parts = [part.name for part in self.exercise.parts]
-        if unknown := [part for part in mutant.loses if part not in parts]:
-            raise CourseError(
-                f"{where}: `loses` names no part {unknown[0]!r}. Use one of: {', '.join(parts)}."
-            )
+        for part in mutant.loses:
+            if part not in parts:
+                raise CourseError(
+                    f"{where}: `loses` names no part {part!r}. Use one of: {', '.join(parts)}."
+                )
 
     def wrong(self, name: str) -> Variant:
-        """The program of the mutant or cheat with this name. Raises KeyError if there is none."""
+        """Return the program of the mutant or cheat with this name, or raise KeyError."""
         return (self.mutants | self.cheats)[name].program
 
     def namespace(self, program: Variant) -> dict[str, Any]:
-        """The names that a notebook defines when it runs the given cells and then this program."""
+        """Return the names that a notebook defines by running the given cells and this program."""
         if isinstance(program, type):
-            return {**self._before, program.__bases__[0].__name__: program}
-        return self._run(program, self._before)
+            replaced_class = program.__bases__[0]
+            return {**self._given_names, replaced_class.__name__: program}
+        return self._execute(program, self._given_names)
 
     def node(self, program: Variant, name: str | None = None) -> type[Node]:
-        """The class `name` of a program; by default the exercise's first."""
+        """Return a program's class `name`, by default the first that the exercise asks for."""
         return self.namespace(program)[name or self.exercise.nodes[0]]  # type: ignore[no-any-return]
 
     def build(self, program: Variant) -> Build:
-        """A cluster factory for `Exercise.evaluate`.
+        """Make a program's cluster factory for `Exercise.evaluate`.
 
         As in the grader, a program cannot replace the given nodes.
         """
         names = self.namespace(program)
         if isinstance(program, str):
-            names = names | {
-                name: given
-                for name, given in self._before.items()
-                if name not in self.exercise.nodes
-            }
+            names = dict(names)  # the program's functions keep their own globals
+            for name, given in self._given_names.items():
+                if name not in self.exercise.nodes:
+                    names[name] = given
 
         def find(name: str) -> Any:
             if name not in names:
@@ -124,17 +144,17 @@ class MutationSuite:
         return builder(find, self.exercise.nodes[0])
 
     def part(self, name: str) -> Part | ModelCheckedPart:
-        """The part with this name."""
+        """Return the part with this name."""
         return self.exercise.part(name)  # type: ignore[no-any-return]
 
     def run(self, program: Variant, part: str, seed: int) -> Run:
-        """One run of a program in a part that is judged by simulation."""
-        found = self.part(part)
-        assert isinstance(found, Part)
-        return found.run(self.build(program), seed)
+        """Run a program once in a part that is judged by simulation."""
+        simulated_part = self.part(part)
+        assert isinstance(simulated_part, Part)
+        return simulated_part.run(self.build(program), seed)
 
     def only(self, parts: Iterable[str] | None) -> Exercise:
-        """The exercise with only these parts, or with all of them for None."""
+        """Return the exercise with only these parts, or with all of them for None."""
         return self.exercise if parts is None else self.exercise.only(*parts)
 
     def judge(
@@ -147,27 +167,36 @@ class MutationSuite:
     ) -> ExerciseResult:
         """Judge a program.
 
-        parts: only these. shrinking: the number of runs that shrinking a failure may take.
+        Args:
+            program: The program.
+            seeds: The seeds for every part. By default each part uses its own.
+            parts: The names of the parts to judge. By default all are judged.
+            shrinking: How many runs shrinking a failure may take.
         """
         return self.only(parts).evaluate(self.build(program), seeds, shrinking=shrinking)
 
     def gets_full_marks(
         self, program: Variant, first: int = 0, likely: Collection[str] = ()
     ) -> bool:
-        """Whether a program passes every part under the seeds from `first` on.
+        """Return whether a program passes every part.
 
-        likely: the parts to try first.
+        Args:
+            program: The program.
+            first: The first of the consecutive seeds that each part uses.
+            likely: The parts that the program is likely to fail. They are tried first.
         """
         judge = self.exercise.judge(self.build(program), shrinking=0)
         parts = sorted(self.exercise.parts, key=lambda part: part.name not in likely)
         return all(part.judge(judge, range(first, first + part.runs)).passed for part in parts)
 
-    def _run(self, source: str, before: Mapping[str, Any]) -> dict[str, Any]:
-        namespace = dict(before)
-        name = f"<cell {zlib.crc32(source.encode()):08x}>"
-        linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
+    def _execute(self, source: str, names: Mapping[str, Any]) -> dict[str, Any]:
+        """Run source code in a copy of `names`, and return that namespace."""
+        namespace = dict(names)
+        filename = f"<cell {zlib.crc32(source.encode()):08x}>"
+        # Register the source, so that tracebacks and feedback can quote its lines.
+        linecache.cache[filename] = len(source), None, source.splitlines(keepends=True), filename
         try:
-            exec(compile(source, name, "exec", dont_inherit=True), namespace)
+            exec(compile(source, filename, "exec", dont_inherit=True), namespace)
         except CourseError:
             raise
         except Exception as error:
@@ -175,7 +204,3 @@ class MutationSuite:
                 f"{self.exercise.name}: the cells raise {type(error).__name__}: {error}"
             ) from error
         return namespace
-
-
-class ProgramFailsToLoad(CourseError):
-    """The given cells or a program raise an exception before any node has started."""

@@ -26,8 +26,15 @@ from labkit.authoring.failures import (
 from labkit.authoring.measure import Measure
 from labkit.authoring.model_checked import SearchVerdict
 from labkit.authoring.result import PartResult
-from labkit.authoring.runaway import ENDLESS, SECONDS, STEPS, STILL, runaway, safety_violation
-from labkit.authoring.system_model import SystemModel
+from labkit.authoring.runaway import (
+    ENDLESS,
+    MAX_CPU_SECONDS_PER_STEP,
+    MAX_STEPS,
+    MAX_STEPS_PER_INSTANT,
+    runaway,
+    safety_violation,
+)
+from labkit.authoring.system_model import Layout, SystemModel
 from labkit.check import Violation, no_errors
 from labkit.check.runner import collector_paused
 from labkit.cluster import Cluster
@@ -36,25 +43,36 @@ from labkit.engine.trace import Trace
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.explore.experiment import Experiment, Plan, Run
 
-RUNS = 4  # per scripted part by default: most bugs show in the first
-FAILURES = 3  # failing runs after which a scripted part stops, and shows the shortest
-COLLECT = 8  # runs between two garbage collections
-UNDECIDED = 0.1  # the share of the adversary's runs that may be undecided
-# an environment variable with which tests lower the adversary's runs
+# The default number of runs of a scripted part. It is small because most bugs show in the first.
+DEFAULT_RUNS = 4
+# A scripted part stops after this many failing runs, and shows the shortest of them.
+MAX_FAILING_RUNS = 3
+# The number of runs between two garbage collections, while automatic collection is paused.
+COLLECT = 8
+# If a larger share of the adversary's runs is undecided, the part gets no score.
+MAX_UNDECIDED_SHARE = 0.1
+# An environment variable with which tests lower the number of the adversary's runs.
 RUNS_VARIABLE = "LABKIT_ADVERSARY_RUNS"
-# build(size=5, seed=..., faults=...), or nodes={id: name of a class} instead of size
+
+# A program's cluster factory, called as `build(size=5, seed=..., faults=...)`. In place of `size`
+# it accepts `nodes`, a mapping from node id to class name.
 Build = Callable[..., Cluster]
 Property = Callable[[Trace], Violation | None]  # such as a `Rule`
 
 
 @dataclass(frozen=True)
 class Judge:
-    """The circumstances of judging one program.
+    """The program under test, and the settings that all parts share while they judge it.
 
-    build: its cluster factory. nodes, model, lab: the exercise's `nodes`, `model` and `name`.
-    shrinking: how many runs shrinking a failure may take. told: the causes that are already
-    reported, and need no second counterexample. progress: called with a part, the number of its
-    runs made so far, and their total. alert: called with each violation before it is shrunk.
+    Attributes:
+        build: The program's cluster factory.
+        nodes: The names that the learner defines, as in `Exercise`.
+        model: The exercise's system model.
+        lab: The exercise's name.
+        shrinking: How many runs shrinking a failure may take.
+        told: The causes that an earlier part has reported. They need no second counterexample.
+        progress: Called with a part, the number of its runs made so far, and their total.
+        alert: Called with each violation before it is shrunk.
     """
 
     build: Build
@@ -67,26 +85,29 @@ class Judge:
     alert: Callable[[Violation], None] = lambda violation: None
 
 
-def _runs(number: int) -> str:
-    return f"{number:,} run{'s' * (number != 1)}"
-
-
 @dataclass(frozen=True)
 class Part:
     """A scripted scenario and the rules that its runs must keep.
 
-    A violation in any run costs all of its points.
+    A violation in any run costs all of the part's points.
 
-    name: identifies it in `check(lab, part=name)` and in a mutant's `loses`. title: the heading
-    that learners see. points: its weight; the parts are scaled if `course.toml` gives the lab a
-    total. drive: a function of a new cluster that runs it, usually made with `@scenario`.
-    properties: the `Rule`s. The earliest violation is reported. An exception in a node is always a
-    violation. size: the number of nodes, all of the exercise's first class. roles: node id to class
-    name; overrides `size`. measure: scores the runs if they all pass. latency (virtual seconds) and
-    bandwidth (bytes per second): of the links, as in `Cluster`; None for its defaults. defended:
-    whether `defend` asks about these runs; set it to False if a learner could not predict them.
-    runs: the number of seeds; raise it if typical bugs show in few runs. shrunk: whether a
-    counterexample is shrunk; set it to False if the scenario's link settings must not be omitted.
+    Attributes:
+        name: Identifies the part in `check(lab, part=name)` and in a mutant's `loses`.
+        title: The heading that learners see.
+        points: The part's weight. The parts are scaled if `course.toml` gives the lab a total.
+        drive: A function that takes a new cluster and runs it, usually made with `@scenario`.
+        properties: The rules. The earliest violation is reported, and an exception in a node is
+            always a violation.
+        size: The number of nodes, all of the exercise's first class.
+        roles: A mapping from node id to class name. It overrides `size`.
+        measure: Scores the runs if they all pass.
+        latency: The links' latency in virtual seconds, as in `Cluster`. None uses its default.
+        bandwidth: The links' bandwidth in bytes per second. None uses the default of `Cluster`.
+        defended: Whether `defend` asks about these runs. Set it to False if a learner could not
+            predict them.
+        runs: The number of seeds. Raise it if typical bugs show in few runs.
+        shrunk: Whether a counterexample is shrunk. Set it to False if the scenario's link settings
+            must not be omitted.
     """
 
     name: str
@@ -100,150 +121,157 @@ class Part:
     latency: Any = None
     bandwidth: float | None = None
     defended: bool = True
-    runs: int = RUNS
+    runs: int = DEFAULT_RUNS
     shrunk: bool = True
 
     @property
     def checks(self) -> tuple[Property, ...]:
-        """All that is checked in each run."""
+        """Everything that is checked in a run: that no node raises, and the `properties`."""
         return no_errors, *self.properties
 
     def members(self, seed: int) -> dict[str, Any]:
-        """The keyword arguments for `Build` that give the nodes and links of the run with this
-        seed.
-        """
-        return _members(
-            self.size if self.roles is None else self.roles, self.latency, self.bandwidth
-        )
+        """Return the keyword arguments for `Build` that describe this seed's nodes and links."""
+        layout = self.size if self.roles is None else self.roles
+        return _cluster_options(layout, self.latency, self.bandwidth)
 
     def maker(self, build: Build) -> Callable[..., Cluster]:
-        """The function `make(seed, faults)` that builds the cluster of one run and sets its budget."""
+        """Return a function `make(seed, faults)` that builds a run's cluster, with its budget."""
 
         def make(seed: int, faults: Faults) -> Cluster:
             cluster = build(**self.members(seed), seed=seed, faults=faults)
-            cluster.title = cluster.trace.title = self.title
-            cluster.limit(STEPS, SECONDS, STILL)
+            cluster.title = self.title
+            cluster.trace.title = self.title
+            cluster.limit(MAX_STEPS, MAX_CPU_SECONDS_PER_STEP, MAX_STEPS_PER_INSTANT)
             return cluster
 
         return make
 
     def run(self, build: Build, seed: int) -> Run:
-        """Make and check the run with this `seed`, on a cluster from `build`.
+        """Make and check one run of a program. Exceeding the budget counts as a violation.
 
-        Exceeding the budget is a violation.
+        Args:
+            build: The program's cluster factory.
+            seed: The run's seed.
         """
-        made: list[Cluster] = []
+        cluster: Cluster | None = None
 
         def make(seed: int, faults: Faults) -> Cluster:
-            made.append(self.maker(build)(seed, faults))
-            return made[0]
+            nonlocal cluster  # kept so that it can be examined if the run is aborted
+            cluster = self.maker(build)(seed, faults)
+            return cluster
 
         plan = Plan(seed, Faults())
+        violation: Violation | None
         try:
-            return Experiment(make, self.drive, self.checks, (), strict=True).run(plan)
+            return Experiment(make, self.drive, self.checks, guards=(), strict=True).run(plan)
         except BudgetExceeded:
-            cluster = made[0]
+            assert cluster is not None
             violation = safety_violation(cluster, self.properties) or runaway(cluster)
         except (LookupError, TypeError, ValueError, AttributeError):
-            if not made or (raised := no_errors(made[0].trace)) is None:
+            # A scenario or a rule may trip over a node that its own exception has crashed. Then
+            # the program is at fault. Otherwise the error is a bug in the lab.
+            if cluster is None:
                 raise
-            # the lab stumbled over a node that its own exception had crashed
-            cluster = made[0]
-            violation = raised
-        return Run(plan, cluster.trace, cluster.faults, cluster.now, violation, ENDLESS)
+            violation = no_errors(cluster.trace)
+            if violation is None:
+                raise
+        return Run(
+            plan=plan,
+            trace=cluster.trace,
+            faults=cluster.faults,
+            seconds=cluster.now,
+            violation=violation,
+            ended=ENDLESS,
+        )
 
     def all_runs(self, build: Build, seeds: Iterable[int]) -> Iterator[Run]:
-        """Yield `run(build, seed)` for each of `seeds`.
-
-        The garbage collector is paused meanwhile, for speed.
-        """
+        """Yield `run(build, seed)` for each seed, with the garbage collector paused for speed."""
         with collector_paused():
             for number, seed in enumerate(seeds, 1):
                 yield self.run(build, seed)
-                if number % COLLECT == 0:
-                    # only a full one frees runs that survived another
-                    gc.collect(1 if number % COLLECT**2 else 2)
+                if number % COLLECT**2 == 0:
+                    gc.collect()  # only a full collection frees runs that survived an earlier one
+                elif number % COLLECT == 0:
+                    gc.collect(generation=1)
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
-        """Run the `seeds` for `judge` until enough runs fail, and shrink the shortest failure."""
-        failed: list[Run] = []
+        """Run the seeds until enough runs have failed, and shrink the shortest failure."""
+        failing: list[Run] = []
         undecided: list[str] = []
-        figures: list[float] = []
+        measurements: list[float] = []
         tried = 0
         for tried, run in enumerate(self.all_runs(judge.build, seeds), 1):
             judge.progress(self, tried, len(seeds))
             if run.violation is not None:
-                failed.append(run)
+                failing.append(run)
                 judge.alert(run.violation)
-                enough = len(failed) == FAILURES or len(run.trace) > LONG or not judge.shrinking
-                if enough or run.ended == ENDLESS or run.violation.cause in judge.told:
+                if not _worth_another_failure(judge, failing):
                     break
             elif run.undecided:
                 undecided.append(f"the run with seed {run.plan.seed} is undecided: {run.undecided}")
             elif self.measure is not None:
-                figures.append(self.measure.of(run.trace))
-        if failed:
-            return self.failed(
-                judge, failed[-1] if failed[-1].ended == ENDLESS else min(failed, key=length), tried
-            )
+                measurements.append(self.measure.of(run.trace))
+
+        if failing:
+            shown = failing[-1] if failing[-1].ended == ENDLESS else min(failing, key=length)
+            return self.failed(judge, shown, tried)
         if undecided:
             return self.unscored(undecided[0], tried)
-        message = (
-            f"held in {_runs(tried)}" if self.measure is None else self.measure.sentence(figures)
-        )
-        return PartResult(self.name, self.title, self.earns(figures), self.points, message, tried)
+        if self.measure is None:
+            message = f"held in {_count_runs(tried)}"
+        else:
+            message = self.measure.sentence(measurements)
+        return _part_result(self, self.earns(measurements), message, runs=tried)
 
-    def earns(self, figures: Sequence[float]) -> float:
-        """The points if all runs pass.
+    def earns(self, measurements: Sequence[float]) -> float:
+        """Return the points that a program earns if all of its runs pass.
 
-        figures: the measure's value in each run, if the part has a measure.
+        Args:
+            measurements: The measure's value in each run. It is ignored without a measure.
         """
-        return (
-            self.points
-            if self.measure is None
-            else round(self.points * self.measure.share(figures), 2)
-        )
+        if self.measure is None:
+            return self.points
+        return round(self.points * self.measure.share(measurements), 2)
 
     def failed(self, judge: Judge, run: Run, tried: int) -> PartResult:
-        """The result of this part for `judge`, given a failing `run` among `tried` runs."""
-        found = run.violation
-        seed = run.plan.seed
-        assert found is not None
-        if found.cause in judge.told:
+        """Return the result of a failure, with a counterexample unless its cause is known already.
+
+        Args:
+            judge: The program and the settings. The cause is added to those that it has reported.
+            run: The failing run.
+            tried: The number of runs that were made.
+        """
+        violation = run.violation
+        assert violation is not None
+        cause = violation.cause
+        if cause in judge.told:
+            seed = run.plan.seed
             message = (
-                f"{found.property}: {found.message}. An earlier part fails in the same way; seed "
-                f"{seed} reproduces it here"
+                f"{violation.property}: {violation.message}. An earlier part fails in the same "
+                f"way; seed {seed} reproduces it here"
             )
-            return PartResult(
-                self.name, self.title, 0, self.points, message, tried, None, seed, found.cause
-            )
-        judge.told.add(found.cause)
-        failure = (
-            runaway_failure(self, run) if run.ended == ENDLESS else shrunk_failure(self, judge, run)
-        )
+            return _part_result(self, 0, message, runs=tried, repeated=seed, cause=cause)
+
+        judge.told.add(cause)
+        if run.ended == ENDLESS:
+            failure = runaway_failure(self, run)
+        else:
+            failure = shrunk_failure(self, judge, run)
         message = f"{failure.property}: {failure.message}"
-        return PartResult(
-            self.name, self.title, 0, self.points, message, tried, failure, None, found.cause
-        )
+        return _part_result(self, 0, message, runs=tried, failure=failure, cause=cause)
 
-    def unscored(self, why: str, tried: int) -> PartResult:
-        """The result of this part if its `tried` runs could not be decided, for the reason `why`."""
+    def unscored(self, reason: str, tried: int) -> PartResult:
+        """Return the result of a part whose runs the checks could not decide.
+
+        Args:
+            reason: Why they could not, as part of a sentence.
+            tried: The number of runs that were made.
+        """
         message = (
-            f"No score: {why}. This does not indicate a mistake in your program; please tell your "
-            "instructor"
+            f"No score: {reason}. This does not indicate a mistake in your program; please tell "
+            "your instructor"
         )
-        return PartResult(self.name, self.title, 0, self.points, message, tried, status="undecided")
-
-
-def _members(
-    layout: int | Mapping[str, str], latency: Any, bandwidth: float | None
-) -> dict[str, Any]:
-    members: dict[str, Any] = (
-        {"size": layout} if isinstance(layout, int) else {"nodes": dict(layout)}
-    )
-    return members | {
-        name: value for name, value in (("latency", latency), ("bandwidth", bandwidth)) if value
-    }
+        return _part_result(self, 0, message, runs=tried, status="undecided")
 
 
 class Adversary(Part):
@@ -251,12 +279,19 @@ class Adversary(Part):
 
     It earns all of its points or none, and runs only if no scripted part violates a rule.
 
-    drive: a scenario that starts a workload, calls `s.attack(model, seconds)`, and then gives the
-    cluster time to recover. Each run has one of the model's clusters. properties: the rules that
-    every correct design keeps. runs: the number of runs in a notebook; choose it so that the
-    reference answer takes about 25 s. strict_runs: the number that the grader also makes with each
-    node in its own process, at about ten times the cost. Raises `LabkitError` if
-    `LABKIT_ADVERSARY_RUNS`, which caps `runs`, is not an integer.
+    Args:
+        points: The part's weight, as in `Part`.
+        model: The system model. Each run uses one of its clusters.
+        drive: A scenario that starts a workload, calls `s.attack(model, seconds)`, and then gives
+            the cluster time to recover.
+        properties: The rules that every correct design keeps.
+        runs: The number of runs in a notebook. Choose it so that the reference answer takes about
+            25 s. The environment variable `LABKIT_ADVERSARY_RUNS` can lower it.
+        strict_runs: The number of runs that the grader also makes with each node in its own
+            process, at about ten times the cost.
+
+    Raises:
+        LabkitError: `LABKIT_ADVERSARY_RUNS` is not an integer.
     """
 
     model: SystemModel
@@ -272,60 +307,68 @@ class Adversary(Part):
         runs: int,
         strict_runs: int = 10,
     ):
-        try:
-            runs = max(1, min(runs, int(os.environ.get(RUNS_VARIABLE) or runs)))
-        except ValueError:
-            raise LabkitError(
-                f"{RUNS_VARIABLE} is not a number of runs. Correct it, or unset it."
-            ) from None
-        roles = None if isinstance(first := model.clusters[0], int) else first
-        title = "An adversary searches the system model for a counterexample"
+        runs = _cap_runs(runs)
+        first_layout = model.clusters[0]
         super().__init__(
-            "adversary", title, points, drive, properties, roles=roles, defended=False, runs=runs
+            name="adversary",
+            title="An adversary searches the system model for a counterexample",
+            points=points,
+            drive=drive,
+            properties=properties,
+            roles=None if isinstance(first_layout, int) else first_layout,
+            defended=False,
+            runs=runs,
         )
-        vars(self).update(model=model, strict_runs=min(strict_runs, runs))
+        # `Part` is frozen, so plain assignments would fail.
+        object.__setattr__(self, "model", model)
+        object.__setattr__(self, "strict_runs", min(strict_runs, runs))
 
     def members(self, seed: int) -> dict[str, Any]:
-        model = self.model
-        return _members(
-            random.Random(f"cluster/{seed}").choice(model.clusters), model.latency, model.bandwidth
-        )
+        """Return the keyword arguments for `Build`, with a layout drawn from the system model."""
+        layout = random.Random(f"cluster/{seed}").choice(self.model.clusters)
+        return _cluster_options(layout, self.model.latency, self.model.bandwidth)
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
-        """Run the `seeds` for `judge` until one fails.
-
-        An undecided run is replaced by one with a new seed.
-        """
-        held = 0
+        """Run the seeds until one fails. An undecided run is replaced by one with a new seed."""
+        passed = 0
         undecided: list[str] = []
-        for run in self.all_runs(judge.build, chain(seeds, count(max(seeds) + 1))):
+        spare_seeds = count(max(seeds) + 1)
+        for run in self.all_runs(judge.build, chain(seeds, spare_seeds)):
             if run.violation is not None:
                 judge.alert(run.violation)
-                return self.failed(judge, run, held + 1)
-            undecided += [run.undecided] * bool(run.undecided)
-            held += not run.undecided
-            judge.progress(self, held, len(seeds))
-            if len(undecided) > UNDECIDED * len(seeds):
-                return self.unscored(
-                    f"{_runs(len(undecided))} could not be decided ({undecided[0]})", held
-                )
-            if held == len(seeds):
+                return self.failed(judge, run, passed + 1)
+
+            if run.undecided:
+                undecided.append(run.undecided)
+            else:
+                passed += 1
+            judge.progress(self, passed, len(seeds))
+
+            if len(undecided) > MAX_UNDECIDED_SHARE * len(seeds):
+                reason = f"{_count_runs(len(undecided))} could not be decided ({undecided[0]})"
+                return self.unscored(reason, passed)
+            if passed == len(seeds):
                 break
+
         message = (
-            f"no counterexample in {_runs(held)}. Testing is not proof: a rarer bug may remain"
+            f"no counterexample in {_count_runs(passed)}. Testing is not proof: a rarer bug may "
+            "remain"
         )
-        return PartResult(self.name, self.title, self.points, self.points, message, held)
+        return _part_result(self, self.points, message, runs=passed)
 
 
 @dataclass(frozen=True)
 class ModelCheckedPart:
     """A graded requirement that a function judges once, usually by model checking.
 
-    It earns all points or none.
+    It earns all of its points or none.
 
-    name, title, points: as in `Part`. search: `search(build, seeds)` returns the verdict; see
-    `model_check`. roles: if given, `check` requires only the classes named in its values to be
-    defined.
+    Attributes:
+        name: Identifies the part, as in `Part`.
+        title: The heading that learners see.
+        points: The part's weight, as in `Part`.
+        search: `search(build, seeds)` returns the verdict. `model_check` makes such a function.
+        roles: If given, `check` requires only the classes named in its values to be defined.
     """
 
     name: str
@@ -338,20 +381,58 @@ class ModelCheckedPart:
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
         """Call `search(judge.build, seeds)`, discarding what it prints."""
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
-            judged = self.search(judge.build, seeds)
-        if judged.holds:
-            return PartResult(self.name, self.title, self.points, self.points, judged.message, 1)
-        found = None if judged.run is None else searched_failure(judged, seeds[0])
-        message = f"{judged.property}: {judged.message}" if judged.property else judged.message
-        cause = judged.property, judged.diagnosis
-        return PartResult(
-            self.name,
-            self.title,
-            0,
-            self.points,
-            message,
-            int(found is not None),
-            found,
-            None,
-            cause,
-        )
+            verdict = self.search(judge.build, seeds)
+        if verdict.holds:
+            return _part_result(self, self.points, verdict.message, runs=1)
+
+        message = f"{verdict.property}: {verdict.message}" if verdict.property else verdict.message
+        cause = (verdict.property, verdict.diagnosis)
+        if verdict.run is None:
+            return _part_result(self, 0, message, runs=0, cause=cause)
+        failure = searched_failure(verdict, seeds[0])
+        return _part_result(self, 0, message, runs=1, failure=failure, cause=cause)
+
+
+def _part_result(
+    part: Part | ModelCheckedPart, points: float, message: str, **details: Any
+) -> PartResult:
+    return PartResult(
+        name=part.name, title=part.title, points=points, max=part.points, message=message, **details
+    )
+
+
+def _worth_another_failure(judge: Judge, failing: Sequence[Run]) -> bool:
+    """Return whether to try more seeds, in the hope of a shorter counterexample."""
+    latest = failing[-1]
+    assert latest.violation is not None
+    will_be_shrunk = judge.shrinking > 0 and latest.violation.cause not in judge.told
+    is_expensive = len(latest.trace) > LONG or latest.ended == ENDLESS
+    return will_be_shrunk and not is_expensive and len(failing) < MAX_FAILING_RUNS
+
+
+def _cluster_options(layout: Layout, latency: Any, bandwidth: float | None) -> dict[str, Any]:
+    options: dict[str, Any] = {}
+    if isinstance(layout, int):
+        options["size"] = layout
+    else:
+        options["nodes"] = dict(layout)
+    if latency:
+        options["latency"] = latency
+    if bandwidth:
+        options["bandwidth"] = bandwidth
+    return options
+
+
+def _cap_runs(runs: int) -> int:
+    """Lower the adversary's number of runs to the limit in the environment, if there is one."""
+    try:
+        limit = int(os.environ.get(RUNS_VARIABLE) or runs)
+    except ValueError:
+        raise LabkitError(
+            f"{RUNS_VARIABLE} is not a number of runs. Correct it, or unset it."
+        ) from None
+    return max(1, min(runs, limit))
+
+
+def _count_runs(number: int) -> str:
+    return "1 run" if number == 1 else f"{number:,} runs"

@@ -7,69 +7,60 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 
 from labkit.catalog.cells import COMMENT, RAISE
 
-AWAITED = ("self.sleep", "self.call", "self.receive", "asyncio.sleep")
-MUTATORS = frozenset(
-    (
-        "add",
-        "append",
-        "appendleft",
-        "clear",
-        "discard",
-        "extend",
-        "insert",
-        "pop",
-        "popitem",
-        "popleft",
-        "remove",
-        "reverse",
-        "setdefault",
-        "sort",
-        "update",
-    )
-)
-RETURNING = ("pop", "popitem", "popleft", "setdefault")  # the mutators that also read
+# The library's functions whose result must be awaited.
+ASYNC_FUNCTIONS = ("self.sleep", "self.call", "self.receive", "asyncio.sleep")
+# Methods of tasks and coroutines. Code that calls one means to use the awaitable itself.
+AWAITABLE_METHODS = ("add_done_callback", "cancel", "close", "done", "result")
+# Methods that change a container in place.
+MUTATORS = {
+    "add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem",
+    "popleft", "remove", "reverse", "setdefault", "sort", "update",
+}  # fmt: skip
+READING_MUTATORS = ("pop", "popitem", "popleft", "setdefault")  # these also return an element
+# Functions that make a mutable container.
 CONTAINERS = ("set", "list", "dict", "defaultdict", "deque", "Counter", "OrderedDict", "fromkeys")
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 def find_mistake(texts: Sequence[str], failure: str) -> str:
-    """One sentence, without its full stop, about a mistake in these cells and its line; "" if none
-    is found.
+    """Describe the first Python mistake in a program that has failed its checks.
 
-    failure: what the checks have said about the program.
+    Args:
+        texts: The program's source, cell by cell.
+        failure: The feedback that the checks have given.
+
+    Returns:
+        A sentence without its full stop that names the line, or "" if no mistake is found.
     """
-    trees = _parsed(texts)
-    unwritten = _placeholders(texts) if "NotImplementedError" in failure else ()
-    return next(iter([*unwritten, *_missing_awaits(trees), *_shared_state(trees)]), "")
+    tree = _parse_cells(texts)
+    unwritten = _unwritten_methods(texts) if "NotImplementedError" in failure else ()
+    mistakes = chain(unwritten, _call_mistakes(tree), _shared_state(tree))
+    return next(mistakes, "")
 
 
 def find_shared_state(texts: Sequence[str]) -> str:
-    """As `find_mistake`, but only for state that is kept in a class attribute or a global variable."""
-    return next(_shared_state(_parsed(texts)), "")
+    """Like `find_mistake`, but look only for state in a class attribute or a global variable."""
+    return next(_shared_state(_parse_cells(texts)), "")
 
 
 def mutated_objects(nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
-    """The expressions whose values these nodes change in place, such as `x` in `x[0] = 1` and in
-    `x.append(1)`.
-    """
+    """Yield the expressions that are changed in place, such as `x` in `x[0] = 1` or `x.add(1)`."""
     for node in nodes:
-        if isinstance(node, ast.Attribute | ast.Subscript) and not isinstance(node.ctx, ast.Load):
-            yield node.value
-        elif (
-            isinstance(node, ast.Call)
-            and isinstance(node.func, ast.Attribute)
-            and node.func.attr in MUTATORS
-        ):
-            yield node.func.value
-        elif isinstance(node, ast.Call) and getattr(node.func, "id", "") == "setattr" and node.args:
-            yield node.args[0]
+        match node:
+            case ast.Attribute() | ast.Subscript() if not isinstance(node.ctx, ast.Load):
+                yield node.value
+            case ast.Call(func=ast.Attribute(value=receiver, attr=method)) if method in MUTATORS:
+                yield receiver
+            case ast.Call(func=ast.Name(id="setattr"), args=[target, *_]):
+                yield target
 
 
-def _parsed(texts: Iterable[str]) -> ast.Module:
-    """The statements of all texts that are valid, each with the line numbers of its own text."""
+def _parse_cells(texts: Iterable[str]) -> ast.Module:
+    """Combine the valid cells into one module. Each statement keeps its line number in its cell."""
     body: list[ast.stmt] = []
     for text in texts:
         try:
@@ -79,126 +70,189 @@ def _parsed(texts: Iterable[str]) -> ast.Module:
     return ast.Module(body, [])
 
 
+def _classes(tree: ast.Module) -> list[ast.ClassDef]:
+    return [statement for statement in tree.body if isinstance(statement, ast.ClassDef)]
+
+
 def _methods(tree: ast.Module) -> Iterator[tuple[ast.ClassDef, Function]]:
-    for kind in tree.body:
-        if isinstance(kind, ast.ClassDef):
-            yield from ((kind, method) for method in kind.body if isinstance(method, Function))
+    """Yield each method of each top-level class, with its class."""
+    for cls in _classes(tree):
+        for member in cls.body:
+            if isinstance(member, Function):
+                yield cls, member
 
 
-def _line(node: ast.stmt | ast.expr, owner: ast.ClassDef | None = None) -> str:
-    """The start of a sentence about a line."""
-    return (
-        f"Line {node.lineno}{f' of {owner.name}' if owner else ''} "
-        f"(`{ast.unparse(node).splitlines()[0]:.70}`)"
-    )
+def _cite_line(node: ast.stmt | ast.expr, cls: ast.ClassDef | None = None) -> str:
+    """Return the subject of a sentence, such as "Line 7 of Server (`self.sleep(1)`)"."""
+    owner = f" of {cls.name}" if cls else ""
+    first_line = ast.unparse(node).splitlines()[0]
+    return f"Line {node.lineno}{owner} (`{first_line:.70}`)"
 
 
-def _placeholders(texts: Sequence[str]) -> Iterator[str]:
+def _unwritten_methods(texts: Sequence[str]) -> Iterator[str]:
+    """Report the methods that still have the placeholder from the lab's stub."""
     for text in texts:
-        for kind, method in _methods(_parsed([text])):
+        if COMMENT not in text:
+            continue
+        for cls, method in _methods(_parse_cells([text])):
             for node in ast.walk(method):
-                if isinstance(node, ast.Raise) and ast.unparse(node) == RAISE and COMMENT in text:
+                if isinstance(node, ast.Raise) and ast.unparse(node) == RAISE:
                     yield (
-                        f"`{kind.name}.{method.name}` is not written yet: replace `{RAISE}` in "
+                        f"`{cls.name}.{method.name}` is not written yet: replace `{RAISE}` in "
                         f"line {node.lineno}"
                     )
 
 
-# -- await
+# --- Calls that are not awaited, or that should not be calls
 
 
-def _missing_awaits(tree: ast.Module) -> Iterator[str]:
-    methods = list(_methods(tree))
-    plain = {method.name for _, method in methods if isinstance(method, ast.FunctionDef)}
-    own = {method.name for _, method in methods}
-    awaited = {*AWAITED, *(f"self.{name}" for name in own)} - {f"self.{name}" for name in plain}
-    for kind, method in methods:
+def _call_mistakes(tree: ast.Module) -> Iterator[str]:
+    """Report missing awaits, and timers that are given a method's result instead of the method."""
+    async_functions = _async_functions(tree)
+    for cls, method in _methods(tree):
         parents = {child: node for node in ast.walk(method) for child in ast.iter_child_nodes(node)}
-        for call in (node for node in ast.walk(method) if isinstance(node, ast.Call)):
-            if ast.unparse(call.func) in awaited and _is_not_awaited(call, parents, method):
-                where = (
-                    ""
-                    if isinstance(method, ast.AsyncFunctionDef)
-                    else f", and make `{method.name}` an `async def`"
-                )
-                yield f"{_line(call, kind)} is missing an `await`: put one before the call{where}"
+        calls = [node for node in ast.walk(method) if isinstance(node, ast.Call)]
+        for call in calls:
+            function = ast.unparse(call.func)
+            if function in async_functions and _is_not_awaited(call, parents, method):
+                advice = "put one before the call"
+                if not isinstance(method, ast.AsyncFunctionDef):
+                    advice += f", and make `{method.name}` an `async def`"
+                yield f"{_cite_line(call, cls)} is missing an `await`: {advice}"
             elif _calls_its_callback(call):
+                callback = ast.unparse(call.args[1]).partition("(")[0]
                 yield (
-                    f"{_line(call, kind)} calls the timer's method immediately: pass the method "
-                    f"itself, without parentheses, as in `{ast.unparse(call.func)}(..., "
-                    f"{ast.unparse(call.args[1]).partition('(')[0]})`"
+                    f"{_cite_line(call, cls)} calls the timer's method immediately: pass the "
+                    f"method itself, without parentheses, as in `{function}(..., {callback})`"
                 )
+
+
+def _async_functions(tree: ast.Module) -> set[str]:
+    """Return the functions that must be awaited, spelt as in a call, such as "self.sleep".
+
+    A name that any class defines as a plain method is left out, to avoid false alarms.
+    """
+    asynchronous = set(ASYNC_FUNCTIONS)
+    plain = set()
+    for _, method in _methods(tree):
+        if isinstance(method, ast.AsyncFunctionDef):
+            asynchronous.add(f"self.{method.name}")
+        else:
+            plain.add(f"self.{method.name}")
+    return asynchronous - plain
 
 
 def _is_not_awaited(call: ast.Call, parents: dict[ast.AST, ast.AST], method: Function) -> bool:
-    """Whether the result of a call is dropped, or used as if it were the awaited value."""
-    parent = parents[call]
-    if isinstance(parent, ast.Assign) and isinstance(target := parent.targets[0], ast.Name):
-        names = (
-            node for node in ast.walk(method) if isinstance(node, ast.Name) and node.id == target.id
-        )
-        return all(
-            _needs_a_value(parents[name], method)
-            for name in names
-            if isinstance(name.ctx, ast.Load)
-        )
-    return isinstance(parent, ast.Expr) or _needs_a_value(parent, method)
+    """Return whether the result of a call is dropped, or used as if it were the awaited value."""
+    match parents[call]:
+        case ast.Expr():
+            return True
+        case ast.Assign(targets=[ast.Name(id=variable), *_]):
+            # The variable may be awaited later, so every use of it must be a mistake.
+            names = [node for node in ast.walk(method) if isinstance(node, ast.Name)]
+            uses = [name for name in names if name.id == variable and _is_load(name)]
+            return all(_needs_awaited_value(parents[use], method) for use in uses)
+        case parent:
+            return _needs_awaited_value(parent, method)
 
 
-def _needs_a_value(parent: ast.AST, method: Function) -> bool:
-    if isinstance(parent, ast.Attribute):
-        return parent.attr not in ("add_done_callback", "cancel", "close", "done", "result")
-    if isinstance(parent, ast.Return):
-        return any(ast.unparse(decorator).startswith("on(") for decorator in method.decorator_list)
-    is_type_test = isinstance(parent, ast.Call) and ast.unparse(parent.func) == "isinstance"
-    return is_type_test or isinstance(
-        parent, ast.Compare | ast.If | ast.While | ast.Match | ast.UnaryOp | ast.BoolOp
-    )
+def _needs_awaited_value(parent: ast.AST, method: Function) -> bool:
+    """Return whether an awaitable is useless as the child of this syntax node."""
+    match parent:
+        case ast.Attribute(attr=attribute):
+            return attribute not in AWAITABLE_METHODS
+        case ast.Return():
+            # What a handler returns is sent as the reply. Any other method's caller may await it.
+            decorators = [ast.unparse(decorator) for decorator in method.decorator_list]
+            return any(decorator.startswith("on(") for decorator in decorators)
+        case ast.Call(func=ast.Name(id="isinstance")):
+            return True
+        case ast.Compare() | ast.If() | ast.While() | ast.Match() | ast.UnaryOp() | ast.BoolOp():
+            return True
+    return False
 
 
 def _calls_its_callback(call: ast.Call) -> bool:
-    """Whether this is `self.after(0.1, self.tell())`."""
-    is_timer = ast.unparse(call.func) in ("self.after", "self.every") and len(call.args) > 1
-    return (
-        is_timer
-        and isinstance(call.args[1], ast.Call)
-        and ast.unparse(call.args[1].func).startswith("self.")
-    )
+    """Return whether the call is like `self.after(0.1, self.retry())`."""
+    sets_timer = ast.unparse(call.func) in ("self.after", "self.every")
+    if not sets_timer or len(call.args) < 2:
+        return False
+    callback = call.args[1]
+    return isinstance(callback, ast.Call) and ast.unparse(callback.func).startswith("self.")
 
 
-# -- shared state
+# --- State that all nodes share
+
+
+class _Accesses:
+    """How a program's methods use variables and attributes, given as text such as "self.log".
+
+    Attributes:
+        assigned: The targets of assignments.
+        mutated: The objects that are changed in place.
+        read: The expressions whose value is used, other than just to change it in place.
+        declared_global: The names in `global` statements.
+        local: The parameters and the local variables.
+    """
+
+    def __init__(self, tree: ast.Module):
+        nodes = [node for _, method in _methods(tree) for node in ast.walk(method)]
+        self.assigned = {ast.unparse(node) for node in nodes if _is_store(node)}
+
+        self.declared_global: set[str] = set()
+        parameters = set()
+        for node in nodes:
+            if isinstance(node, ast.Global):
+                self.declared_global.update(node.names)
+            elif isinstance(node, ast.arg):
+                parameters.add(node.arg)
+        self.local = (self.assigned - self.declared_global) | parameters
+
+        mutated_nodes = set(mutated_objects(nodes))
+        # Changing `table[key]` in place changes `table`.
+        self.mutated = {ast.unparse(node).partition("[")[0] for node in mutated_nodes}
+
+        attributes = [node for node in nodes if isinstance(node, ast.Attribute)]
+        also_read = {node.value for node in attributes if node.attr in READING_MUTATORS}
+        write_only = mutated_nodes - also_read
+        loads = [node for node in nodes if _is_load(node) and node not in write_only]
+        self.read = {ast.unparse(node) for node in loads}
+
+    def keeps_state_in_global(self, name: str) -> bool:
+        is_reassigned = name in self.declared_global and name in self.assigned
+        is_changed = is_reassigned or name in self.mutated
+        return is_changed and name in self.read and name not in self.local
+
+    def keeps_state_in_class(self, class_name: str, name: str, initial: ast.expr | None) -> bool:
+        via_instance = f"self.{name}"
+        via_class = {
+            f"{owner}.{name}" for owner in (class_name, "type(self)", "self.__class__", "cls")
+        }
+        # An assignment to `self.name` gives each node a value of its own.
+        changed_via_instance = (
+            _is_container(initial)
+            and via_instance in self.mutated
+            and via_instance not in self.assigned
+        )
+        changed_via_class = not via_class.isdisjoint(self.mutated | self.assigned)
+        is_read = not self.read.isdisjoint({via_instance, *via_class})
+        return is_read and (changed_via_instance or changed_via_class)
 
 
 def _shared_state(tree: ast.Module) -> Iterator[str]:
-    nodes = [node for _, method in _methods(tree) for node in ast.walk(method)]
-    stored = {
-        ast.unparse(node) for node in nodes if isinstance(getattr(node, "ctx", None), ast.Store)
-    }
-    declared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
-    local = (stored - declared) | {node.arg for node in nodes if isinstance(node, ast.arg)}
-    receivers = set(mutated_objects(nodes))
-    changed = {ast.unparse(node).partition("[")[0] for node in receivers}
-    receivers -= {
-        node.value for node in nodes if isinstance(node, ast.Attribute) and node.attr in RETURNING
-    }
-    loads = (
-        node
-        for node in nodes
-        if isinstance(getattr(node, "ctx", None), ast.Load) and node not in receivers
-    )
-    # state that is only written, such as a log for debugging, changes nothing
-    read = set(map(ast.unparse, loads))
-    for name, line in _assignments(tree.body):
-        if name not in local and name in read and name in changed | (declared & stored):
-            yield f"{_line(line)} keeps state in a global variable, {_advice(name)}"
-    for kind in (node for node in tree.body if isinstance(node, ast.ClassDef)):
-        for name, line in _assignments(kind.body):
-            by_class = {
-                f"{owner}.{name}" for owner in (kind.name, "type(self)", "self.__class__", "cls")
-            }
-            shared = _is_container(line.value) and f"self.{name}" in changed - stored
-            if (shared or by_class & (changed | stored)) and read & {f"self.{name}", *by_class}:
-                yield f"{_line(line, kind)} keeps state in a class attribute, {_advice(name)}"
+    """Report the global variables and class attributes that methods both change and read.
+
+    State that is only written, such as a log for debugging, cannot affect a run.
+    """
+    accesses = _Accesses(tree)
+    for name, assignment in _assignments(tree.body):
+        if accesses.keeps_state_in_global(name):
+            yield f"{_cite_line(assignment)} keeps state in a global variable, {_advice(name)}"
+    for cls in _classes(tree):
+        for name, assignment in _assignments(cls.body):
+            if accesses.keeps_state_in_class(cls.name, name, assignment.value):
+                line = _cite_line(assignment, cls)
+                yield f"{line} keeps state in a class attribute, {_advice(name)}"
 
 
 def _advice(name: str) -> str:
@@ -209,11 +263,21 @@ def _advice(name: str) -> str:
 
 
 def _assignments(body: Iterable[ast.stmt]) -> Iterator[tuple[str, ast.Assign | ast.AnnAssign]]:
-    for line in body:
-        if isinstance(line, ast.Assign | ast.AnnAssign):
-            target = line.targets[0] if isinstance(line, ast.Assign) else line.target
-            if isinstance(target, ast.Name):
-                yield target.id, line
+    """Yield each statement that assigns to a plain name, with that name."""
+    for statement in body:
+        match statement:
+            case ast.Assign(targets=[ast.Name(id=name), *_]):
+                yield name, statement
+            case ast.AnnAssign(target=ast.Name(id=name)):
+                yield name, statement
+
+
+def _is_load(node: ast.AST) -> bool:
+    return isinstance(getattr(node, "ctx", None), ast.Load)
+
+
+def _is_store(node: ast.AST) -> bool:
+    return isinstance(getattr(node, "ctx", None), ast.Store)
 
 
 def _is_container(value: ast.expr | None) -> bool:

@@ -12,7 +12,8 @@ from labkit.engine.handlers import handled
 from labkit.errors import LabkitError
 from labkit.message import Message
 
-_made: dict[tuple[str, ...], type[Message]] = {}
+# The generated message classes, keyed by the class name followed by the field names.
+_generated_classes: dict[tuple[str, ...], type[Message]] = {}
 
 
 class RequestMismatch(LabkitError):
@@ -24,44 +25,55 @@ class StandIn(Message):
 
 
 def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
-    """Create a message of the learner's class `name`, which a lab cannot import.
+    """Create a message of one of the learner's classes, which a lab cannot import.
 
-    If the nodes of `cluster` know no such class with these `fields`, one is generated. Raises
-    `RequestMismatch` if the class has more fields without defaults.
+    If the nodes know no class with this name and these fields, one is generated.
+
+    Args:
+        cluster: The cluster whose nodes are searched for the class.
+        name: The name of the message class.
+        **fields: The message's fields.
+
+    Raises:
+        RequestMismatch: The learner's class has further fields without defaults.
     """
-    known = (
-        kind
-        for program in dict.fromkeys(cluster.programs.values())
-        for kind in _known(program, name)
-    )
-    fitting = [kind for kind in known if fields.keys() <= {*kind.__struct_fields__}]
-    if fitting:
-        kind = min(fitting, key=lambda kind: len(kind.__struct_fields__))
-        values = msgspec.to_builtins(fields) if issubclass(kind, StandIn) else fields
-        try:
-            return kind(**values)  # type: ignore[no-any-return]
-        except TypeError:
-            added = ", ".join(field for field in kind.__struct_fields__ if field not in fields)
-            raise RequestMismatch(
-                f"the lab's clients send {name} without the fields you added ({added}): give each "
-                "a default, as in `hops: int = 0`"
-            ) from None
-    key = (name, *fields)
-    if key not in _made:
-        declared = [(field, Any) for field in fields]
-        made: Any = msgspec.defstruct(
-            name, declared, bases=(Message,), module="__main__", frozen=True
-        )
-        _made[key] = made
-    return _made[key](**msgspec.to_builtins(fields))
+    candidates = []
+    for program in dict.fromkeys(cluster.programs.values()):
+        for cls in _message_classes(program, name):
+            if fields.keys() <= set(cls.__struct_fields__):
+                candidates.append(cls)
+    if not candidates:
+        return _generated_class(name, tuple(fields))(**msgspec.to_builtins(fields))
+
+    closest = min(candidates, key=lambda cls: len(cls.__struct_fields__))
+    values = msgspec.to_builtins(fields) if issubclass(closest, StandIn) else fields
+    try:
+        return closest(**values)
+    except TypeError:
+        added = ", ".join(field for field in closest.__struct_fields__ if field not in fields)
+        raise RequestMismatch(
+            f"the lab's clients send {name} without the fields you added ({added}): give each "
+            "a default, as in `hops: int = 0`"
+        ) from None
 
 
-def _known(program: type, name: str) -> Iterator[Any]:
-    """The message classes with this name that a node class handles, or that are globals of its
-    methods.
-    """
-    yield from (kind for kind in handled(program) if kind.__name__ == name)
-    for method in (method for base in program.__mro__ for method in vars(base).values()):
-        kind = getattr(method, "__globals__", {}).get(name)
-        if isinstance(kind, type) and issubclass(kind, Message):
-            yield kind
+def _message_classes(program: type, name: str) -> Iterator[type[Message]]:
+    """Yield the message classes called `name` that a node class handles or has as globals."""
+    for cls in handled(program):
+        if cls.__name__ == name:
+            yield cls
+    for base in program.__mro__:
+        for method in vars(base).values():
+            candidate = getattr(method, "__globals__", {}).get(name)
+            if isinstance(candidate, type) and issubclass(candidate, Message):
+                yield candidate
+
+
+def _generated_class(name: str, field_names: tuple[str, ...]) -> type[Message]:
+    """Return a message class with untyped fields, the same one for the same arguments."""
+    key = (name, *field_names)
+    if key not in _generated_classes:
+        fields = [(field, Any) for field in field_names]
+        cls: Any = msgspec.defstruct(name, fields, bases=(Message,), module="__main__", frozen=True)
+        _generated_classes[key] = cls
+    return _generated_classes[key]

@@ -1,141 +1,155 @@
-"""Diagnoses runs that exceed their budget: endless loops, timers that multiply, and message storms."""
+"""Diagnoses runs that exceed their budget: endless loops, multiplying timers, message storms."""
 
 from __future__ import annotations
 
 import ast
 import linecache
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 
 from labkit.check import Rule, Violation, first_violation
 from labkit.cluster import Cluster
 from labkit.engine.trace import Trace
 
-ENDLESS = "endless"  # why such a run ended
-STEPS = 50_000  # of a run; the busiest right answer takes 5,000
-STILL = 2_000  # of them at one instant
-SECONDS = 0.5  # of processor time, for one step of one node
-MANY = 10  # timers of one name that run at once on a node
-PROPERTY = "Bounded work"
+PROPERTY = "Bounded work"  # the title of the rule that such a run violates
+ENDLESS = "endless"  # the value of `Run.ended` for a run that was aborted
+
+# The budget of a run. The busiest correct answer takes about 5,000 steps.
+MAX_STEPS = 50_000
+MAX_STEPS_PER_INSTANT = 2_000
+MAX_CPU_SECONDS_PER_STEP = 0.5
+
+# A timer is blamed if this many copies of it are pending on one node, or fire at one instant.
+TIMER_THRESHOLD = 10
+# A message storm is reported at this message, so that the replay need not show all of the storm.
+STORM_THRESHOLD = 100
 
 
 def safety_violation(
     cluster: Cluster, properties: Iterable[Callable[[Trace], Violation | None]]
 ) -> Violation | None:
-    """The earliest safety violation in an aborted run, which may be why it did not end."""
+    """Return the earliest safety violation in an aborted run, which may be why it did not end."""
     trace = cluster.trace
     rules = [rule for rule in properties if isinstance(rule, Rule) and rule.kind == "safety"]
-    return first_violation(
-        trace, rules, before=next((event.seq for event in trace.select("error")), len(trace))
-    )
+    first_error = next(trace.select("error"), None)
+    end = len(trace) if first_error is None else first_error.seq
+    return first_violation(trace, rules, before=end)
 
 
 def runaway(cluster: Cluster) -> Violation:
-    """The violation that names the loop, timer or message at fault in a run that exceeded its
-    budget.
-    """
-    trace = cluster.trace
-    if spent := cluster.endless:
-        event = list(trace.select("error"))[-1]
-        what = (
-            f"{event.node} is stuck in an endless loop{loop_in(spent)}. While it runs, no message "
-            "arrives and no time passes, so whatever it is waiting for can never happen: `await` "
-            "something in the loop, or return and continue when a message arrives"
-        )
-        return Violation(PROPERTY, what, event.seq, event.time, (str(event.node),))
-    return _timers(cluster) or _messages(trace)
+    """Return a violation that names the loop, timer or message that exhausted a run's budget."""
+    return (
+        _endless_loop(cluster)
+        or _multiplying_timer(cluster)
+        or _timer_without_delay(cluster)
+        or _message_storm(cluster.trace)
+    )
 
 
-def loop_in(spent: str) -> str:
-    """Locate the loop in a traceback, as in " (line 31, in stand: `while True:`)"."""
-    frames = re.findall(r'File "(.*)", line (\d+), in (\w+)', spent)
+def _endless_loop(cluster: Cluster) -> Violation | None:
+    """Detect a step that never ended."""
+    traceback = cluster.endless
+    if not traceback:
+        return None
+    event = list(cluster.trace.select("error"))[-1]
+    message = (
+        f"{event.node} is stuck in an endless loop{_locate_loop(traceback)}. While it runs, no "
+        "message arrives and no time passes, so whatever it is waiting for can never happen: "
+        "`await` something in the loop, or return and continue when a message arrives"
+    )
+    return Violation(PROPERTY, message, event.seq, event.time, nodes=(str(event.node),))
+
+
+def _locate_loop(traceback: str) -> str:
+    """Locate the loop in a formatted traceback, as in " (line 31, in elect: `while True:`)"."""
+    frames = re.findall(r'File "(.*)", line (\d+), in (\w+)', traceback)
     for file, line, function in frames:
-        source = linecache.getlines(file)
+        lines = linecache.getlines(file)
         try:
-            loops = [
-                node
-                for node in ast.walk(ast.parse("".join(source)))
-                if isinstance(node, ast.While | ast.For)
-            ]
+            tree = ast.parse("".join(lines))
         except SyntaxError:
             continue
-        around = [loop for loop in loops if loop.lineno <= int(line) <= (loop.end_lineno or 0)]
-        if around:
-            first = min(around, key=lambda loop: (isinstance(loop, ast.For), loop.lineno))
-            return f" (line {first.lineno}, in {function}: `{source[first.lineno - 1].strip()}`)"
-    return f" (in {frames[-1][2]})" if frames else ""
+        loops = [node for node in ast.walk(tree) if isinstance(node, ast.While | ast.For)]
+        enclosing = [loop for loop in loops if loop.lineno <= int(line) <= (loop.end_lineno or 0)]
+        if enclosing:
+            # A `for` loop is rarely endless, so prefer the outermost `while` loop.
+            culprit = min(enclosing, key=lambda loop: (isinstance(loop, ast.For), loop.lineno))
+            header = lines[culprit.lineno - 1].strip()
+            return f" (line {culprit.lineno}, in {function}: `{header}`)"
+
+    if not frames:
+        return ""
+    _, _, innermost_function = frames[-1]
+    return f" (in {innermost_function})"
 
 
-def _timers(cluster: Cluster) -> Violation | None:
-    """Timers that are set again and again, and never cancelled."""
-    running: dict[tuple[str, str], set[int]] = {}
-    names: dict[tuple[str, int], str] = {}
+def _multiplying_timer(cluster: Cluster) -> Violation | None:
+    """Detect a timer that is set again and again while its earlier copies are still pending."""
+    pending: dict[str, dict[int | None, str]] = defaultdict(dict)  # node -> timer id -> name
     for event in cluster.trace.select("set", "cancel", "timer", "start"):
         node = str(event.node)
-        id = event.id or 0
+        timers = pending[node]
         if event.kind == "start":
-            running = {key: ids for key, ids in running.items() if key[0] != node}
-        elif event.kind == "set":
-            names[node, id] = name = str(event.data)
-            ids = running.setdefault((node, name), set())
-            ids.add(id)
-            if len(ids) >= MANY:
-                what = (
-                    f"{node} has {len(ids)} timers `{name}`{_line(cluster, node, name)} running "
-                    "at once"
-                )
+            timers.clear()
+        elif event.kind in ("cancel", "timer"):
+            timers.pop(event.id, None)
+        else:
+            name = str(event.data)
+            timers[event.id] = name
+            copies = list(timers.values()).count(name)
+            if copies >= TIMER_THRESHOLD:
+                timer = _cite_timer(cluster, node, name)
+                message = f"{node} has {copies} timers {timer} running at once"
                 hint = (
                     "Each `self.every` or `self.after` sets another timer, and the old ones keep "
                     "running. Set it once, or cancel the old one first"
                 )
-                return Violation(PROPERTY, what, event.seq, event.time, (node,), hint=hint)
-        else:  # it fired, or was cancelled
-            running.get((node, names.get((node, id), "")), set()).discard(id)
-    return _standstill(cluster)
+                return Violation(PROPERTY, message, event.seq, event.time, nodes=(node,), hint=hint)
+    return None
 
 
-def _standstill(cluster: Cluster) -> Violation | None:
-    """A timer that sets itself again with no delay."""
-    *_, last = [None, *cluster.trace.select("timer")]
-    if last is None:
+def _timer_without_delay(cluster: Cluster) -> Violation | None:
+    """Detect a timer that keeps setting itself with a delay of 0."""
+    firings = list(cluster.trace.select("timer"))
+    if not firings:
         return None
-    fired = list(cluster.trace.select("timer", node=last.node))[-MANY:]
-    if len(fired) < MANY or any(
-        (event.time, event.data) != (last.time, last.data) for event in fired
-    ):
+    last = firings[-1]
+    recent = [event for event in firings if event.node == last.node][-TIMER_THRESHOLD:]
+    repeats = [event for event in recent if event.time == last.time and event.data == last.data]
+    if len(repeats) < TIMER_THRESHOLD:
         return None
+
     node = str(last.node)
-    name = str(last.data)
-    what = (
-        f"{node} sets the timer `{name}`{_line(cluster, node, name)} repeatedly with a delay of "
-        "0, so time never advances: use a positive delay"
+    message = (
+        f"{node} sets the timer {_cite_timer(cluster, node, str(last.data))} repeatedly with a "
+        "delay of 0, so time never advances: use a positive delay"
     )
-    return Violation(PROPERTY, what, last.seq, last.time, (node,))
+    return Violation(PROPERTY, message, last.seq, last.time, nodes=(node,))
 
 
-def _line(cluster: Cluster, node: str, name: str) -> str:
-    code = getattr(getattr(cluster.programs[node], name, None), "__code__", None)
-    return f" (line {code.co_firstlineno})" if code else ""
+def _cite_timer(cluster: Cluster, node: str, name: str) -> str:
+    """Return a timer's name, with the line of its method if that is known."""
+    method = getattr(cluster.programs[node], name, None)
+    code = getattr(method, "__code__", None)
+    return f"`{name}` (line {code.co_firstlineno})" if code else f"`{name}`"
 
 
-def _messages(trace: Trace) -> Violation:
-    """The message that is sent most, at the moment when there are too many."""
-    sent = Counter((str(event.node), type(event.data).__name__) for event in trace.select("send"))
-    if not sent:
-        return Violation(
-            PROPERTY,
-            "the cluster runs endlessly without sending any messages",
-            len(trace) - 1,
-            trace.now,
-        )
-    (node, kind), times = sent.most_common(1)[0]
-    many = [
+def _message_storm(trace: Trace) -> Violation:
+    """Blame the class of message that one node has sent most often."""
+    counts = Counter((str(event.node), type(event.data).__name__) for event in trace.select("send"))
+    if not counts:
+        message = "the cluster runs endlessly without sending any messages"
+        return Violation(PROPERTY, message, len(trace) - 1, trace.now)
+
+    (node, kind), total = counts.most_common(1)[0]
+    sends = [
         event for event in trace.select("send", node=node) if type(event.data).__name__ == kind
-    ][: 10 * MANY]
-    what = f"{node} sent {times:,} {kind} messages within {trace.now:.2f} s"
+    ]
+    event = sends[:STORM_THRESHOLD][-1]
+    message = f"{node} sent {total:,} {kind} messages within {trace.now:.2f} s"
     hint = (
         "Does each reply trigger another message? Does a loop send messages without `await "
         "self.sleep(...)`?"
     )
-    return Violation(PROPERTY, what, many[-1].seq, many[-1].time, (node,), hint=hint)
+    return Violation(PROPERTY, message, event.seq, event.time, nodes=(node,), hint=hint)

@@ -17,19 +17,26 @@ from labkit.client import Operation
 from labkit.cluster import Cluster
 from labkit.engine import faulty_disk, links
 from labkit.engine.faults import Fault
-from labkit.engine.trace import WIDTH
+from labkit.engine.trace import COLUMNS, WIDTH
 from labkit.message import Message
 
 if TYPE_CHECKING:
     from labkit.authoring.system_model import SystemModel
 
-Condition = Callable[[], Any]  # evaluated after every step
+Condition = Callable[[], Any]  # evaluated after every step of the simulation
+
+# The offsets of an event's fields in the flat lists of `Trace.raw`.
+_TIME, _KIND, _NODE, _PEER, _DATA = map(COLUMNS.index, ("time", "kind", "node", "peer", "data"))
 
 
 class Until(NamedTuple):
-    """What a process yields to wait until `condition()` is true, for at most `timeout`.
+    """What a process yields to wait for a condition.
 
-    It gets back that value, or None after a timeout.
+    The `yield` evaluates to the condition's value, or to None after a timeout.
+
+    Attributes:
+        condition: A function without arguments. The wait ends when it returns a true value.
+        timeout: The longest wait, in virtual seconds.
     """
 
     condition: Condition
@@ -41,15 +48,15 @@ Process = Generator["float | Operation | Until", Any, None]
 
 @dataclass(eq=False)
 class _Waiting:
+    """A suspended process, which resumes at the time `due` or as soon as `condition` holds."""
+
     process: Process
     due: float
     condition: Condition | None = None
 
 
 def scenario(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
-    """Decorate `function(s: Scenario)` to make the function of a cluster that `Part` and `explore`
-    take.
-    """
+    """Turn `function(s: Scenario)` into a function of a cluster, as `Part` and `explore` expect."""
 
     @wraps(function)
     def drive(cluster: Cluster) -> None:
@@ -59,16 +66,20 @@ def scenario(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
 
 
 class Scenario:
-    """Drives one run.
+    """Drives one run. All times and durations are in virtual seconds.
 
-    `cluster` has the faults that lack a verb here, and `random` depends on the seed and on `name`.
+    A scenario must work for any program. So every wait has a timeout, and nodes are read only
+    through `state`, because in the grader they run in other processes. A scenario may also be
+    replayed with some of its faults omitted.
 
-    A scenario must work for any program: every wait has a timeout, and it reads nodes only through
-    `state`, because in the grader they run in other processes. It may be replayed with some of its
-    faults omitted. `lost` holds the nodes that `repair` leaves down.
+    Concurrent activities, such as clients, are processes. A process is a generator that yields what
+    it waits for: a number of seconds, an `Operation` (which it gets back), or an `Until`.
 
-    Concurrent activities, such as clients, are processes: generators that yield a pause, an
-    `Operation` to wait for (which they get back), or `Until`.
+    Attributes:
+        cluster: The cluster under test. Use it for faults that have no method here.
+        name: The scenario's name.
+        random: A random generator that depends only on the cluster's seed and on `name`.
+        lost: The ids of the nodes that `repair` leaves down.
     """
 
     def __init__(self, cluster: Cluster, name: str):
@@ -77,228 +88,294 @@ class Scenario:
         self.random = random.Random(f"{name}/{cluster.seed}")
         self.lost: set[str] = set()
         self._waiting: list[_Waiting] = []
-        self._states: dict[str, Fields] = {}
-        self._crashed: dict[str, float] = {}
-        self._changes: list[tuple[str, dict[str, Any]]] = []
-        self._sends: list[tuple[int, list[Any]]] = []  # seq, and the values of the event
-        self._read = 0
 
-    # --- observing
+        # What `_read_new_events` has gathered from the trace so far.
+        self._events_read = 0
+        self._states: dict[str, Fields] = {}
+        self._crash_times: dict[str, float] = {}
+        self._changes: list[tuple[str, dict[str, Any]]] = []  # (node, changed attributes)
+        self._sends: list[tuple[int, list[Any]]] = []  # (seq, raw event)
+
+    # --- Observing
 
     @property
     def now(self) -> float:
-        """The current time, in virtual seconds, like all times and durations in a scenario."""
+        """The current time, in virtual seconds."""
         return self.cluster.now
 
     def rng(self, name: str) -> random.Random:
-        """A random generator for the process `name`, independent of all others."""
+        """Return a random generator for the process `name`, independent of all others."""
         return random.Random(f"{self.name}/{self.cluster.seed}/{name}")
 
     def nodes(self, *patterns: str) -> list[str]:
-        """The nodes whose class name or id matches one of the shell-style patterns; all nodes if
-        none is given.
+        """Return the ids of the nodes that match any pattern, or of all nodes if none is given.
+
+        Args:
+            *patterns: Class names, or shell-style patterns for ids such as "a*".
         """
+        if not patterns:
+            return list(self.cluster.ids)
         programs = self.cluster.programs
-        return [
-            id
-            for id in self.cluster.ids
-            if not patterns
-            or any(programs[id].__name__ == one or fnmatchcase(id, one) for one in patterns)
-        ]
+
+        def matches(node: str) -> bool:
+            if programs[node].__name__ in patterns:
+                return True
+            return any(fnmatchcase(node, pattern) for pattern in patterns)
+
+        return [node for node in self.cluster.ids if matches(node)]
 
     def running(self, *patterns: str) -> list[str]:
-        """Those of `nodes(*patterns)` that are not down."""
-        return [
-            id for id in self.nodes(*patterns) if self.cluster.up(id) or not self.cluster.started
-        ]
+        """Like `nodes`, but leave out the nodes that are down."""
+        nodes = self.nodes(*patterns)
+        if not self.cluster.started:
+            return nodes
+        return [node for node in nodes if self.cluster.up(node)]
 
     def others(self, *nodes: str | None, among: Iterable[str] | None = None) -> list[str]:
-        """The ids in `among` (by default all) except these `nodes`, in random order."""
-        rest = [id for id in (self.cluster.ids if among is None else among) if id not in nodes]
+        """Return the ids of all other nodes, in random order.
+
+        Args:
+            *nodes: The ids to leave out.
+            among: The ids to choose from. By default all are considered.
+        """
+        candidates = self.cluster.ids if among is None else among
+        rest = [node for node in candidates if node not in nodes]
         return self.random.sample(rest, len(rest))
 
     def state(self, node: str) -> Fields:
-        """A node's public attributes; empty while it is down."""
-        self._look()
+        """Return a node's public attributes. They are empty while it is down."""
+        self._read_new_events()
         return self._states.get(node) or Fields()
 
     def last_crash(self, node: str) -> float:
-        """When a node last crashed, even if it restarted at once; -inf if it never has."""
-        self._look()
-        return self._crashed.get(node, -math.inf)
+        """Return when a node last crashed, even if it restarted at once, or -inf if never."""
+        self._read_new_events()
+        return self._crash_times.get(node, -math.inf)
 
     def leader(self, *excluded: str | None, among: Iterable[str] | None = None) -> str | None:
-        """The node with `role == "leader"` and the highest `term`, other than the excluded ones;
-        None if there is none.
+        """Return the node with `role == "leader"` and the highest `term`, or None if there is none.
 
-        The attributes of a node's parts count too. among: the ids to consider; by default all.
+        The attributes of a node's parts, such as `raft.role` and `raft.term`, count too.
+
+        Args:
+            *excluded: The ids to leave out.
+            among: The ids to consider. By default all are considered.
         """
-        self._look()
-        leaders = [
-            (term if isinstance(term := state[name.removesuffix("role") + "term"], int) else 0, id)
-            for id, state in self._states.items()
-            if id not in excluded and (among is None or id in among)
-            for name, value in state.items()
-            if value == "leader" and name.rpartition(".")[2] == "role"
-        ]
-        return max(leaders)[1] if leaders else None
+        self._read_new_events()
+        leaders = []
+        for node, state in self._states.items():
+            if node in excluded or (among is not None and node not in among):
+                continue
+            for name, value in state.items():
+                if value == "leader" and name.rpartition(".")[2] == "role":
+                    term = state[name.removesuffix("role") + "term"]
+                    leaders.append((term if isinstance(term, int) else 0, node))
+
+        if not leaders:
+            return None
+        _, newest = max(leaders)
+        return newest
 
     def sends(
         self, kind: str | None = None, where: Callable[[Envelope], Any] = lambda message: True
     ) -> Condition:
-        """A condition that gives the first message of the class `kind` (None: any) that is sent
-        from now on and satisfies `where`.
+        """Make a condition that holds once a matching message has been sent from now on.
 
-        The envelope has no `step`.
+        Args:
+            kind: The message's class name, or None for any.
+            where: A further test of the message's envelope.
+
+        Returns:
+            A condition whose value is the first such message's envelope, which has no `step`.
         """
 
-        def match(seq: int, row: list[Any]) -> Envelope | None:
-            message = Envelope(kind_of(row[6]), row[2], row[3], row[0], seq, row[6])
-            return message if kind in (None, message.kind) and where(message) else None
+        def match(seq: int, event: list[Any]) -> Envelope | None:
+            envelope = Envelope(
+                kind=kind_of(event[_DATA]),
+                sender=event[_NODE],
+                receiver=event[_PEER],
+                time=event[_TIME],
+                seq=seq,
+                message=event[_DATA],
+            )
+            if kind in (None, envelope.kind) and where(envelope):
+                return envelope
+            return None
 
-        return self._first(self._sends, match)
+        return self._first_match(self._sends, match)
 
     def changes(self, *attributes: str, among: Collection[str] | None = None) -> Condition:
-        """A condition that gives the first node (of `among`) to set one of these `attributes`, or
-        boot with it.
+        """Make a condition that holds once a node changes one of the attributes from now on.
+
+        Booting with the attribute counts as a change.
+
+        Args:
+            *attributes: The names of public attributes.
+            among: The ids of the nodes to watch. By default all are watched.
+
+        Returns:
+            A condition whose value is the id of the first such node.
         """
         names = frozenset(attributes)
-        return self._first(
-            self._changes,
-            lambda id, changed: (
-                not names.isdisjoint(changed) and (among is None or id in among) and id
-            ),
-        )
 
-    def _first(self, log: list[Any], match: Callable[..., Any]) -> Condition:
-        self._look()
+        def match(node: str, changed: dict[str, Any]) -> str | None:
+            if not names.isdisjoint(changed) and (among is None or node in among):
+                return node
+            return None
+
+        return self._first_match(self._changes, match)
+
+    def _first_match(self, log: list[Any], match: Callable[..., Any]) -> Condition:
+        """Make a condition whose value is the first true `match(*entry)` of a future log entry."""
+        self._read_new_events()
         position = len(log)
-        found = None
+        result = None
 
         def condition() -> Any:
-            nonlocal position, found
-            self._look()
-            while not found and position < len(log):
-                found = match(*log[position])
-                position = position + 1
-            return found
+            nonlocal position, result
+            self._read_new_events()
+            while not result and position < len(log):
+                result = match(*log[position])
+                position += 1
+            return result
 
         return condition
 
-    def _look(self) -> None:
-        """Read the events that are new."""
-        start = self._read
-        self._read = len(self.cluster.trace)
-        for first, values in self.cluster.trace.raw(start) if start < self._read else ():
-            for place in range(max(0, start - first) * WIDTH, len(values), WIDTH):
-                kind = values[place + 1]
+    def _read_new_events(self) -> None:
+        """Update the nodes' states and the logs with the events recorded since the last call."""
+        start = self._events_read
+        self._events_read = len(self.cluster.trace)
+        if start >= self._events_read:
+            return
+
+        # Conditions call this after every step, so it scans raw values and builds no `Event`s.
+        for first_seq, values in self.cluster.trace.raw(start):
+            first_unread = max(0, start - first_seq)
+            for offset in range(first_unread * WIDTH, len(values), WIDTH):
+                kind = values[offset + _KIND]
                 if kind == "send":
-                    self._sends.append((first + place // WIDTH, values[place : place + WIDTH]))
+                    seq = first_seq + offset // WIDTH
+                    self._sends.append((seq, values[offset : offset + WIDTH]))
                 elif kind == "state":
-                    node = values[place + 2]
-                    changed = values[place + 6]
+                    node = values[offset + _NODE]
+                    changed = values[offset + _DATA]
                     self._states[node] = Fields(self._states.get(node, {}) | changed)
                     self._changes.append((node, changed))
                 elif kind == "crash":
-                    self._states.pop(values[place + 2], None)
-                    self._crashed[values[place + 2]] = values[place]
+                    node = values[offset + _NODE]
+                    self._states.pop(node, None)
+                    self._crash_times[node] = values[offset + _TIME]
 
-    # --- running
+    # --- Running
 
     def wait(self, seconds: float, up_to: float | None = None) -> None:
         """Run for `seconds`, or for a random time between `seconds` and `up_to`."""
-        self._run(seconds if up_to is None else self.random.uniform(seconds, up_to), None)
+        if up_to is not None:
+            seconds = self.random.uniform(seconds, up_to)
+        self._run(seconds, until=None)
 
     def wait_until(self, condition: Condition, timeout: float) -> Any:
-        """Run until `condition()` is true, and return its value; None after `timeout`."""
-        return self._run(timeout, condition)
+        """Run until `condition()` is true and return its value, or return None after `timeout`."""
+        return self._run(timeout, until=condition)
 
     def spawn(self, *processes: Process) -> list[Process]:
-        """Start processes, which advance whenever the scenario waits. Returns them."""
-        self._waiting += [_Waiting(process, self.now) for process in processes]
+        """Start processes, and return them. They advance whenever the scenario waits."""
+        self._waiting += [_Waiting(process, due=self.now) for process in processes]
         return list(processes)
 
     def join(self, processes: Collection[Process], timeout: float) -> bool:
-        """Run until these processes have ended, for at most `timeout`.
+        """Run until these processes have ended or `timeout` is over. Return whether they ended."""
 
-        Returns whether they have.
-        """
-        return bool(
-            self._run(timeout, lambda: not any(one.process in processes for one in self._waiting))
-        )
+        def all_ended() -> bool:
+            return not any(waiting.process in processes for waiting in self._waiting)
+
+        return bool(self._run(timeout, until=all_ended))
 
     def stop(self, processes: Collection[Process]) -> None:
         """End these processes. Their pending requests remain pending."""
-        self._waiting = [one for one in self._waiting if one.process not in processes]
+        self._waiting = [waiting for waiting in self._waiting if waiting.process not in processes]
 
     def _run(self, seconds: float, until: Condition | None) -> Any:
+        """Alternate between the processes and the cluster, until `until` holds or time is up."""
         end = self.now + seconds
         self.cluster.start()
         while True:
-            while self._resume():
+            while self._resume_next_ready():
                 pass
             if until is not None and (value := until()):
                 return value
             if self.now >= end:
                 return None
-            conditions = [one.condition for one in self._waiting if one.condition] + (
-                [until] if until else []
-            )
-            due = min((one.due for one in self._waiting), default=end)
-            self.cluster.advance(min(due, end), _any(conditions) if conditions else None)
 
-    def _resume(self) -> bool:
-        """Advance one process that is ready. Returns whether there was one."""
+            # Let the cluster run until a process, or the caller, has a reason to go on.
+            conditions = [waiting.condition for waiting in self._waiting if waiting.condition]
+            if until is not None:
+                conditions.append(until)
+            due = min((waiting.due for waiting in self._waiting), default=end)
+            self.cluster.advance(min(due, end), _any_of(conditions) if conditions else None)
+
+    def _resume_next_ready(self) -> bool:
+        """Advance the first process that is ready, and return whether there was one."""
         now = self.now
-        for one in self._waiting:
-            if (value := one.condition and one.condition()) or one.due <= now:
-                try:
-                    wish = one.process.send(value or None)
-                except StopIteration:
-                    self.stop([one.process])
-                else:
-                    one.condition, timeout = _as_until(wish)
-                    one.due = self.now + timeout
-                return True
+        for waiting in self._waiting:
+            value = waiting.condition() if waiting.condition else None
+            if not value and waiting.due > now:
+                continue
+            try:
+                awaited = waiting.process.send(value or None)
+            except StopIteration:
+                self.stop([waiting.process])
+            else:
+                waiting.condition, timeout = _condition_and_timeout(awaited)
+                waiting.due = self.now + timeout
+            return True
         return False
 
-    # --- clients
+    # --- Clients
 
     def message(self, kind: str, /, **fields: Any) -> Message:
-        """A message of the learner's class `kind` with these `fields`; see `request`."""
+        """Create a message of the learner's class `kind` with these fields; see `request`."""
         return request(self.cluster, kind, **fields)
 
     def invoke(
         self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any
     ) -> Operation:
-        """Let `client` send the request `kind` with these `fields` to the node `to`, and return at
-        once.
+        """Let a client send a request, without waiting for the reply.
 
-        timeout: in virtual seconds. Raises `LabkitError` if the client has a pending request: a
-        process must yield the result first.
+        Args:
+            client: The client's name.
+            to: The id of the node that receives the request.
+            kind: The name of the request's class.
+            timeout: How long the client waits for the reply.
+            **fields: The request's fields.
+
+        Returns:
+            The pending operation. A process yields it to wait for the outcome.
+
+        Raises:
+            LabkitError: The client still has a pending request.
         """
         return self.cluster.client(client).invoke(to, self.message(kind, **fields), timeout=timeout)
 
     def call(
         self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any
     ) -> Operation:
-        """Like `invoke(client, to, kind, timeout, **fields)`, but run until the request is answered
-        or times out.
-        """
+        """Like `invoke`, but run until the request is answered or times out."""
         operation = self.invoke(client, to, kind, timeout=timeout, **fields)
-        self.wait_until(*_as_until(operation))  # type: ignore[arg-type]
+        self.wait_until(_is_over(operation), math.inf)
         return operation
 
     def idle_client(self) -> str:
-        """The name of the first of the clients c1, c2, ... that has no pending request."""
+        """Return the first of the client names c1, c2, ... that has no pending request."""
         number = 1
-        while (asked := self.cluster.client(f"c{number}").operations) and asked[
-            -1
-        ].outcome == "pending":
+        while True:
+            name = f"c{number}"
+            operations = self.cluster.client(name).operations
+            if not operations or operations[-1].outcome != "pending":
+                return name
             number += 1
-        return f"c{number}"
 
-    # --- faults
+    # --- Faults
 
     def crash(self, *nodes: str | None) -> None:
         """Crash these nodes.
@@ -314,16 +391,21 @@ class Scenario:
             self.cluster.restart(node)
 
     def crash_at(self, node: str, event: str, count: int = 1, within: float = 1.0) -> None:
-        """Crash `node` in mid-step at its `count`th `event` from now, if that occurs `within` so
-        many seconds.
+        """Arrange for a node to crash in the middle of a step.
 
-        The event is "send", "write" (before it is durable), "disk" (after) or "deliver".
+        Args:
+            node: The node's id.
+            event: The event at which it crashes: "send", "deliver", "write" (before the write is
+                durable) or "disk" (after it).
+            count: Which occurrence of the event triggers the crash, counted from now and from 1.
+            within: If the event does not occur within this many seconds, there is no crash.
         """
-        if not self.cluster.scripted:
-            self.cluster.start()
-            self.cluster.inject(
-                [Fault(self.now + 1e-9, "crash", node, when=(event, node, count), within=within)]
-            )
+        if self.cluster.scripted:
+            return  # a replay injects the recorded faults instead
+        self.cluster.start()
+        just_after_now = self.now + 1e-9
+        crash = Fault(just_after_now, "crash", node, when=(event, node, count), within=within)
+        self.cluster.inject([crash])
 
     def isolate(self, *nodes: str | None) -> None:
         """Partition these nodes from all others.
@@ -338,48 +420,66 @@ class Scenario:
 
         Clocks keep their offsets.
         """
-        cluster = self.cluster
         faults = list(self.cluster.faults)
+        self._repair_links(faults)
+        self._repair_nodes(faults)
+        for node in self.cluster.ids:
+            if not self.cluster.up(node) and node not in self.lost:
+                self.cluster.restart(node)
+
+    def _repair_links(self, faults: list[Fault]) -> None:
         settings = {name for fault in faults if fault.action == "link" for name in fault.options}
-        if settings & {"cut", "clog"} or any(fault.action == "partition" for fault in faults):
-            cluster.heal()
-        if reset := {
-            name: links.HEALTHY[name] for name in sorted(settings - {"cut", "clog", *links.SCOPE})
-        }:
-            cluster.link(**reset)
+        undone_by_heal = {"cut", "clog"}
+        if settings & undone_by_heal or any(fault.action == "partition" for fault in faults):
+            self.cluster.heal()
+
+        degraded = sorted(settings - undone_by_heal - set(links.SCOPE))
+        if degraded:
+            self.cluster.link(**{name: links.HEALTHY[name] for name in degraded})
+
+    def _repair_nodes(self, faults: list[Fault]) -> None:
+        cluster = self.cluster
         undo: dict[str, Callable[[str], None]] = {
             "pause": cluster.resume,
-            "slow": lambda id: cluster.slow(id, None),
-            "disk": lambda id: cluster.disk(id, **faulty_disk.HEALTHY),
-            "clock": lambda id: cluster.clock(id, drift=0.0),
+            "slow": lambda node: cluster.slow(node, None),
+            "disk": lambda node: cluster.disk(node, **faulty_disk.HEALTHY),
+            "clock": lambda node: cluster.clock(node, drift=0.0),
         }
-        for action, node in dict.fromkeys(
-            (fault.action, fault.args[0]) for fault in faults if fault.action in undo
-        ):
+        to_undo = [(fault.action, fault.args[0]) for fault in faults if fault.action in undo]
+        for action, node in dict.fromkeys(to_undo):
             undo[action](node)
-        self.restart(*(id for id in cluster.ids if not cluster.up(id) and id not in self.lost))
 
     def attack(self, model: SystemModel, seconds: float) -> None:
-        """Inject a random mix of the model's faults for `seconds`, while the processes go on; then
-        `repair`.
+        """Inject a random mix of the model's faults for `seconds`, and then `repair` them.
+
+        The scenario's processes keep running meanwhile.
         """
-        nemeses = (
-            [] if self.cluster.scripted else self.spawn(*model.nemeses(self, self.now + seconds))
-        )
+        nemeses = []
+        if not self.cluster.scripted:  # a replay injects the recorded faults instead
+            nemeses = self.spawn(*model.nemeses(self, self.now + seconds))
         self.wait(seconds)
         self.stop(nemeses)
         self.repair()
 
 
-def _as_until(wish: float | Operation | Until) -> tuple[Condition | None, float]:
-    if isinstance(wish, Operation):
-        return (lambda: wish.outcome != "pending" and wish), math.inf
-    return wish if isinstance(wish, Until) else (None, wish)
+def _condition_and_timeout(awaited: float | Operation | Until) -> tuple[Condition | None, float]:
+    """Interpret a value that a process has yielded."""
+    if isinstance(awaited, Operation):
+        return _is_over(awaited), math.inf  # the operation has a timeout of its own
+    if isinstance(awaited, Until):
+        return awaited
+    return None, awaited
 
 
-def _any(conditions: list[Condition]) -> Callable[[], bool]:
+def _is_over(operation: Operation) -> Condition:
+    """Make a condition whose value is the operation, once that is no longer pending."""
+    return lambda: None if operation.outcome == "pending" else operation
+
+
+def _any_of(conditions: list[Condition]) -> Callable[[], bool]:
     def holds() -> bool:
-        for condition in conditions:  # noqa: SIM110  # this runs after every step, and a generator is slower
+        # This runs after every step, and `any` with a generator is slower than a loop.
+        for condition in conditions:  # noqa: SIM110
             if condition():
                 return True
         return False

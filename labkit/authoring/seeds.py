@@ -16,34 +16,39 @@ from pathlib import Path
 
 from labkit.errors import LabkitError
 
-TURNS = 840  # a multiple of every number up to 8
-LARGEST = 1 << 53  # what JSON and JavaScript keep exactly; far too many to try them all
+# Scenarios choose their variants by `seed % k`, so secret seeds preserve those remainders. This is
+# the least common multiple of all k up to 8.
+VARIANT_PERIOD = 840
+# JSON and JavaScript keep integers below this exactly. They are far too many to try them all.
+SEED_LIMIT = 1 << 53
+MIN_KEY_LENGTH = 32  # characters
 
 
 def read_key(path: Path) -> str:
-    """The key in this file; a new one is written if there is no file.
+    """Return the key in a file, after creating the file with a new key if it does not exist.
 
-    Raises LabkitError if it cannot be used.
+    Raises:
+        LabkitError: The file cannot be read or written, or its key is too short.
     """
     try:
         if not path.exists():
             path.parent.mkdir(parents=True, exist_ok=True)
-            _create(path, secrets.token_hex(32) + "\n")
+            _create_private_file(path, secrets.token_hex(32) + "\n")
         key = path.read_text().strip()
     except (OSError, ValueError) as error:
         raise LabkitError(f"the course's key {path} cannot be read or written: {error}") from None
-    if len(key) < 32:
+    if len(key) < MIN_KEY_LENGTH:
         raise LabkitError(
-            f"{path} does not contain a key: use a file with at least 32 characters, or one that "
-            "does not exist yet"
+            f"{path} does not contain a key: use a file with at least {MIN_KEY_LENGTH} characters, "
+            "or one that does not exist yet"
         )
     return key
 
 
-def _create(path: Path, text: str) -> None:
-    """Create a file that only its owner can read.
+def _create_private_file(path: Path, text: str) -> None:
+    """Atomically create a file that only its owner can read.
 
-    It appears complete, and one that another process made first stays.
+    If another process creates the file first, that file is kept.
     """
     handle, draft = tempfile.mkstemp(dir=path.parent, prefix=".key-")
     try:
@@ -60,13 +65,18 @@ def _create(path: Path, text: str) -> None:
 
 @dataclass(frozen=True)
 class Seeds:
-    """The source of each lab's secret: the course's `key`, or else those `recorded` by lab."""
+    """The source of each lab's secret.
+
+    Attributes:
+        key: The course's key, from which the secrets are derived.
+        recorded: The secrets of an earlier grading, by lab name. If given, they replace the key.
+    """
 
     key: str = ""
     recorded: Mapping[str, str] | None = None
 
     def secret(self, lab: str) -> str:
-        """The secret of a lab, for `seeds_from`. Raises LabkitError if none was recorded for it."""
+        """Return a lab's secret for `seeds_from`, or raise `LabkitError` if it was not recorded."""
         if self.recorded is None:
             return _digest(self.key, lab).hex()
         if lab not in self.recorded:
@@ -77,16 +87,17 @@ class Seeds:
 
 
 def seeds_from(secret: str, purpose: str, numbers: Iterable[int]) -> list[int]:
-    """The seeds with these numbers for one purpose, such as a part.
+    """Derive one secret seed for each number, for one purpose such as a part's name.
 
-    No seed reveals the secret or another seed. Each has the same remainders as its number, because
-    scenarios take turns by `seed % k`.
+    No seed reveals the secret or another seed. Each seed is congruent to its number modulo
+    `VARIANT_PERIOD`, so secret seeds cover a scenario's variants exactly as consecutive ones do.
     """
-    return [
-        int.from_bytes(_digest(secret, f"{purpose}\0{number}"), "big") % (LARGEST // TURNS) * TURNS
-        + number % TURNS
-        for number in numbers
-    ]
+    seeds = []
+    for number in numbers:
+        digest = int.from_bytes(_digest(secret, f"{purpose}\0{number}"), "big")
+        multiple = digest % (SEED_LIMIT // VARIANT_PERIOD)
+        seeds.append(multiple * VARIANT_PERIOD + number % VARIANT_PERIOD)
+    return seeds
 
 
 def _digest(key: str, text: str) -> bytes:
@@ -94,13 +105,12 @@ def _digest(key: str, text: str) -> bytes:
 
 
 def recorded_seeds(path: Path) -> Seeds:
-    """The secrets in a grades.json. Raises LabkitError if it cannot be read."""
+    """Read the secrets from a `grades.json`, or raise `LabkitError` if that is not possible."""
     try:
         grades = json.loads(path.read_bytes())["grades"]
-        return Seeds(
-            recorded={grade["exercise"]: grade["secret"] for grade in grades if grade["secret"]}
-        )
+        recorded = {grade["exercise"]: grade["secret"] for grade in grades if grade["secret"]}
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise LabkitError(
             f"{path} cannot be replayed; pass a grades.json written by labkit grade: {error!r}"
         ) from None
+    return Seeds(recorded=recorded)

@@ -1,5 +1,7 @@
-"""Long searches for a run in which a correct program loses points, or seeds under which an
-incorrect one keeps them.
+"""Soak tests of a lab: long searches for seeds under which it misjudges a program.
+
+A false positive is a correct program that loses points. A false negative is an incorrect program
+that keeps them.
 """
 
 from __future__ import annotations
@@ -13,16 +15,21 @@ from labkit.authoring.measure import Measure
 from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part
 from labkit.authoring.system_model import SystemModel
+from labkit.explore.experiment import Run
 
-# between the seeds of two classes: a multiple of every number up to 7, as scenarios take turns
-STRIDE = 420_000
+# The distance between the first seeds of two simulated classes of students. Scenarios choose their
+# variants by `seed % k`, so it is a multiple of every k up to 7.
+CLASS_SEED_STRIDE = 420_000
 
 
 class Outcome(NamedTuple):
-    """The result of one program in one part.
+    """The result of one correct program in one part.
 
-    failures: why it failed, was undecided or lost points, by seed. margin: how close it came to
-    losing points, if the part has a measure.
+    Attributes:
+        part: The part's name.
+        runs: The number of runs.
+        failures: For each seed that failed, was undecided or lost points, the reason.
+        margin: How close the program came to losing points, if the part has a measure.
     """
 
     part: str
@@ -34,120 +41,145 @@ class Outcome(NamedTuple):
 def outcomes(
     suite: MutationSuite, name: str, seeds: range, depth: float = 1.0
 ) -> Iterator[Outcome]:
-    """Run the correct program with this name under these seeds in every scripted part, and under
-    `depth` times the notebook's number of seeds, from the same first one on, in the adversary.
+    """Run a correct program in every part of a lab, and yield the outcome of each.
+
+    Args:
+        suite: The lab and its programs.
+        name: The name of the correct program.
+        seeds: The seeds for each scripted part. The adversary starts at the same first seed.
+        depth: The adversary makes this many times as many runs as in a notebook.
     """
     build = suite.build(suite.correct[name])
     exercise = suite.exercise
     for part in exercise.parts:
         if isinstance(part, ModelCheckedPart):  # one search covers everything
             result = part.judge(exercise.judge(build), seeds[:1])
-            yield Outcome(part.name, 1, {} if result.passed else {seeds[0]: result.message})
+            failures = {} if result.passed else {seeds[0]: result.message}
+            yield Outcome(part.name, 1, failures)
+        elif isinstance(part, Adversary):
+            adversary_seeds = range(seeds.start, seeds.start + round(depth * part.runs))
+            yield _simulate(part, build, adversary_seeds, exercise.model)
         else:
-            deep = range(seeds.start, seeds.start + round(depth * part.runs))
-            yield _simulated(
-                part, build, deep if isinstance(part, Adversary) else seeds, exercise.model
-            )
+            yield _simulate(part, build, seeds, exercise.model)
 
 
-def _simulated(
-    part: Part, build: Build, seeds: Sequence[int], model: SystemModel | None
-) -> Outcome:
+def _simulate(part: Part, build: Build, seeds: Sequence[int], model: SystemModel | None) -> Outcome:
     failures: dict[int, str] = {}
-    figures: dict[int, float] = {}
+    measurements: dict[int, float] = {}
     remaining = list(seeds)
+    # An exception ends `all_runs`, so it is restarted with the seeds that are left.
     while remaining:
         try:
             for run in part.all_runs(build, tuple(remaining)):
-                forbidden = (
-                    {kind for fault in run.faults for kind in model.forbids(fault)} if model else ()
-                )
-                if run.violation is not None or run.undecided:
-                    failures[run.plan.seed] = str(run.violation or f"undecided: {run.undecided}")
-                elif forbidden:
-                    failures[run.plan.seed] = (
-                        "the system model does not allow these faults: "
-                        f"{', '.join(sorted(forbidden))}"
-                    )
+                if problem := _problem_with(run, model):
+                    failures[run.plan.seed] = problem
                 elif part.measure is not None:
-                    figures[run.plan.seed] = part.measure.of(run.trace)
+                    measurements[run.plan.seed] = part.measure.of(run.trace)
                 del remaining[0]
         except Exception as error:
-            failures[remaining.pop(0)] = (
-                f"the scenario or a rule raises {type(error).__name__}: {error}{_place(error)}"
-            )
-    lost, margin = _scored(part.measure, figures, part.runs) if part.measure else ({}, "")
-    return Outcome(part.name, len(seeds), failures | lost, margin)
+            seed = remaining.pop(0)
+            exception = f"{type(error).__name__}: {error}{_location_in_lab(error)}"
+            failures[seed] = f"the scenario or a rule raises {exception}"
+
+    if part.measure is None:
+        return Outcome(part.name, len(seeds), failures)
+    low_scores, margin = _score_windows(part.measure, measurements, part.runs)
+    return Outcome(part.name, len(seeds), failures | low_scores, margin)
 
 
-def _place(error: BaseException) -> str:
-    """The last line of a lab's own files in the traceback of an exception or of its cause, if there
-    is one.
-    """
+def _problem_with(run: Run, model: SystemModel | None) -> str | None:
+    """Say what is wrong with a run of a correct program, if anything is."""
+    if run.violation is not None:
+        return str(run.violation)
+    if run.undecided:
+        return f"undecided: {run.undecided}"
+    if model is not None:
+        forbidden = {kind for fault in run.faults for kind in model.forbids(fault)}
+        if forbidden:
+            return f"the system model does not allow these faults: {', '.join(sorted(forbidden))}"
+    return None
+
+
+def _location_in_lab(error: BaseException) -> str:
+    """Cite the last line of a lab's own files in the traceback, or return "" if there is none."""
     frames = traceback.extract_tb((error.__cause__ or error).__traceback__)
-    own = [frame for frame in frames if Path(frame.filename).parent.parent.name == "exercises"]
-    return f" ({own[-1].filename}, line {own[-1].lineno})" if own else ""
+    for frame in reversed(frames):
+        if Path(frame.filename).parent.parent.name == "exercises":
+            return f" ({frame.filename}, line {frame.lineno})"
+    return ""
 
 
-def _scored(measure: Measure, figures: dict[int, float], runs: int) -> tuple[dict[int, str], str]:
-    """Grade every stretch of `runs` runs: an unlucky one weighs far more in a grade than in the
-    mean of all.
+def _score_windows(
+    measure: Measure, measurements: dict[int, float], size: int
+) -> tuple[dict[int, str], str]:
+    """Score every window of `size` consecutive runs, as if it were one student's grade.
 
-    Returns the stretches that lose points, by their first seed, and how the worst one fares.
+    The mean of all runs would hide an unlucky run that is enough to lower a grade.
+
+    Returns:
+        The feedback on each window that loses points, keyed by its first seed, and a sentence about
+        the worst window.
     """
-    values = list(figures.values())
-    grades = {
-        seed: values[first : first + runs]
-        for first, seed in enumerate(figures)
-        if first + runs <= len(values)
-    }
-    if not grades:
+    seeds = list(measurements)
+    values = list(measurements.values())
+    starts = range(len(values) - size + 1)
+    windows = {seeds[start]: values[start : start + size] for start in starts}
+    if not windows:
         return {}, ""
-    lost = {
-        seed: measure.sentence(grade) for seed, grade in grades.items() if measure.share(grade) < 1
-    }
-    worst = max(map(measure.times, grades.values()))
-    return lost, f"at worst {worst:.2f} times the reference value; the limit is {measure.full:g}"
+
+    low_scores = {}
+    for seed, window in windows.items():
+        if measure.share(window) < 1:
+            low_scores[seed] = measure.sentence(window)
+    worst = max(measure.ratio(window) for window in windows.values())
+    margin = f"at worst {worst:.2f} times the reference value; the limit is {measure.full:g}"
+    return low_scores, margin
 
 
 def false_positives(suite: MutationSuite, seeds: range, depth: float) -> Iterator[tuple[str, bool]]:
-    """The lines of a report on the correct programs, as they become known, each paired with whether
-    it is good news.
+    """Search for runs that a correct program fails. The arguments are as in `outcomes`.
+
+    Yields:
+        The lines of a report as they become known, each paired with whether it is good news.
     """
+    lab = suite.exercise.name
     for name in suite.correct:
         for outcome in outcomes(suite, name, seeds, depth):
-            margin = f" ({outcome.margin})" if outcome.margin else ""
-            counts = f"{len(outcome.failures)} of {outcome.runs} runs fail"
-            yield (
-                f"{suite.exercise.name}, {name}, {outcome.part}: {counts}{margin}",
-                not outcome.failures,
-            )
-            for seed, why in outcome.failures.items():
-                yield f"  seed {seed}: {why}", False
+            summary = f"{len(outcome.failures)} of {outcome.runs} runs fail"
+            if outcome.margin:
+                summary += f" ({outcome.margin})"
+            yield f"{lab}, {name}, {outcome.part}: {summary}", not outcome.failures
+            for seed, reason in outcome.failures.items():
+                yield f"  seed {seed}: {reason}", False
 
 
 def false_negatives(suite: MutationSuite, classes: range) -> Iterator[tuple[str, bool]]:
-    """A report like `false_positives` on the mutants and cheats, judged with the seeds of several
-    classes.
+    """Search for seeds under which a mutant or a cheat gets full marks.
 
-    A notebook always uses the same seeds, so a lab may catch a mutant under those alone; the grader
-    uses secret ones.
+    A notebook always uses the same seeds, so a lab may catch a mutant under those alone. The grader
+    uses secret seeds, which differ from one class of students to the next.
+
+    Args:
+        suite: The lab and its programs.
+        classes: The numbers of the classes to simulate, each with seeds of its own.
+
+    Yields:
+        The lines of a report as they become known, each paired with whether it is good news.
     """
     lab = suite.exercise.name
-    wrong = suite.mutants | suite.cheats
-    escapes = 0
-    for name, mutant in wrong.items():
-        if lucky := sum(
-            suite.gets_full_marks(mutant.program, (1 + one) * STRIDE, mutant.loses)
-            for one in classes
-        ):
-            escapes += lucky
-            yield (
-                f"{lab}: “{name}” gets full marks with the seeds of {lucky} of {len(classes)} "
-                "classes",
-                False,
-            )
-    yield (
-        f"{lab}: {escapes} of {len(wrong) * len(classes)} incorrect submissions get full marks",
-        not escapes,
-    )
+    incorrect = suite.mutants | suite.cheats
+    first_seeds = [(number + 1) * CLASS_SEED_STRIDE for number in classes]
+
+    total_escapes = 0
+    for name, mutant in incorrect.items():
+        escapes = sum(
+            suite.gets_full_marks(mutant.program, first=seed, likely=mutant.loses)
+            for seed in first_seeds
+        )
+        total_escapes += escapes
+        if escapes:
+            share = f"{escapes} of {len(classes)} classes"
+            yield f"{lab}: “{name}” gets full marks with the seeds of {share}", False
+
+    share = f"{total_escapes} of {len(incorrect) * len(classes)} incorrect submissions"
+    yield f"{lab}: {share} get full marks", total_escapes == 0

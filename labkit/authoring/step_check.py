@@ -14,14 +14,19 @@ from labkit.engine.trace import Trace
 class StepCheck:
     """How `step(name)` checks a learner's code.
 
-    A unit lists these in its `steps.py`, as `STEPS`.
+    A unit lists these in its `steps.py`, as `STEPS`. The last three attributes apply only if
+    `judged` is a `Part`.
 
-    writes: the names of the classes or functions that the learner defines, the main one first.
-    judged: a `Part`, whose roles may name any class of the notebook; or a function `judged(find)`
-    that gets the learner's code by `find(name)` and raises AssertionError, or returns a sentence or
-    (sentence, trace to replay). For a `Part` only: `tells(trace)` describes its first run if it
-    passes, `seeds` are those of its runs, and `shrinking` is the number of runs that shrinking a
-    failure may take (0 if the schedule is irrelevant).
+    Attributes:
+        name: The name that is passed to `step`.
+        writes: The names of the classes or functions that the learner defines, the main one first.
+        judged: A `Part`, whose roles may name any class of the notebook, or a function
+            `judged(find)` that looks up the learner's code with `find(name)`. The function raises
+            AssertionError if the code is wrong. Otherwise it returns a sentence of feedback, or a
+            pair of that sentence and a trace to replay.
+        tells: Returns the feedback for a passing program, given the trace of its first run.
+        seeds: The seeds of the runs.
+        shrinking: How many runs shrinking a failure may take. Use 0 if the schedule is irrelevant.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""A lab's system model: the data from which both its statement and its adversary are generated."""
+"""A lab's system model: the data from which its statement and its adversary are both generated."""
 
 from __future__ import annotations
 
@@ -15,19 +15,35 @@ from labkit.engine import links
 from labkit.engine.faults import Fault
 from labkit.engine.latency import DEFAULT
 
-ENABLED = 0.65  # the probability that a seed uses a kind of fault at all
-# a number of nodes of the exercise's first class, or node id to class name
+# A cluster: a number of nodes of the exercise's first class, or a mapping from id to class name.
 Layout = int | Mapping[str, str]
+
+# The probability that a run uses a given nemesis at all. See `SystemModel.nemeses`.
+NEMESIS_PROBABILITY = 0.65
+# A nemesis's `pace`, as a share of the attack's length, is 10 to a power in this range. So it
+# injects between about 4 and 30 faults.
+PACE_EXPONENTS = (-1.5, -0.6)
+# A nemesis's `aim` is drawn from these. Most nemeses aim; some strike blindly, which reaches bugs
+# that have nothing to do with a leader or an epoch.
+AIM_CHOICES = (0.0, 0.5, 0.9, 0.9)
+# The probability that an aimed fault hits the node that has just changed, rather than the leader.
+CHANGED_NODE_PROBABILITY = 0.6
+# A fault's duration, as a share of its maximum, is 10 to a power in this range: 3 % to 100 %.
+DURATION_EXPONENTS = (-1.5, 0)
 
 
 @dataclass
 class Attack:
-    """The context of one nemesis in one run: the scenario `s`, the system `model`, and its own
-    generator `rng`.
+    """The context of one nemesis in one run.
 
-    nodes: its targets. end: the virtual time by which its faults must be over. pace: the mean time
-    between its faults, in seconds. aim: the probability that it picks a prominent node, or a moment
-    of change.
+    Attributes:
+        s: The scenario.
+        model: The system model.
+        rng: The nemesis's own random generator.
+        nodes: The ids of its targets.
+        end: The virtual time by which its faults must be over.
+        pace: The mean time between its faults, in virtual seconds.
+        aim: The probability that it picks a prominent node, or a moment of change.
     """
 
     s: Scenario
@@ -40,48 +56,69 @@ class Attack:
 
     @property
     def left(self) -> float:
-        """The time until `end`."""
+        """The virtual seconds that remain until `end`."""
         return max(0.0, self.end - self.s.now)
 
     def duration(self, longest: float) -> float:
-        """A time up to `longest`, and not beyond `end`, of which short and long ones are both
-        likely.
+        """Draw the duration of a fault: at most `longest` seconds, and not beyond `end`.
+
+        The distribution is log-uniform, so that short and long faults are both likely.
         """
-        return min(self.left, longest * 10 ** self.rng.uniform(-1.5, 0))
+        return min(self.left, longest * 10 ** self.rng.uniform(*DURATION_EXPONENTS))
 
     def moment(self) -> Generator[float | Until, Any, str | None]:
-        """Wait for a random time, or until just after a node has changed an attribute in the
+        """Wait for the moment of the next fault. Use it with `yield from`.
+
+        That is either a random time, or just after a node has changed one of the attributes in the
         model's `epoch`.
 
-        The value of `yield from` is that node, or None.
+        Returns:
+            The node that has changed, or None.
         """
         pause = self.rng.expovariate(1 / self.pace)
         if not self.model.epoch or self.rng.random() >= self.aim:
             yield pause
             return None
+
         yield pause / 2
-        node = yield Until(self.s.changes(self.rng.choice(self.model.epoch)), pause)
-        yield self.rng.choice([0.0, self.rng.uniform(0, 0.03), self.rng.uniform(0, 0.1)])
-        return node  # type: ignore[no-any-return]
+        attribute = self.rng.choice(self.model.epoch)
+        node: str | None = yield Until(self.s.changes(attribute), pause)
+
+        # Strike at once, or a little later, to catch the change at different stages of spreading.
+        delays = [0.0, self.rng.uniform(0, 0.03), self.rng.uniform(0, 0.1)]
+        yield self.rng.choice(delays)
+        return node
 
     def victim(self, changed: str | None = None, among: list[str] | None = None) -> str:
-        """A target `among` these nodes: often the one that has just `changed`, or the `leader`;
-        otherwise any.
+        """Choose the node for the next fault.
+
+        With the probability `aim`, it is a prominent one: the node that has just changed, or the
+        model's leader. Otherwise it is a random one.
+
+        Args:
+            changed: The node that `moment` returned.
+            among: The ids to choose from. By default these are `nodes`.
         """
-        among = among or self.nodes
-        chance = self.rng.random()
-        chosen = self.rng.choice(among)
-        prominent = changed if changed and self.rng.random() < 0.6 else self.model.leader(self.s)
-        return prominent if prominent in among and chance < self.aim else chosen
+        candidates = among or self.nodes
+        is_aimed = self.rng.random() < self.aim
+        random_node = self.rng.choice(candidates)
+
+        prominent: str | None
+        if changed and self.rng.random() < CHANGED_NODE_PROBABILITY:
+            prominent = changed
+        else:
+            prominent = self.model.leader(self.s)
+        return prominent if is_aimed and prominent in candidates else random_node
 
 
 @dataclass(frozen=True, kw_only=True)
 class Nemesis(ABC):
     """One kind of fault that a model allows, and the process that injects it (as in Jepsen).
 
-    of: the nodes that it affects, as patterns for `Scenario.nodes`; all by default. A fault of
-    links affects only the links between two of them, and never those of `cluster.client`s. `kinds`
-    names what it covers (see `fault_kinds`).
+    Attributes:
+        of: The nodes that it affects, as patterns for `Scenario.nodes`. By default it affects all.
+            A link fault affects only the links between two such nodes, and never a client's.
+        kinds: The kinds of fault that it allows, as `fault_kinds` names them.
     """
 
     of: tuple[str, ...] = ()
@@ -89,7 +126,7 @@ class Nemesis(ABC):
 
     @abstractmethod
     def describe(self) -> str:
-        """The sentence of the system model that allows these faults."""
+        """Return the sentence of the system model that allows these faults."""
 
     @abstractmethod
     def run(self, a: Attack) -> Process:
@@ -100,7 +137,7 @@ class Nemesis(ABC):
 
     @property
     def targets(self) -> str:
-        """The affected nodes, in words."""
+        """The affected nodes in words, such as "Server nodes"."""
         return f"{' and '.join(self.of)} nodes" if self.of else "nodes"
 
 
@@ -110,14 +147,19 @@ class SystemModel:
 
     A program that is correct in this model must get full marks.
 
-    clusters: the layouts that the adversary draws from; repeat one to make it more likely. faults:
-    what may go wrong. latency (virtual seconds: a number or two bounds) and bandwidth (bytes per
-    second): of a healthy link. asynchronous: whether safety must hold under any delay, loss,
-    reordering and timing of crashes, and for any subset of the clients' requests. If so,
-    counterexamples are shrunk message by message; otherwise only by omitting faults. epoch: the
-    public attributes whose change marks a new term, view, role or configuration. leader: gives the
-    node that matters most at the moment, if any. The adversary aims at both. assumptions: further
-    sentences, such as the bounds on liveness. Format them from the constants that the rules use.
+    Attributes:
+        clusters: The layouts that the adversary draws from. Repeat one to make it more likely.
+        faults: What may go wrong.
+        latency: The latency of a healthy link in virtual seconds, as a number or a pair of bounds.
+        bandwidth: The bandwidth of a healthy link in bytes per second, or None for no limit.
+        asynchronous: Whether safety must hold under any delay, loss, reordering and timing of
+            crashes, and for any subset of the clients' requests. If so, counterexamples are shrunk
+            message by message; otherwise only by omitting faults.
+        epoch: The public attributes whose change marks a new term, view, role or configuration.
+            The adversary aims at such changes.
+        leader: Returns the node that matters most at the moment, if any. The adversary aims at it.
+        assumptions: Further sentences, such as the bounds on liveness. Format them from the
+            constants that the rules use.
     """
 
     clusters: tuple[Layout, ...]
@@ -130,97 +172,129 @@ class SystemModel:
     assumptions: tuple[str, ...] = ()
 
     def nemeses(self, s: Scenario, end: float) -> Iterator[Process]:
-        """The processes of one attack on the scenario `s`, until the virtual time `end`.
+        """Yield the processes of one attack on the scenario `s`, until the virtual time `end`.
 
         Each seed draws its own kinds of fault and their intensity, because one kind can mask what
         another would reveal (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", ISSTA 2012).
         """
         rng = s.rng(f"attack/{s.now}")
-        chosen = [one for one in self.faults if rng.random() < ENABLED] or list(self.faults)
-        for nemesis in chosen:
-            pace = (end - s.now) * 10 ** rng.uniform(-1.5, -0.6)
-            aim = rng.choice([0.0, 0.5, 0.9, 0.9])
+        enabled = [nemesis for nemesis in self.faults if rng.random() < NEMESIS_PROBABILITY]
+        if not enabled:
+            enabled = list(self.faults)
+
+        for nemesis in enabled:
+            pace = (end - s.now) * 10 ** rng.uniform(*PACE_EXPONENTS)
+            aim = rng.choice(AIM_CHOICES)
             if nodes := s.nodes(*nemesis.of):
-                yield nemesis.run(
-                    Attack(s, self, random.Random(rng.random()), nodes, end, pace, aim)
-                )
+                own_rng = random.Random(rng.random())
+                attack = Attack(s, self, rng=own_rng, nodes=nodes, end=end, pace=pace, aim=aim)
+                yield nemesis.run(attack)
 
     def describe(self) -> list[str]:
-        """The model as sentences."""
-        low, high = (
-            self.latency if isinstance(self.latency, tuple) else (self.latency, self.latency)
+        """Return the model as sentences for the lab's statement."""
+        sentences = [f"A cluster has {_describe_layouts(self.clusters)}.", self._describe_links()]
+        sentences += [nemesis.describe() for nemesis in self.faults]
+        sentences.append(
+            "Only the faults listed here occur." if self.faults else "No faults occur."
         )
-        delay = f"{low * 1000:g} to {high * 1000:g} ms" if low != high else f"{low * 1000:g} ms"
-        rate = f" and carries {self.bandwidth:,.0f} bytes per second" if self.bandwidth else ""
-        lines = [f"A cluster has {_layouts(self.clusters)}."]
-        lines += [
-            f"A healthy link delivers a message in {delay}{rate}.",
-            *(one.describe() for one in self.faults),
-        ]
-        lines += ["Only the faults listed here occur." if self.faults else "No faults occur."]
-        lines += ["Safety must not depend on timing."] * self.asynchronous
-        return [*dict.fromkeys(lines), *self.assumptions]
+        if self.asynchronous:
+            sentences.append("Safety must not depend on timing.")
+        distinct = dict.fromkeys(sentences)
+        return [*distinct, *self.assumptions]
 
     def forbids(self, fault: Fault) -> set[str]:
-        """The kinds of a fault that this model does not allow."""
-        bound = self.latency[-1] if isinstance(self.latency, tuple) else self.latency
-        return fault_kinds(fault, bound).difference(*(nemesis.kinds for nemesis in self.faults))
+        """Return the kinds of a fault that this model does not allow."""
+        _, max_latency = self._latency_bounds()
+        allowed = {kind for nemesis in self.faults for kind in nemesis.kinds}
+        return fault_kinds(fault, max_latency) - allowed
+
+    def _latency_bounds(self) -> tuple[float, float]:
+        if isinstance(self.latency, tuple):
+            return self.latency
+        return self.latency, self.latency
+
+    def _describe_links(self) -> str:
+        low, high = self._latency_bounds()
+        delay = f"{low * 1000:g} ms" if low == high else f"{low * 1000:g} to {high * 1000:g} ms"
+        rate = f" and carries {self.bandwidth:,.0f} bytes per second" if self.bandwidth else ""
+        return f"A healthy link delivers a message in {delay}{rate}."
 
 
-def _layouts(clusters: tuple[Layout, ...]) -> str:
-    """The possible numbers of nodes of each class, as in "1 Server node and 2 or 3 Client nodes"."""
-    counts = [
-        Counter({"": one}) if isinstance(one, int) else Counter(one.values()) for one in clusters
-    ]
-    kinds = []
-    for name in dict.fromkeys(name for count in counts for name in count):
+def _describe_layouts(clusters: tuple[Layout, ...]) -> str:
+    """Say how many nodes of each class there are, as in "1 Server node and 2 or 3 Client nodes"."""
+    counts = [_count_by_class(layout) for layout in clusters]
+    class_names = dict.fromkeys(name for count in counts for name in count)
+
+    phrases = []
+    for name in class_names:
         numbers = sorted({count[name] for count in counts})
-        kinds.append(
-            " ".join(
-                filter(
-                    None,
-                    [_listed(list(map(str, numbers)), "or"), name, "node" + "s" * (numbers != [1])],
-                )
-            )
-        )
-    return _listed(kinds, "and")
+        quantity = _join_words([str(number) for number in numbers], "or")
+        noun = "node" if numbers == [1] else "nodes"
+        phrases.append(f"{quantity} {name} {noun}" if name else f"{quantity} {noun}")
+    return _join_words(phrases, "and")
 
 
-def _listed(items: list[str], conjunction: str) -> str:
-    return f"{', '.join(items[:-1])} {conjunction} {items[-1]}" if len(items) > 1 else items[0]
+def _count_by_class(layout: Layout) -> Counter[str]:
+    """Count a layout's nodes by class name. The name is "" if the layout is only a number."""
+    if isinstance(layout, int):
+        return Counter({"": layout})
+    return Counter(layout.values())
 
 
-_KINDS = {
-    "restart": "crash", "remove": "crash", "cut": "partition", "drop": "loss", "corrupt": "loss", "clog": "delay",
-    "latency": "delay", "reorder": "delay", "bandwidth": "delay", "withhold": "delay",
-}  # fmt: skip
+def _join_words(words: list[str], conjunction: str) -> str:
+    if len(words) == 1:
+        return words[0]
+    return f"{', '.join(words[:-1])} {conjunction} {words[-1]}"
 
 
-def fault_kinds(fault: Fault, timely: float = 0.0) -> set[str]:
-    """The kinds of a fault: "crash", "wipe", "partition", "loss", "duplicate", "delay", "pause",
-    "slow", "clock", "disk", "add" or "twin". A repair has none.
+# The kind of each action or link setting whose name is not itself a kind of fault.
+_KIND_OF = {
+    "restart": "crash",
+    "remove": "crash",
+    "cut": "partition",
+    "drop": "loss",
+    "corrupt": "loss",
+    "clog": "delay",
+    "latency": "delay",
+    "reorder": "delay",
+    "bandwidth": "delay",
+    "withhold": "delay",
+}
+# Options that only adjust how another fault behaves.
+_LINK_MODIFIERS = {"burst", "queue", "checksum"}
+_NODE_MODIFIERS = {"checksum", "survive"}
+_HARMLESS_ACTIONS = {"heal", "resume", "deliver"}
 
-    timely: a latency up to this bound is no fault.
+
+def fault_kinds(fault: Fault, max_latency: float = 0.0) -> set[str]:
+    """Classify a fault, so that it can be compared with what a system model allows.
+
+    Args:
+        fault: The fault.
+        max_latency: A latency of up to this many virtual seconds is no fault.
+
+    Returns:
+        Some of "crash", "wipe", "partition", "loss", "duplicate", "delay", "pause", "slow",
+        "clock", "disk", "add" and "twin". The set is empty for a repair.
     """
-    action = fault.action
-    options = fault.options
-    if action == "link":
-        latency = options.get("latency") or 0.0
-        longest = (
-            latency[-1]
-            if isinstance(latency, list)
-            else latency
-            if isinstance(latency, int | float)
-            else math.inf
-        )
-        names = {name for name, value in options.items() if value and name in links.HEALTHY}
-        names -= {"burst", "queue", "checksum", *["latency"] * (longest <= timely)}
-    elif action in ("slow", "disk", "clock"):
-        names = (
-            {action}
-            if any(value for name, value in options.items() if name not in ("checksum", "survive"))
-            else set()
-        )
+    active_options = {name for name, value in fault.options.items() if value}
+    if fault.action == "link":
+        names = active_options.intersection(links.HEALTHY) - _LINK_MODIFIERS
+        if "latency" in names and _upper_bound(fault.options["latency"]) <= max_latency:
+            names.remove("latency")
+    elif fault.action in ("slow", "disk", "clock"):
+        names = {fault.action} if active_options - _NODE_MODIFIERS else set()
+    elif "wipe" in active_options:
+        names = {"wipe"}
     else:
-        names = {"wipe" if options.get("wipe") else action} - {"heal", "resume", "deliver"}
-    return {_KINDS.get(name, name) for name in names}
+        names = {fault.action} - _HARMLESS_ACTIONS
+    return {_KIND_OF.get(name, name) for name in names}
+
+
+def _upper_bound(latency: Any) -> float:
+    """Return the longest delay of a latency: a number, a pair of bounds or a distribution."""
+    if isinstance(latency, list):
+        return float(latency[-1])
+    if isinstance(latency, int | float):
+        return latency
+    return math.inf

@@ -15,6 +15,7 @@ import re
 import tomllib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import Path
 
 import msgspec
@@ -23,10 +24,14 @@ from labkit.catalog import CourseError
 from labkit.catalog.course import source_files
 from labkit.node import Node
 
-# the text of the solution cells, or a subclass that replaces its base class
+# A program: the text of the solution cells, or a subclass that replaces its base class.
 Variant = str | type[Node]
-HEADER = re.compile(r"# *(loses|seed)\b.*=")
-HUNK = re.compile(r"^@@ -(\d+).*\n?", re.MULTILINE)
+# Matches the leading comments that are settings, as opposed to prose.
+SETTING_LINE = re.compile(r"# *(loses|seed)\b.*=")
+# Captures the number of the hunk's first line in the old text.
+HUNK_HEADER = re.compile(r"^@@ -(\d+).*\n?", re.MULTILINE)
+# Captures the file that a diff applies to, unless it applies to the solution cells.
+BASE_FILE = re.compile(r"^--- ((?:correct|cheats)/\S+\.py)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -35,9 +40,13 @@ class Mutant:
 
     A cheat is a mutant that tries to pass without solving the lab.
 
-    name: what it does wrong. program: its code. loses: the parts that it must fail, each with the
-    title of the rule and the diagnosis that it must get ("" for any); if empty, it must fail some
-    part. seed: a seed that shows the failure in all of those parts.
+    Attributes:
+        name: What it does wrong.
+        program: Its code.
+        loses: The parts that it must fail. Each maps to the title of the rule that it must violate,
+            or to a pair of that title and a diagnosis; "" matches any. If this is empty, the mutant
+            must fail some part.
+        seed: A seed that shows the failure in all of those parts.
     """
 
     name: str
@@ -46,17 +55,18 @@ class Mutant:
     seed: int = 0
 
     def is_expected(self, part: str, cause: tuple[str, str] | None) -> bool:
-        """Whether this is the rule and the diagnosis that it must get in the part.
+        """Return whether the mutant has failed a part for the expected reason.
 
-        None stands for a low measure.
+        Args:
+            part: The part's name.
+            cause: The violated rule and the diagnosis, or None if a measure cost the points.
         """
         expected = self.loses[part]
-        pairs = zip(
-            (expected, "") if isinstance(expected, str) else expected,
-            cause or ("", ""),
-            strict=True,
-        )
-        return all(wanted in ("", given) for wanted, given in pairs)
+        if isinstance(expected, str):
+            expected = (expected, "")
+        expected_rule, expected_diagnosis = expected
+        rule, diagnosis = cause or ("", "")
+        return expected_rule in ("", rule) and expected_diagnosis in ("", diagnosis)
 
 
 class _Header(msgspec.Struct, forbid_unknown_fields=True):
@@ -65,34 +75,39 @@ class _Header(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def read_variants(folder: Path, solution: str) -> Iterator[Mutant]:
-    """The programs in a folder, named after their files.
+    """Yield the programs in a folder, named after their files.
 
-    Raises `CourseError` naming a file that cannot be used.
+    Args:
+        folder: The folder `correct/`, `mutants/` or `cheats/`.
+        solution: The source of the solution cells, to which diffs apply.
+
+    Raises:
+        CourseError: A file cannot be used.
     """
     for file in source_files(folder):
         if file.suffix in (".py", ".diff"):
             try:
-                yield _read(file, solution)
+                yield _read_variant(file, solution)
             except (ValueError, OSError, msgspec.ValidationError) as error:
                 raise CourseError(f"{file}: {error}. Correct the file, or remove it.") from None
 
 
-def _read(file: Path, solution: str) -> Mutant:
+def _read_variant(file: Path, solution: str) -> Mutant:
     lines = file.read_text(encoding="utf-8").splitlines(keepends=True)
-    length = next(
-        (number for number, line in enumerate(lines) if not line.startswith("#")), len(lines)
-    )
-    settings = "".join(line[1:] for line in lines[:length] if HEADER.match(line))
+    comments = list(takewhile(lambda line: line.startswith("#"), lines))
+    settings = "".join(line.removeprefix("#") for line in comments if SETTING_LINE.match(line))
     header = msgspec.convert(tomllib.loads(settings), _Header)
-    text = "".join(lines[length:])
+
+    program = "".join(lines[len(comments) :])
     if file.suffix == ".diff":
-        base = re.search(r"^--- ((?:correct|cheats)/\S+\.py)", text, re.MULTILINE)
-        text = patched(
-            str(_read(file.parents[1] / base[1], solution).program) if base else solution, text
-        )
-    loses: Mapping[str, str | tuple[str, str]]
-    loses = header.loses if isinstance(header.loses, dict) else dict.fromkeys(header.loses, "")
-    return Mutant(file.stem, text, loses, header.seed)
+        base = solution
+        if base_file := BASE_FILE.search(program):
+            base = str(_read_variant(file.parents[1] / base_file[1], solution).program)
+        program = patched(base, diff=program)
+
+    if isinstance(header.loses, list):
+        header.loses = dict.fromkeys(header.loses, "")
+    return Mutant(name=file.stem, program=program, loses=header.loses, seed=header.seed)
 
 
 def patched(text: str, diff: str) -> str:
@@ -100,23 +115,36 @@ def patched(text: str, diff: str) -> str:
 
     As in `patch`, a hunk applies wherever its lines match, nearest to its stated position.
 
-    Raises ValueError if there is no hunk, or one does not match.
+    Raises:
+        ValueError: There is no hunk, or a hunk does not match.
     """
-    lines = text.splitlines()
-    shift = 0
-    _, *hunks = HUNK.split(diff)
+    hunks = _parse_hunks(diff)
     if not hunks:
         raise ValueError("it is not a unified diff (make one with `diff -u`)")
-    for stated, hunk in zip(map(int, hunks[::2]), hunks[1::2], strict=True):
-        # editors strip the space from a blank line
-        rows = [row or " " for row in hunk.rstrip("\n").splitlines()]
-        old, new = ([row[1:] for row in rows if row[0] in signs] for signs in (" -", " +"))
-        matches = [
-            start for start in range(len(lines) + 1) if lines[start : start + len(old)] == old
-        ]
+
+    lines = text.splitlines()
+    shift = 0  # how far the previous hunks have moved the lines from their stated positions
+    for line_number, old, new in hunks:
+        positions = range(len(lines) + 1)
+        matches = [start for start in positions if lines[start : start + len(old)] == old]
         if not matches:
-            raise ValueError(f"the hunk at line {stated} does not match the solution")
-        start = min(matches, key=lambda match: abs(match - (stated - 1 + shift)))
+            raise ValueError(f"the hunk at line {line_number} does not match the solution")
+
+        stated = line_number - 1
+        start = min(matches, key=lambda match: abs(match - (stated + shift)))
         lines[start : start + len(old)] = new
-        shift = start - (stated - 1) + len(new) - len(old)
+        shift = start - stated + len(new) - len(old)
     return "\n".join(lines) + "\n"
+
+
+def _parse_hunks(diff: str) -> list[tuple[int, list[str], list[str]]]:
+    """Return each hunk's stated line number, its old lines and its new lines."""
+    _, *pieces = HUNK_HEADER.split(diff)  # line numbers alternate with the hunks' bodies
+    hunks = []
+    for line_number, body in zip(pieces[::2], pieces[1::2], strict=True):
+        # Editors strip the leading space from a blank line of context.
+        rows = [row or " " for row in body.rstrip("\n").splitlines()]
+        old = [row[1:] for row in rows if row[0] in " -"]
+        new = [row[1:] for row in rows if row[0] in " +"]
+        hunks.append((int(line_number), old, new))
+    return hunks

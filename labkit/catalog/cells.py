@@ -2,13 +2,13 @@
 
 A cell that matters to grading has a role, kept under `metadata.labkit.role`:
 
-- `given`: code that the exercise hands out and that a solution stands on. Locked.
+- `given`: code that the lab provides and that a solution builds on. Locked.
 - `solution`: where the student writes.
 - `check`: runs the checks in the notebook, with `check`. Locked.
 
-Any other cell is for reading and experiments. The same three are marked for nbgrader (schema 3), so
-that it can hand out and collect these notebooks. They carry no points for it, because `nbgrader
-autograde` cannot score a lab.
+Any other cell is for reading and experiments. Cells with a role also get nbgrader's metadata
+(schema 3), so that it can hand out and collect these notebooks. That metadata carries no points,
+because `nbgrader autograde` cannot score a lab.
 """
 
 import ast
@@ -25,12 +25,22 @@ from typing import Any
 
 from labkit.catalog.course import CourseError
 
-BEGIN, END = "# BEGIN SOLUTION", "# END SOLUTION"
-COMMENT, RAISE, ELLIPSIS = "# YOUR CODE HERE", "raise NotImplementedError", "..."
+BEGIN = "# BEGIN SOLUTION"
+END = "# END SOLUTION"
+# What students find in place of a solution.
+COMMENT = "# YOUR CODE HERE"
+RAISE = "raise NotImplementedError"
+ELLIPSIS = "..."
+
 ROLES = ("given", "solution", "check")
+# Matches BEGIN or END in any spelling that an author might use, such as "### begin solution".
 MARKER = re.compile(
-    r"^([ \t]*)#+[ \t]*(BEGIN|END)[ \t]+SOLUTION\b.*$", re.MULTILINE | re.IGNORECASE
+    r"^(?P<indent>[ \t]*)#+[ \t]*(?P<word>BEGIN|END)[ \t]+SOLUTION\b.*$",
+    re.MULTILINE | re.IGNORECASE,
 )
+# IPython translates each magic and each shell command into such a call.
+_IPYTHON_CALL = re.compile(r"^(?P<indent>[ \t]*)(?P<call>get_ipython\(\)\..*\))$", re.MULTILINE)
+_MAGICS_THAT_RUN_PYTHON = ("time", "capture", "prun")
 
 
 class CellError(CourseError):
@@ -38,9 +48,11 @@ class CellError(CourseError):
 
 
 def read(path: Path) -> Any:
-    """A solved notebook, with its solution markers in their standard spelling.
+    """Read a solved notebook, and give its solution markers their standard spelling.
 
-    Raises `CourseError`.
+    Raises:
+        CourseError: The file is missing or invalid, has no cell ids, or has a solution outside a
+            code cell.
     """
     import nbformat  # slow to import, and most learners' sessions never need it
 
@@ -71,22 +83,23 @@ def read(path: Path) -> Any:
 
 
 def read_sources(path: Path) -> tuple[str, str]:
-    """The `sources` of the notebook in a file, without the time that validating it takes.
+    """Return the `sources` of a notebook file, skipping the slow validation of `read`.
 
-    Raises `CourseError`.
+    Raises:
+        CourseError: The file is missing or is not a notebook.
     """
     try:
         return sources(json.loads(path.read_bytes()))
     except (OSError, ValueError, LookupError, TypeError, AttributeError):
-        return sources(read(path))  # which explains the error
+        return sources(read(path))  # `read` raises an error that explains the problem
 
 
 def _standard_markers(source: str) -> str:
-    return MARKER.sub(lambda found: f"{found[1]}# {found[2].upper()} SOLUTION", source)
+    return MARKER.sub(lambda match: f"{match['indent']}# {match['word'].upper()} SOLUTION", source)
 
 
 def without_outputs(solved: Any) -> Any:
-    """A copy of a notebook without anything that running it has left behind."""
+    """Return a copy of a notebook without the outputs and metadata that running it has added."""
     notebook = copy.deepcopy(solved)
     notebook.metadata.pop("widgets", None)
     notebook.metadata.get("language_info", {}).pop("version", None)
@@ -99,29 +112,35 @@ def without_outputs(solved: Any) -> Any:
 
 
 def for_students(solved: Any, path: Path) -> Any:
-    """The notebook that students get, made from the solved lab at `path`.
+    """Make the students' version of a solved lab notebook, which was read from `path`.
 
-    Raises `CourseError`, naming the cell.
+    Raises:
+        CourseError: There is no solution cell, or a cell cannot be turned into an exercise.
     """
     notebook = without_outputs(solved)
     notebook.metadata["labkit"] = {**notebook.metadata.get("labkit", {}), "exercise": path.stem}
-    grade_ids: list[str] = []
+
+    grade_ids: set[str] = set()
     for cell in notebook.cells:
-        kind = _solved_role(cell)
+        cell_role = _solved_role(cell)
+        if cell_role is None:
+            continue
         try:
-            if kind == "solution":
+            if cell_role == "solution":
                 cell.source = _stub(cell)
-            if kind is not None:
-                cell.metadata["labkit"] = {**_mapping(cell, "labkit"), "role": kind}
-                mark_for_nbgrader(cell, kind)
-                grade_ids.append(cell.metadata["nbgrader"]["grade_id"])
-            if len(set(grade_ids)) < len(grade_ids):
+            cell.metadata["labkit"] = {**_metadata(cell, "labkit"), "role": cell_role}
+            mark_for_nbgrader(cell, cell_role)
+
+            grade_id = cell.metadata["nbgrader"]["grade_id"]
+            if grade_id in grade_ids:
                 raise CellError(
-                    f"two cells have the grade_id {grade_ids[-1]!r}; nbgrader needs them to differ"
+                    f"two cells have the grade_id {grade_id!r}; nbgrader needs them to differ"
                 )
+            grade_ids.add(grade_id)
         except (CellError, SyntaxError) as error:
             raise CourseError(f"{path}, cell {cell.id!r}: {error}") from None
-    if "solution" not in map(role, notebook.cells):
+
+    if not any(role(cell) == "solution" for cell in notebook.cells):
         raise CourseError(
             f"{path} has no solution cell. Put {BEGIN} and {END} around what students are to write."
         )
@@ -129,106 +148,126 @@ def for_students(solved: Any, path: Path) -> Any:
 
 
 def continued_lab(notebook: Any) -> str | None:
-    """The earlier lab whose code a solution cell of this notebook continues, if there is one."""
-    return next(
-        filter(None, (_mapping(cell, "labkit").get("continues") for cell in notebook.cells)), None
-    )
+    """Return the name of the earlier lab whose code this notebook continues, if there is one."""
+    for cell in notebook.cells:
+        if lab := _metadata(cell, "labkit").get("continues"):
+            return str(lab)
+    return None
 
 
 def _solved_role(cell: Any) -> str | None:
+    """Return the role of a cell in a solved notebook, where markers identify the solution cells."""
     if cell["cell_type"] != "code":
         return None
-    return (
-        "solution"
-        if MARKER.search(source_of(cell)) or "continues" in _mapping(cell, "labkit")
-        else role(cell)
-    )
+    if MARKER.search(source_of(cell)) or "continues" in _metadata(cell, "labkit"):
+        return "solution"
+    return role(cell)
 
 
 def _stub(cell: Any) -> str:
-    lab = _mapping(cell, "labkit").get("continues")
-    if lab is None:
-        return without_solution(cell.source) if has_solution(cell.source) else f"{COMMENT}\n{RAISE}"
-    classes = [
-        one.name
-        for one in ast.parse(python_only(cell.source)).body
-        if isinstance(one, ast.ClassDef)
-    ]
+    """Return the text that students get in place of a solution cell."""
+    earlier_lab = _metadata(cell, "labkit").get("continues")
+    if earlier_lab is not None:
+        return _continuation_stub(cell.source, earlier_lab)
+    if has_solution(cell.source):
+        return without_solution(cell.source)
+    return f"{COMMENT}\n{RAISE}"
+
+
+def _continuation_stub(source: str, earlier_lab: str) -> str:
+    """Return a cell that loads the student's own version of the last class in `source`."""
+    statements = ast.parse(python_only(source)).body
+    classes = [node.name for node in statements if isinstance(node, ast.ClassDef)]
     if not classes:
-        raise CellError(f"it continues {lab!r}, but defines no class")
-    head = "# Run this cell: your own code appears here, and you go on from there."
-    return f'{head}\nfrom labkit.course import continue_from\n\n{classes[-1]} = continue_from("{lab}", "{classes[-1]}")'
+        raise CellError(f"it continues {earlier_lab!r}, but defines no class")
+    name = classes[-1]
+    return (
+        "# Run this cell: your own code appears here, and you go on from there.\n"
+        "from labkit.course import continue_from\n\n"
+        f'{name} = continue_from("{earlier_lab}", "{name}")'
+    )
 
 
 def role(cell: Any) -> str | None:
-    """What the cell is for: "given", "solution", "check", or None. nbgrader's marks count where
-    ours are missing.
+    """Return the cell's role: "given", "solution", "check" or None.
+
+    If labkit's own metadata is missing, the role is inferred from nbgrader's.
     """
-    ours = _mapping(cell, "labkit").get("role")
-    if ours in ROLES:
-        return str(ours)
-    theirs = _mapping(cell, "nbgrader")
-    if theirs.get("solution"):
+    declared = _metadata(cell, "labkit").get("role")
+    if declared in ROLES:
+        return str(declared)
+    nbgrader = _metadata(cell, "nbgrader")
+    if nbgrader.get("solution"):
         return "solution"
-    if theirs.get("grade"):
+    if nbgrader.get("grade"):
         return "check"
-    if theirs.get("locked"):
+    if nbgrader.get("locked"):
         return "given"
     return None
 
 
-def _mapping(cell: Any, key: str) -> dict[str, Any]:
+def _metadata(cell: Any, key: str) -> dict[str, Any]:
+    """Return one section of a cell's metadata, or an empty dict if it is missing or malformed."""
     metadata = cell.get("metadata")
-    found = metadata.get(key) if isinstance(metadata, dict) else None
-    return found if isinstance(found, dict) else {}
+    section = metadata.get(key) if isinstance(metadata, dict) else None
+    return section if isinstance(section, dict) else {}
 
 
 def source_of(cell: Any) -> str:
-    """The cell's text, which a notebook file may hold as a string or as a list of lines."""
+    """Return the cell's text, which a notebook file may hold as a string or as a list of lines."""
     text = cell.get("source", "")
     if isinstance(text, list):
         return "".join(line for line in text if isinstance(line, str))
     return text if isinstance(text, str) else ""
 
 
-# -- taking the solution out
+# --- Removing solutions
 
 
 def has_solution(source: str) -> bool:
-    """Does a solution begin or end in this text?"""
+    """Return whether the text contains a solution marker."""
     return any(line.strip() in (BEGIN, END) for line in source.splitlines())
 
 
 def without_solution(source: str, errors: bool = True) -> str:
-    """The text with each marked solution replaced by a comment, and by a `raise` where a statement
-    is needed.
+    """Replace each marked solution with a comment and, where one is needed, a statement.
 
-    That is inside a function, which would otherwise do nothing and say nothing, and wherever Python
-    asks for a statement. With `errors=False` it is `...` everywhere, so that the cell runs without
-    an error. Raises `CellError` if the marks do not pair up or what is left is not Python.
+    A `raise` is put inside functions, which would otherwise silently do nothing, and wherever
+    Python's syntax requires a statement.
+
+    Args:
+        source: The text of a solved cell.
+        errors: If false, every solution becomes `...` instead, so that the cell runs without error.
+
+    Raises:
+        CellError: The markers do not pair up, or the remaining text is not valid Python.
     """
     lines = source.splitlines()
     regions = list(_regions(lines))
+    everywhere = set(regions)
     if not errors:
-        return _replace(lines, regions, {begin for begin, _ in regions}, ELLIPSIS)
-    raising = {begin for begin, _ in regions if _in_function(source, begin)}
-    if _compiles(stub := _replace(lines, regions, raising)):
+        return _replace_regions(lines, regions, everywhere, ELLIPSIS)
+
+    in_functions = {region for region in regions if _in_function(source, line=region[0])}
+    stub = _replace_regions(lines, regions, in_functions)
+    if _compiles(stub):
         return stub
-    functions = raising
-    raising = {begin for begin, _ in regions}
-    if not _compiles(_replace(lines, regions, raising)):
+    if not _compiles(_replace_regions(lines, regions, everywhere)):
         raise CellError(
             "what is left without the solution is not Python; let the marks stand around whole "
             "statements"
         )
-    for begin in sorted(raising - functions):  # the fewest that Python itself asks for
-        if _compiles(_replace(lines, regions, raising - {begin})):
-            raising.discard(begin)
-    return _replace(lines, regions, raising)
+
+    # Start with a `raise` everywhere, and drop each one that the syntax does not require.
+    raising = set(everywhere)
+    for region in sorted(everywhere - in_functions):
+        if _compiles(_replace_regions(lines, regions, raising - {region})):
+            raising.remove(region)
+    return _replace_regions(lines, regions, raising)
 
 
 def _regions(lines: list[str]) -> Iterator[tuple[int, int]]:
-    """First and last line (from 0) of each marked solution."""
+    """Yield the indexes of the BEGIN line and the END line of each solution."""
     begin: int | None = None
     for number, line in enumerate(lines):
         if line.strip() == BEGIN:
@@ -247,29 +286,32 @@ def _regions(lines: list[str]) -> Iterator[tuple[int, int]]:
 
 
 def unwritten(source: str) -> bool:
-    """Whether a learner has left everything as `without_solution(errors=False)` makes it."""
+    """Return whether the text still has a placeholder made by `without_solution(errors=False)`."""
     lines = [line.strip() for line in source.splitlines()]
-    return any(pair == (COMMENT, ELLIPSIS) for pair in pairwise(lines))
+    return (COMMENT, ELLIPSIS) in pairwise(lines)
 
 
-def _replace(
-    lines: list[str], regions: list[tuple[int, int]], raising: set[int], statement: str = RAISE
+def _replace_regions(
+    lines: list[str],
+    regions: list[tuple[int, int]],
+    with_statement: set[tuple[int, int]],
+    statement: str = RAISE,
 ) -> str:
-    kept = []
-    after = 0
+    """Replace each region with `COMMENT`, followed by `statement` if it is in `with_statement`."""
+    output = []
+    position = 0
     for begin, end in regions:
-        indent = lines[begin][: len(lines[begin]) - len(lines[begin].lstrip())]
-        kept += (
-            lines[after:begin]
-            + [indent + COMMENT]
-            + ([indent + statement] if begin in raising else [])
-        )
-        after = end + 1
-    return "\n".join(kept + lines[after:])
+        indent = lines[begin].partition(BEGIN)[0]
+        output += lines[position:begin]
+        output.append(indent + COMMENT)
+        if (begin, end) in with_statement:
+            output.append(indent + statement)
+        position = end + 1
+    return "\n".join(output + lines[position:])
 
 
 def _in_function(source: str, line: int) -> bool:
-    """Is the innermost definition around this line (from 0) a function, not a class?"""
+    """Return whether the innermost definition around a line (counted from 0) is a function."""
     try:
         tree = ast.parse(python_only(source))
     except SyntaxError as error:
@@ -291,79 +333,89 @@ def _compiles(source: str) -> bool:
     return True
 
 
+# --- Extracting Python code
+
+
 def python_only(source: str) -> str:
-    """A cell's text as plain Python, with the same line numbers.
+    """Convert a cell's text to plain Python with the same line numbers.
 
-    Text that is not valid stays so.
-
-    IPython's own transformer finds the magics and shell commands. Those that run Python code, such
-    as `%%time`, are replaced by that code, and the others by `pass`.
+    Magics that run Python code, such as `%%time`, are replaced with that code. Other magics and
+    shell commands become `pass`. Invalid text stays invalid.
     """
     source = re.sub(r"\r\n?", "\n", source)
     try:
         with warnings.catch_warnings(action="ignore"):
             ast.parse(source)
     except SyntaxError:
-        from IPython.core.inputtransformer2 import TransformerManager
-
-        blank = re.match(r"([ \t]*\n)*", source)[0].count("\n")  # type: ignore[index]
-        with suppress(Exception):  # it raises various errors for text that is not valid
-            source = "\n" * blank + TransformerManager().transform_cell(source)  # type: ignore[no-untyped-call]
-    return re.sub(r"^([ \t]*)(get_ipython\(\)\..*\))$", _without_magic, source, flags=re.MULTILINE)
+        source = _translate_ipython_syntax(source)
+    return _IPYTHON_CALL.sub(_without_magic, source)
 
 
-def _without_magic(line: re.Match[str]) -> str:
+def _translate_ipython_syntax(source: str) -> str:
+    """Let IPython turn magics and shell commands into calls of `get_ipython()`."""
+    from IPython.core.inputtransformer2 import TransformerManager
+
+    try:
+        translated: str = TransformerManager().transform_cell(source)  # type: ignore[no-untyped-call]
+    except Exception:  # IPython raises many kinds of error for invalid text
+        return source
+
+    # IPython drops leading blank lines, which would shift the line numbers.
+    leading_space = source[: len(source) - len(source.lstrip(" \t\n"))]
+    return "\n" * leading_space.count("\n") + translated
+
+
+def _without_magic(match: re.Match[str]) -> str:
+    """Return the plain Python that stands in for a match of `_IPYTHON_CALL`."""
     with suppress(SyntaxError, ValueError, AttributeError):
-        name, *_, code = map(ast.literal_eval, ast.parse(line[2], mode="eval").body.args)  # type: ignore[attr-defined]
-        if name in ("time", "capture", "prun"):
-            return f"\n{python_only(code)}" if "run_cell_magic" in line[2][:30] else line[1] + code
-    return f"{line[1]}pass"
+        call: Any = ast.parse(match["call"], mode="eval").body
+        magic, *_, code = [ast.literal_eval(argument) for argument in call.args]
+        if magic in _MAGICS_THAT_RUN_PYTHON:
+            if match["call"].startswith("get_ipython().run_cell_magic"):
+                return f"\n{python_only(code)}"  # the blank line replaces the `%%` line
+            return match["indent"] + code
+    return match["indent"] + "pass"
 
 
 def sources(notebook: Any) -> tuple[str, str]:
-    """The given cells and the solution cells of a notebook, as two Python texts without the
-    solution markers.
-    """
-    given, solution = (
-        "\n\n".join(
-            python_only(source_of(cell)) for cell in notebook["cells"] if _solved_role(cell) == kind
-        )
-        for kind in ("given", "solution")
-    )
+    """Return the Python code of the given cells, and of the solution cells without markers."""
+    given = _code_of_role(notebook, "given")
+    solution = _code_of_role(notebook, "solution")
     return given, without_markers(_standard_markers(solution))
 
 
+def _code_of_role(notebook: Any, cell_role: str) -> str:
+    matching = [cell for cell in notebook["cells"] if _solved_role(cell) == cell_role]
+    return "\n\n".join(python_only(source_of(cell)) for cell in matching)
+
+
 def without_markers(source: str) -> str:
-    """A solved cell's code, without the lines that mark its solutions."""
+    """Return a solved cell's code without the lines that mark its solutions."""
     return "\n".join(line for line in source.splitlines() if line.strip() not in (BEGIN, END))
 
 
-# -- nbgrader's marks
+# --- Metadata for nbgrader
 
 
 def mark_for_nbgrader(cell: Any, role: str) -> None:
-    """Give the cell the metadata that nbgrader (schema 3) expects of a cell of this role, its
-    checksum included.
-    """
-    old = _mapping(cell, "nbgrader")
-    marks = {
+    """Give the cell the metadata that nbgrader (schema 3) expects for this role."""
+    previous = _metadata(cell, "nbgrader")
+    cell["metadata"]["nbgrader"] = {
         "schema_version": 3,
         "grade": False,
         "locked": role != "solution",
         "solution": role == "solution",
         "task": False,
-        "grade_id": old.get("grade_id") or cell["id"],
+        "grade_id": previous.get("grade_id") or cell["id"],
         "cell_type": cell["cell_type"],
     }
-    cell["metadata"]["nbgrader"] = marks
-    # which the marks themselves are part of
+    # The checksum covers the fields above, so it is computed last.
     cell["metadata"]["nbgrader"]["checksum"] = checksum(cell)
 
 
 def checksum(cell: Any) -> str:
-    """Nbgrader's own checksum of a cell: MD5 over its text, type, marks and id (it has no points)."""
-    marks = _mapping(cell, "nbgrader")
-    parts = [source_of(cell), cell["cell_type"]]
-    parts += [str(bool(marks.get(name))) for name in ("grade", "solution", "locked")]
-    parts.append(str(marks.get("grade_id", "")))
-    return hashlib.md5("".join(parts).encode(), usedforsecurity=False).hexdigest()
+    """Compute nbgrader's checksum of a cell without points: MD5 of its text, type, flags and id."""
+    nbgrader = _metadata(cell, "nbgrader")
+    flags = [str(bool(nbgrader.get(name))) for name in ("grade", "solution", "locked")]
+    fields = [source_of(cell), cell["cell_type"], *flags, str(nbgrader.get("grade_id", ""))]
+    return hashlib.md5("".join(fields).encode(), usedforsecurity=False).hexdigest()

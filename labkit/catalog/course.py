@@ -14,9 +14,9 @@ import msgspec
 from labkit.errors import LabkitError
 
 FILE = "course.toml"
-# where a self-study copy keeps the answers that later labs build on
+# The folder in which a self-study copy keeps the answers that later labs build on.
 HIDDEN_SOLUTIONS = ".solutions"
-NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")  # of a unit or a lab
+VALID_NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")  # for units and labs, as in "my-lab-2"
 
 
 class CourseError(LabkitError):
@@ -31,10 +31,14 @@ class CourseError(LabkitError):
 
 @dataclass(frozen=True)
 class Unit:
-    """A walk-through notebook, with its `name` and `number`.
+    """A unit of a course, which is taught by one walk-through notebook.
 
-    root: the course's folder. week: when the unit is handed out. question: what it answers, for the
-    map of the course.
+    Attributes:
+        root: The course's folder.
+        name: The unit's name, such as "my-unit".
+        number: Its position in the course, which prefixes its file names.
+        week: The week in which it is handed out.
+        question: The question that it answers, shown on the map of the course.
     """
 
     root: Path
@@ -66,11 +70,16 @@ class Unit:
 
 @dataclass(frozen=True)
 class Lab:
-    """A graded lab, identified by its `name`.
+    """A graded lab.
 
-    root: the course's folder. unit: the number of its unit. week: when it is handed out. points:
-    its total, or None for the sum of its parts. builds_on: the earlier labs whose code it uses.
-    released: whether its answer is handed out.
+    Attributes:
+        root: The course's folder.
+        name: The name that identifies the lab, such as "my-lab".
+        unit: The number of its unit.
+        week: The week in which it is handed out.
+        points: Its total, or None for the sum of its parts.
+        builds_on: The names of the earlier labs whose code it uses.
+        released: Whether its answer is handed out.
     """
 
     root: Path
@@ -98,11 +107,9 @@ class Lab:
         A handout has it only if it is released.
         """
         hidden = self.root / HIDDEN_SOLUTIONS / self.folder.name / self.notebook.name
-        return (
-            hidden
-            if hidden.is_file()
-            else self.root / "solutions" / self.folder.name / self.notebook.name
-        )
+        if hidden.is_file():
+            return hidden
+        return self.root / "solutions" / self.folder.name / self.notebook.name
 
     @property
     def package(self) -> str:
@@ -112,10 +119,15 @@ class Lab:
 
 @dataclass(frozen=True)
 class Course:
-    """The contents of the `course.toml` in the folder `root`: its `title`, `units` and `labs`.
+    """The contents of a `course.toml`.
 
-    include: further files and folders that belong in a handout. paths: named selections of units,
-    by their numbers.
+    Attributes:
+        root: The folder that contains the file.
+        title: The course's title.
+        units: Its units, in course order.
+        labs: Its labs, in course order.
+        include: Further files and folders that belong in a handout.
+        paths: Named selections of units, each given by the units' numbers.
     """
 
     root: Path
@@ -136,47 +148,51 @@ class Course:
         return (*self.units, *self.labs)
 
     def lab(self, name: str) -> Lab:
-        """The lab with this name. Raises `CourseError` if there is none."""
+        """Return the lab with this name, or raise `CourseError` if there is none."""
         labs = {lab.name: lab for lab in self.labs}
         if isinstance(name, str) and name in labs:
             return labs[name]
-        known = (
-            f"Its labs are: {', '.join(labs)}." if labs else "Add one with `labkit lab new NAME`."
-        )
-        raise CourseError(
-            f"{self.file} has no lab {name!r}.{_suggestion(str(name), list(labs))} {known}"
-        )
+
+        suggestion = _suggestion(str(name), list(labs))
+        if labs:
+            advice = f"Its labs are: {', '.join(labs)}."
+        else:
+            advice = "Add one with `labkit lab new NAME`."
+        raise CourseError(f"{self.file} has no lab {name!r}.{suggestion} {advice}")
 
     def prerequisites(self, lab: Lab) -> tuple[Lab, ...]:
-        """The labs that `lab` builds on, directly or indirectly, in course order."""
+        """Return the labs that `lab` builds on, directly or indirectly, in course order."""
         needed = set(lab.builds_on)
+        # A lab builds only on labs that are listed before it, so one backward pass finds them all.
         for earlier in reversed(self.labs):
             if earlier.name in needed:
                 needed.update(earlier.builds_on)
         return tuple(earlier for earlier in self.labs if earlier.name in needed)
 
     def is_prerequisite(self, lab: Lab) -> bool:
-        """Whether a later lab builds on this one."""
+        """Return whether a later lab builds on this one."""
         return any(lab.name in later.builds_on for later in self.labs)
 
 
 def source_files(folder: Path) -> list[Path]:
-    """The files in a folder and below it, without hidden files, caches and editors' backups."""
-    return sorted(
-        path
-        for path in folder.rglob("*")
-        if path.is_file() and not any(_is_litter(part) for part in path.relative_to(folder).parts)
-    )
+    """List the files under a folder, except hidden files, caches and editors' backups."""
+    files = []
+    for path in folder.rglob("*"):
+        names = path.relative_to(folder).parts
+        if path.is_file() and not any(_is_ignored(name) for name in names):
+            files.append(path)
+    return sorted(files)
 
 
 def public_files(owner: Unit | Lab) -> list[Path]:
-    """The files of a unit's or a lab's folder that learners get as they are: all but notebooks,
-    which may be solved.
+    """List the files of a unit's or a lab's folder that learners get unchanged.
+
+    Notebooks are left out, because they may contain solutions.
     """
     return [path for path in source_files(owner.folder) if path.suffix != ".ipynb"]
 
 
-def _is_litter(name: str) -> bool:
+def _is_ignored(name: str) -> bool:
     return (
         name.startswith((".", "#"))
         or name.endswith(("~", ".bak", ".orig"))
@@ -184,7 +200,7 @@ def _is_litter(name: str) -> bool:
     )
 
 
-# --- reading course.toml
+# --- Reading course.toml
 
 Week = Annotated[int, msgspec.Meta(ge=1)]
 Number = Annotated[int, msgspec.Meta(ge=0, le=99)]
@@ -218,15 +234,21 @@ Table = TypeVar("Table", bound=msgspec.Struct)
 
 
 def read_course(root: Path, text: str | None = None) -> Course:
-    """Read the course in the folder `root`, from `text` if that is given and otherwise from its
-    `course.toml`.
+    """Read the course in the folder `root`.
 
-    Raises `CourseError`, naming the file, the problem and the fix.
+    Args:
+        root: The course's folder.
+        text: TOML to parse instead of the folder's `course.toml`.
+
+    Raises:
+        CourseError: The file is unreadable or invalid. The message says how to fix it.
     """
     file = root / FILE
     try:
-        data = tomllib.loads(file.read_text(encoding="utf-8-sig") if text is None else text)
-        return _course(root, _table(data, _CourseTable, "the top level"))
+        if text is None:
+            text = file.read_text(encoding="utf-8-sig")
+        table = _validate_table(tomllib.loads(text), _CourseTable, "the top level")
+        return _build_course(root, table)
     except OSError as error:
         fix = "Give the folder that contains it, or start a course with `labkit course new DIR`"
         raise CourseError(f"{file} cannot be read: {error.strerror}. {fix}.") from None
@@ -238,60 +260,99 @@ def read_course(root: Path, text: str | None = None) -> Course:
         raise CourseError(f"{file}: {error}") from None
 
 
-def _course(root: Path, table: _CourseTable) -> Course:
-    units: dict[str, Unit] = {}
-    for place, entry in enumerate(table.units, 1):
-        unit = _table(entry, _UnitTable, f"unit {entry.get('name', place)!r}")
-        _check_name("unit", unit.name, units)
-        if any(other.number == unit.number for other in units.values()):
-            raise ValueError(f"two units have the number {unit.number}. Renumber {unit.name!r}.")
-        units[unit.name] = Unit(root, unit.name, unit.number, unit.week, unit.question)
-    weeks = {unit.number: unit.week for unit in units.values()}
-    labs: dict[str, Lab] = {}
-    for place, entry in enumerate(table.labs, 1):
-        lab = _table(entry, _LabTable, f"lab {entry.get('name', place)!r}")
-        _check_name("lab", lab.name, labs)
-        if unknown := [name for name in lab.builds_on if name not in labs]:
-            raise ValueError(
-                f"lab {lab.name!r} builds on {unknown[0]!r}, which is not listed before "
-                f"it.{_suggestion(unknown[0], list(labs))} List that lab first, or remove it from "
-                "`builds_on`."
-            )
-        week = lab.week or weeks.get(lab.unit, 1)
-        labs[lab.name] = Lab(
-            root, lab.name, lab.unit, week, lab.points, lab.builds_on, lab.released
-        )
+def _build_course(root: Path, table: _CourseTable) -> Course:
+    units = _read_units(root, table.units)
+    labs = _read_labs(root, table.labs, units)
+
+    unit_numbers = {unit.number for unit in units} | {lab.unit for lab in labs}
     for path, numbers in table.paths.items():
-        if missing := set(numbers) - {*weeks, *(lab.unit for lab in labs.values())}:
+        if missing := set(numbers) - unit_numbers:
             raise ValueError(
                 f"the path {path!r} includes unit {min(missing)}, which does not exist. Remove it."
             )
-    title = table.title or root.name
+
     return Course(
-        root, title, tuple(units.values()), tuple(labs.values()), table.include, table.paths
+        root=root,
+        title=table.title or root.name,
+        units=units,
+        labs=labs,
+        include=table.include,
+        paths=table.paths,
     )
 
 
-def _table(data: dict[str, Any], kind: type[Table], where: str) -> Table:
-    keys = kind.__struct_fields__
-    if unknown := [key for key in data if key not in keys]:
-        suggestion = _suggestion(unknown[0], list(keys))
-        raise ValueError(
-            f"{where} has an unknown key {unknown[0]!r}.{suggestion} Use only: {', '.join(keys)}."
+def _read_units(root: Path, entries: list[dict[str, Any]]) -> tuple[Unit, ...]:
+    units: dict[str, Unit] = {}
+    for position, entry in enumerate(entries, start=1):
+        unit = _validate_table(entry, _UnitTable, f"unit {entry.get('name', position)!r}")
+        _check_name("unit", unit.name, taken=units)
+        if any(other.number == unit.number for other in units.values()):
+            raise ValueError(f"two units have the number {unit.number}. Renumber {unit.name!r}.")
+        units[unit.name] = Unit(
+            root=root, name=unit.name, number=unit.number, week=unit.week, question=unit.question
         )
+    return tuple(units.values())
+
+
+def _read_labs(
+    root: Path, entries: list[dict[str, Any]], units: tuple[Unit, ...]
+) -> tuple[Lab, ...]:
+    week_of_unit = {unit.number: unit.week for unit in units}
+    labs: dict[str, Lab] = {}
+    for position, entry in enumerate(entries, start=1):
+        lab = _validate_table(entry, _LabTable, f"lab {entry.get('name', position)!r}")
+        _check_name("lab", lab.name, taken=labs)
+        for earlier in lab.builds_on:
+            if earlier not in labs:
+                suggestion = _suggestion(earlier, list(labs))
+                raise ValueError(
+                    f"lab {lab.name!r} builds on {earlier!r}, which is not listed before it."
+                    f"{suggestion} List that lab first, or remove it from `builds_on`."
+                )
+        labs[lab.name] = Lab(
+            root=root,
+            name=lab.name,
+            unit=lab.unit,
+            week=lab.week or week_of_unit.get(lab.unit, 1),
+            points=lab.points,
+            builds_on=lab.builds_on,
+            released=lab.released,
+        )
+    return tuple(labs.values())
+
+
+def _validate_table(data: dict[str, Any], schema: type[Table], where: str) -> Table:
+    """Convert a TOML table to `schema`, or raise a ValueError that names the table as `where`."""
+    keys = schema.__struct_fields__
+    for key in data:
+        if key not in keys:
+            suggestion = _suggestion(key, list(keys))
+            raise ValueError(
+                f"{where} has an unknown key {key!r}.{suggestion} Use only: {', '.join(keys)}."
+            )
     try:
-        return msgspec.convert(data, kind)
+        return msgspec.convert(data, schema)
     except msgspec.ValidationError as error:
-        problem, _, key = (
-            str(error).removeprefix("Object ").replace(" | null", "").partition(" - at `$.")
-        )
-        problem = problem[0].lower() + problem[1:]
-        fix = f" for `{key}. Correct that value." if key else ". Add it."
-        raise ValueError(f"{where}: {problem}{fix}") from None
+        raise ValueError(f"{where}: {_reword_validation_error(error)}") from None
+
+
+def _reword_validation_error(error: msgspec.ValidationError) -> str:
+    """Turn msgspec's message into advice for the author of a TOML file, which has no null.
+
+    The message is either like "Expected `int | null`, got `str` - at `$.week`" or like "Object
+    missing required field `name`".
+    """
+    message = str(error).removeprefix("Object ").replace(" | null", "")
+    problem, _, location = message.partition(" - at `$.")
+    problem = problem[0].lower() + problem[1:]
+    if not location:
+        return f"{problem}. Add it."
+    key = location.removesuffix("`")
+    return f"{problem} for `{key}`. Correct that value."
 
 
 def _check_name(kind: str, name: str, taken: dict[str, Any]) -> None:
-    if not NAME.fullmatch(name):
+    if not VALID_NAME.fullmatch(name):
         raise ValueError(
             f"{name!r} is not a valid {kind} name. Use lower-case words and hyphens, such as "
             f"'my-{kind}'."
@@ -301,5 +362,6 @@ def _check_name(kind: str, name: str, taken: dict[str, Any]) -> None:
 
 
 def _suggestion(name: str, known: list[str]) -> str:
-    close = difflib.get_close_matches(name, known, n=1)
-    return f" Did you mean {close[0]!r}?" if close else ""
+    """Return a sentence that proposes the most similar known name, or "" if none is similar."""
+    similar = difflib.get_close_matches(name, known, n=1)
+    return f" Did you mean {similar[0]!r}?" if similar else ""

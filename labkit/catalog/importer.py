@@ -23,14 +23,16 @@ from types import ModuleType
 from labkit.catalog import cells
 from labkit.catalog.course import FILE, Course, CourseError, Lab, Unit, read_course
 
-VARIABLE = "LABKIT_COURSE"  # in the environment, so that child processes use the same course
+# The environment variable that names the current course. Child processes inherit it.
+VARIABLE = "LABKIT_COURSE"
 PACKAGES = ("labkit.labs", "labkit.units")
 
 
 def use_course(folder: str | Path) -> Course:
     """Make the course in `folder` the current one, in this process and its children.
 
-    Raises `CourseError`.
+    Raises:
+        CourseError: The folder has no valid `course.toml`.
     """
     path = Path(folder).resolve()
     course = _read(path.parent if path.name == FILE else path)
@@ -39,19 +41,15 @@ def use_course(folder: str | Path) -> Course:
 
 
 def find_course() -> Course | None:
-    """The current course, or None if there is none.
+    """Return the current course, or None if there is none.
 
-    Raises `CourseError` if its `course.toml` is invalid.
+    This is the course named by `LABKIT_COURSE`, or else the nearest one that contains the working
+    directory or the notebook.
 
-    It is the one named by `LABKIT_COURSE`, or else the nearest one around the working directory or
-    the notebook.
+    Raises:
+        CourseError: Its `course.toml` is invalid.
     """
-    named = os.environ.get(VARIABLE)
-    root = (
-        Path(named).resolve()
-        if named
-        else next((path for path in _nearby() if os.path.isfile(path / FILE)), None)
-    )
+    root = _find_root()
     if root is None:
         return None
     _finder.mount(root)
@@ -59,7 +57,7 @@ def find_course() -> Course | None:
 
 
 def current_course() -> Course:
-    """The current course (see `find_course`). Raises `CourseError` if there is none."""
+    """Return the current course as `find_course` does, but raise `CourseError` if there is none."""
     course = find_course()
     if course is None:
         raise CourseError(
@@ -70,56 +68,67 @@ def current_course() -> Course:
     return course
 
 
-def _nearby() -> list[Path]:
+def _find_root() -> Path | None:
+    if named := os.environ.get(VARIABLE):
+        return Path(named).resolve()
+
     starts = [Path.cwd()]
-    # Jupyter sets it; the cells may have changed directory
+    # A cell may have changed the working directory, so also try the path that Jupyter reports.
     notebook = Path(os.environ.get("JPY_SESSION_NAME", ""))
     if notebook.is_absolute():
         starts.append(notebook.parent)
-    return [folder for start in starts for folder in (start, *start.parents)]
+
+    for start in starts:
+        for folder in (start, *start.parents):
+            if os.path.isfile(folder / FILE):
+                return folder
+    return None
 
 
 def _read(root: Path) -> Course:
     try:
-        return _parsed(root, (root / FILE).read_bytes())
+        return _read_cached(root, (root / FILE).read_bytes())
     except OSError:
-        return read_course(root)  # which explains the error
+        return read_course(root)  # raises an error that explains the problem
 
 
 @lru_cache(maxsize=4)
-def _parsed(root: Path, content: bytes) -> Course:
+def _read_cached(root: Path, content: bytes) -> Course:
+    """Read a course. `content` is part of the cache key, so an edited file is parsed again."""
     return read_course(root)
 
 
 def import_file(owner: Unit | Lab, name: str) -> ModuleType:
-    """Import the file `name`.py from the folder of `owner`, a unit or a lab of the current course.
+    """Import the module `name` from the folder of a unit or a lab of the current course.
 
-    Raises `CourseError` with the file, the line and the exception if that fails.
+    Raises:
+        CourseError: The import failed. The message gives the file, the line and the exception.
     """
-    file = owner.folder / f"{name}.py"
     try:
         return importlib.import_module(f"{owner.package}.{name}")
     except CourseError:
         raise
     except (Exception, SystemExit) as error:
-        problem = f"{type(error).__name__}: {error}"
-        frames = traceback.extract_tb(error.__traceback__)
-        folders = tuple(
-            str(owner.root / folder) for folder in ("exercises", "notebooks", "solutions")
-        )
-        places = [
-            f"{frame.filename}, line {frame.lineno}"
-            for frame in frames
-            if frame.filename.startswith(folders)
-        ]
         if isinstance(error, SyntaxError):
-            places = [f"{error.filename}, line {error.lineno}"]
+            location = f"{error.filename}, line {error.lineno}"
             problem = f"SyntaxError: {error.msg}"
+        else:
+            location = _last_line_in_course(error, owner.root) or str(owner.folder / f"{name}.py")
+            problem = f"{type(error).__name__}: {error}"
         raise CourseError(
-            f"{places[-1] if places else file}: {problem}. Until that is corrected, "
-            f"{owner.name!r} cannot be loaded. Correct it and restart the kernel; if you are a "
-            "student, ask your instructor for a corrected copy."
+            f"{location}: {problem}. Until that is corrected, {owner.name!r} cannot be loaded. "
+            "Correct it and restart the kernel; if you are a student, ask your instructor for a "
+            "corrected copy."
         ) from None
+
+
+def _last_line_in_course(error: BaseException, root: Path) -> str | None:
+    """Return the file and line of the innermost traceback frame that belongs to the course."""
+    folders = tuple(str(root / folder) for folder in ("exercises", "notebooks", "solutions"))
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        if frame.filename.startswith(folders):
+            return f"{frame.filename}, line {frame.lineno}"
+    return None
 
 
 class _ReferenceLoader(SourceLoader):
@@ -136,26 +145,25 @@ class _ReferenceLoader(SourceLoader):
 
 
 class _Finder:
-    """Maps the subpackages of `labkit.labs` and `labkit.units` to the folders of the current
-    course.
-    """
+    """An import hook that maps subpackages of `PACKAGES` to the current course's folders."""
 
     def __init__(self) -> None:
         self._root: Path | None = None
 
     def mount(self, root: Path) -> None:
-        """Forget the modules of the previous course, if `root` is a different one."""
-        if root != self._root:
-            self._root = root
-            for name in [
-                name
-                for name in sys.modules
-                if name.startswith(tuple(f"{one}." for one in PACKAGES))
-            ]:
-                del sys.modules[name]
-                parent, _, child = name.rpartition(".")
-                if parent in PACKAGES:
-                    vars(sys.modules[parent]).pop(child, None)
+        """Switch to the course in `root`, and unload the modules of the previous course."""
+        if root == self._root:
+            return
+        self._root = root
+
+        prefixes = tuple(f"{package}." for package in PACKAGES)
+        stale_modules = [name for name in sys.modules if name.startswith(prefixes)]
+        for name in stale_modules:
+            del sys.modules[name]
+            # Importing a subpackage also made it an attribute of its parent.
+            parent, _, child = name.rpartition(".")
+            if parent in PACKAGES:
+                vars(sys.modules[parent]).pop(child, None)
 
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: object = None
@@ -167,11 +175,8 @@ class _Finder:
                 spec = ModuleSpec(name, None, is_package=True)
                 spec.submodule_search_locations = [str(owner.folder)]
                 return spec
-            if (
-                name == f"{owner.package}.reference"
-                and isinstance(owner, Lab)
-                and owner.solved.is_file()
-            ):
+            is_reference = name == f"{owner.package}.reference"
+            if is_reference and isinstance(owner, Lab) and owner.solved.is_file():
                 return spec_from_loader(name, _ReferenceLoader(owner.solved))
         return None
 

@@ -1,4 +1,4 @@
-"""Where the stock course is: the course that comes with labkit."""
+"""Locates the installed library and the stock course, which is the course that ships with it."""
 
 from pathlib import Path
 
@@ -8,20 +8,20 @@ PACKAGED = Path(__file__).resolve().parents[1] / "stock"  # exists only in an in
 
 
 def library_files() -> dict[str, Path]:
-    """The files of the installed labkit, by their paths in a wheel, without the stock course that a
-    wheel carries.
-    """
+    """Return the library's files, keyed by their paths in a wheel, without the stock course."""
     package = PACKAGED.parent
     files = [path for path in source_files(package) if not path.is_relative_to(PACKAGED)]
     return {path.relative_to(package.parent).as_posix(): path for path in files}
 
 
 def stock_folder() -> Path:
-    """The folder with the stock course and `docs/`: a data folder in an installed wheel, or else
-    the clone.
+    """Return the folder that holds the stock course and `docs/`.
 
-    Only commands that are asked for the stock course call this; `find_course` never falls back on
-    it. Raises `CourseError` if this installation has no course.
+    This is a data folder in an installed wheel, and otherwise the root of the clone. Only commands
+    that are asked for the stock course call this; `find_course` never falls back on it.
+
+    Raises:
+        CourseError: This installation has no stock course.
     """
     clone = PACKAGED.parents[1]
     if (PACKAGED / FILE).is_file():
