@@ -1,5 +1,6 @@
-"""The API for learners' notebooks: `check`, `submit`, `defend` and `load_test` for labs, `step` and
-`predict` for units.
+"""The API for learners' notebooks.
+
+Labs use `check`, `submit`, `defend` and `load_test`. Units use `step` and `predict`.
 """
 
 from labkit.authoring.labs import load

@@ -1,11 +1,8 @@
-"""Runs a learner's program in the notebook's own process, in a fresh namespace, and finds its
-classes.
-"""
+"""Runs a learner's program in the notebook's process, in a fresh namespace, to get its classes."""
 
 from __future__ import annotations
 
 import linecache
-import re
 import sys
 import traceback
 from collections.abc import Callable, Mapping, Sequence
@@ -16,103 +13,163 @@ from typing import Any
 from labkit.authoring.labs import load
 from labkit.catalog import CourseError, Lab, cells, current_course
 from labkit.course.imports import refuse_unavailable_imports
-from labkit.course.kernel import changed_since, executed_cells, failed_cell
-from labkit.course.prerequisites import is_available, not_passed
+from labkit.course.kernel import changed_since, executed_cells, failed_cell, is_notebook
+from labkit.course.prerequisites import is_available, labs_used_by, not_passed
 from labkit.course.program import Program, assemble
 from labkit.node import Node, as_node, undefined_node
 
-Find = Callable[[str], type[Node]]
+Find = Callable[[str], type[Node]]  # looks up one of a program's node classes by name
 
 
-def executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> Program:
-    """The program for `names` in the cells as this notebook last executed them.
+def answer(
+    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], *, as_graded: bool = False
+) -> tuple[Find, Program]:
+    """Load the learner's answer from a running notebook.
 
-    Raises `CourseError` if a cell that it needs has not run, has failed, or has run out of order,
-    or if it changes a given message in a way that is not allowed.
+    Outside IPython there are no cells, so the classes are taken as they are and the program is
+    empty.
+
+    Args:
+        lab: The lab.
+        names: The names that the answer must define.
+        notebook: The notebook's globals.
+        as_graded: Whether to build on the reference answers to earlier labs, as the grader does
+            when it marks a defence.
+
+    Returns:
+        A function that looks up the answer's classes, and the program that defines them.
+
+    Raises:
+        CourseError: The answer is incomplete or does not run.
+    """
+    program = _executed_program(lab, names, notebook) if is_notebook(notebook) else Program()
+    if as_graded and (unavailable := unreleased(program)):
+        raise CourseError(
+            f"A defence in class is marked with the reference solution to {unavailable[0]}, which "
+            "your copy of the course does not include. Ask your instructor to release it. You "
+            f"can practise with defend({lab.name!r})."
+        )
+
+    if program.cells:
+        find = run_program(program, own_earlier_labs=not as_graded)
+    else:
+        find = _finder(notebook)
+    for name in names:
+        find(name)  # raises if the name is missing or is not a node class
+    return find, program
+
+
+def classes(notebook: Mapping[str, Any], lab: Lab, *, as_graded: bool = False) -> Find:
+    """Load the learner's whole answer to a lab, and return the function that finds its classes."""
+    find, _ = answer(lab, load(lab.name).nodes, notebook, as_graded=as_graded)
+    return find
+
+
+def _executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> Program:
+    """Assemble the program for `names` from the cells as the notebook last executed them.
+
+    Raises:
+        CourseError: A cell that the program needs has not run, has failed or has run out of order,
+            or the program changes a given message in a way that is not allowed.
     """
     executed = executed_cells(notebook)
     program, definitions = assemble(lab, names, executed, saved=False)
     selected = definitions.select(names)
-    unknown = {
-        name
-        for one in selected
-        for name in one.reads
-        if name not in notebook and not definitions.of(name)
-    }
-    needed = [*names, *sorted(unknown.union(*(one.binds for one in selected)) - {*names, "*"})]
-    failed = failed_cell(needed, executed, notebook, exempt=unknown.union(program.missing))
-    absent = _not_defined(lab, program, notebook) if program.missing else ""
-    if (
-        problem := failed
-        or absent
-        or changed_since(selected, definitions)
-        or "".join(program.objections[:1])
-    ):
+
+    # A name that is read but defined nowhere may belong to a cell that does not compile.
+    read = {name for statement in selected for name in statement.reads}
+    undefined = {name for name in read if name not in notebook and not definitions.of(name)}
+    bound = {name for statement in selected for name in statement.binds} - {"*"}
+    dependencies = sorted((bound | undefined) - set(names))
+
+    exempt = undefined.union(program.missing)
+    if problem := failed_cell([*names, *dependencies], executed, notebook, exempt):
         raise CourseError(problem)
+    if program.missing:
+        raise CourseError(_explain_missing_name(lab, program, notebook))
+    if problem := changed_since(selected, definitions):
+        raise CourseError(problem)
+    if program.objections:
+        raise CourseError(program.objections[0])
     return program
 
 
-def _not_defined(lab: Lab, program: Program, notebook: Mapping[str, Any]) -> str:
+def _explain_missing_name(lab: Lab, program: Program, notebook: Mapping[str, Any]) -> str:
     name = program.missing[0]
     if name in notebook:
         return (
             f"{name} comes from another file or from a trial run, so it is not graded. Define it "
             "in a cell."
         )
-    continued = (
-        cells.continued_lab(cells.read(lab.notebook))
-        if lab.builds_on and lab.notebook.is_file()
-        else None
-    )
-    earlier = map(current_course().lab, [continued] if continued else unreleased(program))
-    advice = next(filter(None, map(not_passed, earlier)), "")
-    what = name if name[0].islower() else f"class {name}"
-    return (
-        f"This notebook has no {what} yet. "
-        f"{advice or 'Run the cell that defines it, then this one again.'}"
-    )
+
+    subject = name if name[0].islower() else f"class {name}"
+    # The cell may have failed because it needs an earlier lab that the learner has not passed.
+    for earlier in _labs_to_pass_first(lab, program):
+        if advice := not_passed(current_course().lab(earlier)):
+            return f"This notebook has no {subject} yet. {advice}"
+    return f"This notebook has no {subject} yet. Run the cell that defines it, then this one again."
+
+
+def _labs_to_pass_first(lab: Lab, program: Program) -> list[str]:
+    if lab.builds_on and lab.notebook.is_file():
+        continued = cells.continued_lab(cells.read(lab.notebook))
+        if continued:
+            return [continued]
+    return unreleased(program)
 
 
 def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
     """Run a program, and return a function that finds its node classes by name.
 
-    own_earlier_labs: whether `earlier` gives the learner's own code for labs that they have passed.
-    Raises `CourseError`, with the learner's line, if it raises or imports what the grader does not
-    provide.
+    Args:
+        program: The program.
+        own_earlier_labs: Whether `earlier` gives the learner's own code for the labs that they have
+            passed, instead of the reference answers.
+
+    Raises:
+        CourseError: The program raises an exception, or imports something that the grader does not
+            provide. The message cites the learner's line.
     """
     refuse_unavailable_imports(program.own)
+    # `earlier` decides by its caller's module name whose code to return.
     module = ModuleType("passed.__main__" if own_earlier_labs else "submitted.__main__")
-    sys.modules[module.__name__] = module  # where the declared types of messages are looked up
-    vars(module)["display"] = lambda *_, **__: None
-    given: dict[str, Any] = {}  # a program cannot replace the lab's own nodes
-    for name, source in program.cells:
-        linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
+    sys.modules[module.__name__] = module  # the types of message fields are resolved through this
+    namespace = vars(module)
+    namespace["display"] = lambda *_, **__: None
+
+    given: dict[str, Any] = {}
+    for label, source in program.cells:
+        # Register the source, so that tracebacks and feedback can quote its lines.
+        linecache.cache[label] = len(source), None, source.splitlines(keepends=True), label
         try:
-            exec(compile(source, name, "exec", dont_inherit=True), vars(module))
+            exec(compile(source, label, "exec", dont_inherit=True), namespace)
         except CourseError:
             raise
         except Exception as error:
-            raise CourseError(_does_not_run(error, program)) from None
-        if name in program.given:
-            given = {key: value for key, value in vars(module).items() if key not in program.names}
-    return _finder(vars(module) | given | {name: undefined_node(name) for name in program.missing})
+            raise CourseError(_explain_exception(error, program)) from None
+        if label in program.given:
+            given = {name: value for name, value in namespace.items() if name not in program.names}
+
+    placeholders = {name: undefined_node(name) for name in program.missing}
+    # The given names take precedence, so that a program cannot replace the lab's own nodes.
+    return _finder(namespace | given | placeholders)
 
 
-def _does_not_run(error: Exception, program: Program) -> str:
-    frames = traceback.extract_tb(error.__traceback__)
-    own = [frame for frame in frames if frame.filename in dict(program.cells)]
-    where = (
-        f"Line {own[-1].lineno} of {own[-1].filename} (`{own[-1].line}`)"
-        if own
-        else "Your solution"
-    )
-    advice = "Correct it and run that cell again."
+def _explain_exception(error: Exception, program: Program) -> str:
+    labels = {label for label, _ in program.cells}
+    location = "Your solution"
+    for frame in traceback.extract_tb(error.__traceback__):
+        if frame.filename in labels:
+            location = f"Line {frame.lineno} of {frame.filename} (`{frame.line}`)"
+
     if isinstance(error, NameError):
         advice = (
             "Check the spelling, and run the cell that defines that name. It must not depend on "
             "a trial run."
         )
-    return f"{where} raises {type(error).__name__}: {str(error).rstrip('.')}. {advice}"
+    else:
+        advice = "Correct it and run that cell again."
+    return f"{location} raises {type(error).__name__}: {str(error).rstrip('.')}. {advice}"
 
 
 def _finder(namespace: Mapping[str, Any]) -> Find:
@@ -123,53 +180,21 @@ def _finder(namespace: Mapping[str, Any]) -> Find:
                 f"This notebook has no class {name} yet. Run the cell that defines it, then this "
                 "one again."
             )
-        found = as_node(name, namespace[name])
-        if not (isinstance(found, type) and issubclass(found, Node)):
+        node_class = as_node(name, namespace[name])
+        if not (isinstance(node_class, type) and issubclass(node_class, Node)):
             raise CourseError(
                 f"{name} is not a subclass of Node. Define it as `class {name}(Node):`."
             )
-        return found
+        return node_class
 
     return find
 
 
-def answer(
-    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], *, as_graded: bool = False
-) -> tuple[Find, Program]:
-    """The classes and the program that the globals `notebook` hold for `names`.
-
-    Raises `CourseError`.
-
-    as_graded: build on the course's answers to earlier labs, as the referee does when it marks a
-    defence. Outside IPython there are no cells, so the classes are taken as they are and the
-    program is empty.
-    """
-    program = executed_program(lab, names, notebook) if "_ih" in notebook else Program()
-    if as_graded and (lacking := unreleased(program)):
-        raise CourseError(
-            f"A defence in class is marked with the reference solution to {lacking[0]}, which "
-            "your copy of the course does not include. Ask your instructor to release it. You "
-            f"can practise with defend({lab.name!r})."
-        )
-    find = (
-        run_program(program, own_earlier_labs=not as_graded) if program.cells else _finder(notebook)
-    )
-    for name in names:
-        find(name)
-    return find, program
-
-
-def classes(notebook: Mapping[str, Any], lab: Lab, *, as_graded: bool = False) -> Find:
-    """The classes of the learner's whole `answer`."""
-    return answer(lab, load(lab.name).nodes, notebook, as_graded=as_graded)[0]
-
-
 def earlier_labs(program: Program) -> list[str]:
-    """The labs from which a program takes classes with `earlier`."""
-    text = "\n".join(source for _, source in program.cells)
-    return list(dict.fromkeys(re.findall(r"""\bearlier\(\s*["']([^"']+)""", text)))
+    """Return the names of the labs from which a program takes classes with `earlier`."""
+    return labs_used_by("\n".join(source for _, source in program.cells))
 
 
 def unreleased(program: Program) -> list[str]:
-    """Those of the `earlier_labs` whose solutions this copy of the course does not have."""
+    """Return the `earlier_labs` whose reference answers this copy of the course does not have."""
     return [name for name in earlier_labs(program) if not is_available(current_course().lab(name))]

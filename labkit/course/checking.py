@@ -9,7 +9,6 @@ import time
 from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from html import escape
 from pathlib import Path
 from typing import Any
 
@@ -28,169 +27,233 @@ from labkit.course.kernel import executed_cells
 from labkit.course.prerequisites import keep
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.course.progress import record_lab
+from labkit.display import markup
 from labkit.errors import LabkitError
+
+# The shortest time between two updates of the progress bar, in seconds. Each update is a message
+# to the browser, and a run may take only milliseconds.
+_PROGRESS_INTERVAL = 0.25
+
+_PROGRESS_HTML = """
+<p>
+  <em>Checking part {{ number }} of {{ count }}: {{ title }}</em><br>
+  <progress max="{{ total }}" value="{{ done }}" aria-label="Runs"></progress> {{ runs }} runs
+</p>
+"""
+_VIOLATION_HTML = """
+<p>
+  <strong>Violated: {{ violation.property }}</strong><br>
+  {{ violation.message }}.<br>
+  A replay will appear once all parts are checked and the counterexample is shrunk.
+</p>
+"""
 
 
 def check(
     name: str, *, part: str | None = None, seeds: int | None = None, seed: int | None = None
 ) -> ExerciseResult:
-    """Judge this notebook's answer to the lab `name`, as its cells were last executed.
+    """Judge this notebook's answer to a lab, as its cells were last executed.
 
-    part: judge only the part with this name. seeds: the number of runs for each part; more runs
-    find rarer bugs. seed: make only the run with this seed.
+    Args:
+        name: The lab's name.
+        part: Judge only the part with this name.
+        seeds: The number of runs for each part. More runs find rarer bugs.
+        seed: Make only the run with this seed.
 
-    Raises `LabkitError` if there is no such lab or part, an earlier lab must be passed first, a
-    cell of the answer has not run or has failed, or the answer imports something that the grader
-    does not provide.
+    Returns:
+        The points of each part. In a notebook it also shows a replay of the first failure.
+
+    Raises:
+        LabkitError: There is no such lab or part, an earlier lab must be passed first, a cell of
+            the answer has not run or has failed, or the answer imports something that the grader
+            does not provide.
     """
     exercise = load(name)
     lab = current_course().lab(name)
-    exercise = exercise if part is None else exercise.only(part)
-    if seeds is not None and (not isinstance(seeds, int) or seeds < 1):
-        raise CourseError(f"seeds={seeds!r}: give the number of runs, one or more")
-    chosen = [seed] if seed is not None else None if seeds is None else range(seeds)
+    if part is not None:
+        exercise = exercise.only(part)
+    chosen_seeds = _seeds_to_run(seed, count=seeds)
+
     notebook = sys._getframe(1).f_globals
-    find, program = answer(lab, _needed(exercise, notebook), notebook)
-    result = _judged(exercise, find, program, chosen)
-    record_lab(result, notebook, all_runs=chosen is None)
-    if part is None and chosen is None and result.score == result.max:
-        result = replace(
-            result, notes=(*result.notes, *filter(None, [keep(lab, exercise.nodes, notebook)]))
-        )
+    find, program = answer(lab, _required_names(exercise, notebook), notebook)
+    result = _evaluate(exercise, find, program, chosen_seeds)
+    if chosen_seeds is not None:
+        return result  # the learner chose the runs, so this is not a score
+
+    record_lab(result, notebook)
+    passed_whole_lab = part is None and result.score == result.max
+    if passed_whole_lab and (note := keep(lab, exercise.nodes, notebook)):
+        return replace(result, notes=(*result.notes, note))
     return result
 
 
+def _seeds_to_run(seed: int | None, count: int | None) -> Sequence[int] | None:
+    """Return the seeds that the caller asked for, or None for the lab's own."""
+    if count is not None and (not isinstance(count, int) or count < 1):
+        raise CourseError(f"seeds={count!r}: give the number of runs, one or more")
+    if seed is not None:
+        return [seed]
+    if count is not None:
+        return range(count)
+    return None
+
+
+def _required_names(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
+    """Return the names that the learner must have defined for the parts of this exercise.
+
+    A part without roles does not say which it needs, so it gets those that are defined so far.
+    """
+    defined = [name for name in exercise.nodes if name in notebook]
+    required: set[str] = set()
+    for part in exercise.parts:
+        if part.roles is None:
+            required.update(defined or exercise.nodes[:1])
+        else:
+            required.update(part.roles.values())
+    return [name for name in exercise.nodes if name in required]
+
+
 def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
-    """Judge the saved notebook of the lab `name` as the grader will, and say which file to hand in.
+    """Judge the saved notebook of a lab as the grader will, and say which file to hand in.
 
-    Nothing is sent.
+    Nothing is sent anywhere. Like the grader, this builds on the reference answers to earlier labs,
+    if the course includes them. The grader uses other seeds.
 
-    file: the notebook; by default the one that is open. The grader uses other seeds, and the
-    course's answers to earlier labs; so does this, if the course includes them. Raises
-    `LabkitError` if there is no such lab, or the file cannot be read, holds no answer, or holds one
-    that does not run.
+    Args:
+        name: The lab's name.
+        file: The notebook's file. By default it is the notebook that is open.
+
+    Returns:
+        The points of each part, with notes on what to hand in.
+
+    Raises:
+        LabkitError: There is no such lab, or the file cannot be read, holds no answer, or holds one
+            that does not run.
     """
     exercise = load(name)
-    course = current_course()
+    lab = current_course().lab(name)
     notebook = sys._getframe(1).f_globals
-    lab = course.lab(name)
-    path = Path(file).resolve() if file else _open_file(lab, notebook)
-    program = saved_program(lab, exercise.nodes, _saved(path, lab))
-    notes = [
-        *program.objections,
-        *(f"the saved file does not define {one}" for one in program.missing),
-    ]
+    path = Path(file).resolve() if file else _open_notebook_path(lab, notebook)
+
+    program = saved_program(lab, exercise.nodes, _read_submission(path, lab))
+    notes = list(program.objections)
+    notes += [f"the saved file does not define {missing}" for missing in program.missing]
     if len(program.missing) == len(exercise.nodes):
-        reasons = "".join(f"; {note}" for note in program.notes)
+        reasons = "; ".join([notes[-1], *program.notes])
         raise CourseError(
-            f"{path} contains no solution: {notes[-1]}{reasons}. Save the notebook, and run this "
-            "cell again."
+            f"{path} contains no solution: {reasons}. Save the notebook, and run this cell again."
         )
-    lacking = unreleased(program)
+
+    uses_own_labs = bool(unreleased(program))
+    find = run_program(program, own_earlier_labs=uses_own_labs)
+    result = _evaluate(exercise, find, program, seeds=None)
+    lost_points = result.score < result.max
+
     earlier = " and ".join(earlier_labs(program))
-    result = _judged(exercise, run_program(program, own_earlier_labs=bool(lacking)), program, None)
-    if lacking:
+    if uses_own_labs:
         notes.append(
             f"this used your own solution to {earlier}, but the grader uses the reference solution"
         )
-    elif earlier and result.score < result.max:
+    elif earlier and lost_points:
         notes.append(
             f"like the grader, this used the reference solution to {earlier}, whose attributes "
             "may differ from yours"
         )
-    shown = path.relative_to(course.root).as_posix() if path.is_relative_to(course.root) else path
-    executed, _ = assemble(lab, exercise.nodes, executed_cells(notebook), saved=False)
-    if file is None and executed.own and _code(executed) != _code(program):
-        slip = (
-            f"save the notebook, and run this cell again: {shown} differs from the cells as you "
-            "last ran them"
+
+    short_path = path.relative_to(lab.root).as_posix() if path.is_relative_to(lab.root) else path
+    if file is None and _has_unsaved_changes(lab, program, notebook):
+        reminder = (
+            f"save the notebook, and run this cell again: {short_path} differs from the cells as "
+            "you last ran them"
         )
-        if result.score < result.max:
-            return replace(result, notes=(*notes, *result.notes), slip=slip)
-        notes.append(slip)
+        if lost_points:
+            # The unsaved changes are the likely cause, so the reminder replaces the diagnosis.
+            return replace(result, notes=(*notes, *result.notes), slip=reminder)
+        notes.append(reminder)
+
     record_lab(result, notebook)
-    return replace(result, notes=(f"hand in the file {shown}", *notes, *result.notes))
+    return replace(result, notes=(f"hand in the file {short_path}", *notes, *result.notes))
 
 
-def _open_file(lab: Lab, notebook: Mapping[str, Any]) -> Path:
-    """The file of the running notebook, as Jupyter or VS Code name it; by default the lab's own
-    notebook.
-    """
-    named = Path(notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
-    # some servers give a path below their root, and the kernel starts beside it
-    for path in (named, Path(named.name)):
+def _open_notebook_path(lab: Lab, notebook: Mapping[str, Any]) -> Path:
+    """Return the running notebook's file as Jupyter or VS Code reports it, or else the lab's."""
+    reported = Path(notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
+    # Some servers report a path relative to their root, but a kernel starts in the notebook's
+    # folder. Then only the bare file name leads to the file.
+    for path in (reported, Path(reported.name)):
         if path.suffix == ".ipynb" and path.is_file():
             return path.resolve()
     return lab.solved if sealed.solved() else lab.notebook
 
 
-def _saved(path: Path, lab: Lab) -> dict[str, Any]:
+def _read_submission(path: Path, lab: Lab) -> dict[str, Any]:
     try:
         notebook = read_notebook(path.read_bytes())
         if lab_of(notebook) not in ("", lab.name):
             raise CourseError(f"it is for the lab {lab_of(notebook)}")
     except (OSError, CourseError) as error:
-        reason = getattr(error, "strerror", error)
+        reason = error.strerror if isinstance(error, OSError) else error
         raise CourseError(
             f'{path} cannot be judged: {reason}. Specify the file: submit("{lab.name}", "FILE").'
         ) from None
     return notebook
 
 
-def _code(program: Program) -> set[str]:
+def _has_unsaved_changes(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -> bool:
+    """Return whether the answer that the kernel has executed differs from the saved one."""
+    executed, _ = assemble(lab, saved.names, executed_cells(notebook), saved=False)
+    return bool(executed.own) and _normalized_statements(executed) != _normalized_statements(saved)
+
+
+def _normalized_statements(program: Program) -> set[str]:
+    """Return the learner's statements in a form that ignores their order, layout and comments."""
     return {ast.dump(statement) for source in program.own for statement in ast.parse(source).body}
 
 
-def _judged(
+def _evaluate(
     exercise: Exercise, find: Find, program: Program, seeds: Sequence[int] | None
 ) -> ExerciseResult:
-    display = _Progress([part.name for part in exercise.parts])
+    """Judge a program while showing the progress."""
+    progress = _ProgressDisplay([part.name for part in exercise.parts])
     try:
         result = exercise.evaluate(
             builder(find, exercise.nodes[0]),
             seeds,
-            progress=display.update,
-            alert=display.alert,
+            progress=progress.update,
+            alert=progress.alert,
             shrinking=THOROUGH_SHRINKING,
             texts=program.own,
         )
     except Exception as error:
-        unexpected = (
-            f"The checks raised an exception at {place_in_lab(error)} ({type(error).__name__}: "
-            f"{error}). Either your program did something that they do not expect, or the lab has "
-            "a bug: tell your instructor"
-        )
-        said = (
-            str(error)
-            if isinstance(error, LabkitError)
-            else find_mistake(program.own, "") or unexpected
-        )
-        raise CourseError(sentence(said)) from error
+        raise CourseError(sentence(_explain_error_in_checks(error, program))) from error
     finally:
-        display.show("")
+        progress.clear()
     return replace(result, notes=(*program.notes, *result.notes))
 
 
-def _needed(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
-    """The classes that these parts need.
+def _explain_error_in_checks(error: Exception, program: Program) -> str:
+    if isinstance(error, LabkitError):
+        return str(error)
+    if mistake := find_mistake(program.own, failure=""):
+        return mistake
+    return (
+        f"The checks raised an exception at {place_in_lab(error)} ({type(error).__name__}: "
+        f"{error}). Either your program did something that they do not expect, or the lab has "
+        "a bug: tell your instructor"
+    )
 
-    For a part without roles, those that the notebook defines so far.
+
+class _ProgressDisplay:
+    """Shows the part that is being judged, and the first violation as soon as there is one.
+
+    It does nothing outside a Jupyter kernel.
     """
-    role_maps = [part.roles for part in exercise.parts]
-    there = [node for node in exercise.nodes if node in notebook] or exercise.nodes[:1]
-    needed = {node for roles in role_maps for node in (there if roles is None else roles.values())}
-    return [node for node in exercise.nodes if node in needed]
 
-
-class _Progress:
-    """What a notebook shows during a check: the part that is being judged, and the first failure
-    once there is one.
-    """
-
-    def __init__(self, parts: list[str]):
-        self._parts = parts
-        self._shown = 0.0
-        self._doing = self._found = ""
+    def __init__(self, part_names: list[str]):
+        self._part_names = part_names
+        self._last_update = 0.0
+        self._progress_html = ""
+        self._violation_html = ""
         self._handle: Any = None
         with suppress(ImportError):
             from IPython import get_ipython
@@ -200,29 +263,31 @@ class _Progress:
                 self._handle = display({"text/html": ""}, raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
     def update(self, part: Part, done: int, total: int) -> None:
-        if done and time.monotonic() < self._shown + 0.25:
+        is_new_part = done == 0
+        if not is_new_part and time.monotonic() < self._last_update + _PROGRESS_INTERVAL:
             return
-        self._shown, place = (
-            time.monotonic(),
-            f"{self._parts.index(part.name) + 1} of {len(self._parts)}",
+        self._last_update = time.monotonic()
+        html = markup(
+            _PROGRESS_HTML,
+            number=self._part_names.index(part.name) + 1,
+            count=len(self._part_names),
+            title=part.title,
+            done=done,
+            total=total,
+            runs=f"{done:,} of {total:,}",
         )
-        self._doing = (
-            f'<p><em>Checking part {place}: {escape(part.title)}</em><br><progress max="{total}" value="{done}" '
-            f'aria-label="Runs"></progress> {done:,} of {total:,} runs</p>'
-        )
-        self.show(self._found + self._doing)
+        self._progress_html = str(html)
+        self._show(self._violation_html + self._progress_html)
 
     def alert(self, violation: Violation) -> None:
-        if not self._found:
-            self._found = (
-                "<p><strong>Violated: "
-                f"{escape(violation.property)}</strong><br>{escape(violation.message)}.<br>A "
-                "replay will appear once all parts are checked and the counterexample is "
-                "shrunk.</p>"
-            )
-            self.show(self._found + self._doing)
+        if not self._violation_html:
+            self._violation_html = str(markup(_VIOLATION_HTML, violation=violation))
+            self._show(self._violation_html + self._progress_html)
 
-    def show(self, html: str) -> None:
+    def clear(self) -> None:
+        self._show("")
+
+    def _show(self, html: str) -> None:
         if self._handle is not None:
             from IPython.display import HTML
 

@@ -1,8 +1,8 @@
-"""Selects the statements of a notebook that some names depend on (program slicing), without running
-any of them.
+"""Selects the statements of a notebook that some names depend on, without running any of them.
 
-A name stands for its last definition and the later statements that update it. Trial runs, which
-build a cluster or call `check`, are never selected, and neither is anything that depends on them.
+This is a simple form of program slicing. A name stands for its last definition and the later
+statements that update it. Trial runs, which build a cluster or call `check`, are never selected,
+and neither is anything that depends on them.
 """
 
 from __future__ import annotations
@@ -20,33 +20,38 @@ from functools import cached_property
 from labkit.authoring.python_mistakes import mutated_objects
 from labkit.catalog.cells import python_only
 
-TRIALS = frozenset(
-    (
-        "Cluster",
-        "DistributedSystem",
-        "Processes",
-        "check",
-        "continue_from",
-        "defend",
-        "get_ipython",
-        "input",
-        "load_test",
-        "submit",
-    )
-)
-CELL_LIMIT = 500_000  # characters
+# A statement that uses one of these names when it runs is a trial run, not part of an answer.
+TRIAL_NAMES = {
+    "Cluster",
+    "DistributedSystem",
+    "Processes",
+    "check",
+    "continue_from",
+    "defend",
+    "get_ipython",
+    "input",
+    "load_test",
+    "submit",
+}
+# A longer cell is not parsed, which bounds the work that one submission can cause.
+MAX_CELL_CHARACTERS = 500_000
+
 Function = ast.FunctionDef | ast.AsyncFunctionDef
-Defining = Function | ast.ClassDef
+FunctionOrClass = Function | ast.ClassDef
 Import = ast.Import | ast.ImportFrom
 
 
 @dataclass(eq=False)
 class Statement:
-    """A top-level statement.
+    """A top-level statement of a cell.
 
-    text: its source, with the comments directly above it. lines: where that is in its cell, from 0.
-    binds: the global names that it assigns. reads: those that it reads at any depth. eager: those
-    that it reads as soon as it runs.
+    Attributes:
+        code: Its syntax tree.
+        text: Its source, with the comments directly above it.
+        lines: The lines of its cell that `text` occupies, counted from 0.
+        binds: The global names that it assigns.
+        reads: The global names that it reads anywhere, including the bodies of its functions.
+        eager: The subset of `reads` that it reads as soon as it runs.
     """
 
     code: ast.stmt
@@ -57,27 +62,30 @@ class Statement:
     eager: set[str]
 
     @cached_property
-    def changes(self) -> set[str]:
-        """The global names whose objects it changes in place, at any depth."""
-        return _updated(ast.walk(self.code)) & self.reads
+    def mutates(self) -> set[str]:
+        """The global names whose objects it changes in place, anywhere in its code."""
+        return _mutated_names(ast.walk(self.code)) & self.reads
 
     @property
     def replaces(self) -> bool:
-        """Whether its names lose their earlier values; a loop or a condition may leave them as they
-        are.
+        """Whether it certainly overwrites the names that it binds.
+
+        A loop or an `if` may leave them as they are, and `import a.b` only adds to the package `a`.
         """
         if isinstance(self.code, ast.Import):
             return all(alias.asname or "." not in alias.name for alias in self.code.names)
-        return isinstance(
-            self.code, Function | ast.ClassDef | ast.ImportFrom | ast.Assign | ast.AnnAssign
-        )
+        return isinstance(self.code, FunctionOrClass | ast.ImportFrom | ast.Assign | ast.AnnAssign)
 
 
 @dataclass(eq=False)
 class Cell:
-    """A code cell. label: its name in messages and tracebacks.
+    """A code cell.
 
-    error: why it does not compile; then it is empty.
+    Attributes:
+        label: Its name in messages and tracebacks, such as "In [3]".
+        source: Its text, as plain Python.
+        statements: Its top-level statements. There are none if it does not compile.
+        error: Why it does not compile, or "" if it does.
     """
 
     label: str
@@ -89,159 +97,218 @@ class Cell:
     def parse(cls, label: str, source: str) -> Cell:
         """Analyse the text of a cell, which may use IPython's syntax."""
         cell = cls(label, source)
+        if len(source) > MAX_CELL_CHARACTERS:
+            cell.error = f"it is longer than {MAX_CELL_CHARACTERS:,} characters"
+            return cell
         try:
-            if len(source) > CELL_LIMIT:
-                raise ValueError(f"it is longer than {CELL_LIMIT:,} characters")
             cell.source = python_only(source)
             cell.statements = statements(cell.source)
         except SyntaxError as error:
-            line = "".join(cell.source.split("\n")[(error.lineno or 1) - 1 :][:1]).strip()
-            cell.error = f"{error.msg} in line {error.lineno}" + (
-                f" (`{line:.80}`)" if line else ""
-            )
+            cell.error = _describe_syntax_error(error, cell.source)
         except (ValueError, RecursionError, MemoryError) as error:
             cell.error = str(error) or "it is nested too deeply"
         return cell
 
     def defines(self, name: str) -> bool:
-        """Whether it defines the name, or appears to if it does not compile."""
+        """Return whether the cell defines a name, or appears to if it does not compile."""
         if self.error:
-            return appears_to_define(self.source, name)
+            definition = rf"^[ \t]*class +{name}\b|^(async +)?def +{name}\b|^{name} *(:.*)?="
+            return bool(re.search(definition, self.source, re.MULTILINE))
         return any(name in statement.binds for statement in self.statements)
 
     def only(self, kept: Collection[Statement]) -> str:
-        """Its source without the other statements. Line numbers stay the same."""
+        """Return the source with all other statements blanked out, so line numbers are kept."""
+        blanked: set[int] = set()
+        for statement in self.statements:
+            if statement not in kept:
+                blanked.update(statement.lines)
+
+        # A kept statement that shares a line with a dropped one, as in `a = 1; b = 2`, is blanked
+        # too, and then written back by itself.
+        rewritten = [
+            statement
+            for statement in self.statements
+            if statement in kept and not blanked.isdisjoint(statement.lines)
+        ]
+        for statement in rewritten:
+            blanked.update(statement.lines)
+
         lines = self.source.split("\n")
-        dropped = {number for one in self.statements if one not in kept for number in one.lines}
-        split = [one for one in self.statements if one in kept and dropped.intersection(one.lines)]
-        for number in dropped.union(*(one.lines for one in split)):
+        for number in blanked:
             lines[number] = ""
-        for one in split:
-            lines[one.lines[0]] += f"{one.text}; "
+        for statement in rewritten:
+            lines[statement.lines[0]] += f"{statement.text}; "
         return "\n".join(lines).rstrip()
 
 
-def appears_to_define(source: str, name: str) -> bool:
-    """Whether a text, which need not be valid Python, has a line that starts a definition of the
-    name.
-    """
-    return bool(
-        re.search(
-            rf"^[ \t]*class +{name}\b|^(async +)?def +{name}\b|^{name} *(:.*)?=",
-            source,
-            re.MULTILINE,
-        )
-    )
+def _describe_syntax_error(error: SyntaxError, source: str) -> str:
+    description = f"{error.msg} in line {error.lineno}"
+    lines = source.split("\n")
+    index = (error.lineno or 1) - 1
+    line = lines[index].strip() if index < len(lines) else ""
+    return f"{description} (`{line:.80}`)" if line else description
+
+
+# --- Analysing single statements
 
 
 def statements(text: str) -> list[Statement]:
-    """The statements of a text in plain Python, in order.
+    """Analyse the top-level statements of a text in plain Python.
 
-    Raises SyntaxError if a notebook could not compile it.
+    Raises:
+        SyntaxError: A notebook could not compile the text.
     """
+    nodes = _parse_statements(text)
+    lines = text.split("\n")
+    starts = [_first_line(node) for node in nodes] + [len(lines)]
+
+    analysed: list[Statement] = []
+    previous_end = 0
+    for index, node in enumerate(nodes):
+        start = starts[index]
+        end = node.end_lineno or start + 1
+        shares_a_line = start < previous_end or starts[index + 1] < end
+        if shares_a_line:
+            source = ast.unparse(node)
+        else:
+            while start > previous_end and lines[start - 1].startswith("#"):
+                start -= 1
+            source = "\n".join(lines[start:end])
+        previous_end = end
+
+        reads = _global_reads(node)
+        evaluated = {inner.id for inner in _evaluated_nodes(node) if isinstance(inner, ast.Name)}
+        statement = Statement(
+            code=node,
+            text=source,
+            lines=range(start, end),
+            binds=_bound_names(node),
+            reads=reads,
+            eager=reads & evaluated,
+        )
+        analysed.append(statement)
+    return analysed
+
+
+def _parse_statements(text: str) -> list[ast.stmt]:
+    """Parse a text. `import a, b` becomes two statements, so that either can be selected alone."""
+    nodes: list[ast.stmt] = []
     with warnings.catch_warnings(action="ignore"):
-        code = [one for each in ast.parse(text).body for one in _separate(each)]
-        lines = text.split("\n")
-        for each in code:
-            compile(
-                ast.Module([each], []),
-                "cell",
-                "exec",
-                ast.PyCF_ALLOW_TOP_LEVEL_AWAIT,
-                dont_inherit=True,
-            )
-    first = [
-        min(one.lineno for one in (each, *getattr(each, "decorator_list", ()))) - 1 for each in code
-    ]
-    found: list[Statement] = []
-    end = 0
-    for each, start, following in zip(code, first, [*first[1:], len(lines)], strict=False):
-        before = end
-        end = each.end_lineno or start + 1
-        shares_a_line = start < before or following < end
-        while not shares_a_line and start > before and lines[start - 1].startswith("#"):
-            start -= 1
-        source = ast.unparse(each) if shares_a_line else "\n".join(lines[start:end])
-        reads = _reads(each)
-        eager = reads & {node.id for node in _executed(each) if isinstance(node, ast.Name)}
-        found.append(Statement(each, source, range(start, end), _binds(each), reads, eager))
-    return found
+        for node in ast.parse(text).body:
+            if isinstance(node, ast.Import):
+                nodes += [ast.copy_location(ast.Import([alias]), node) for alias in node.names]
+            else:
+                nodes.append(node)
+
+        # Only the compiler finds some errors, such as a `return` outside a function.
+        for node in nodes:
+            module = ast.Module([node], [])
+            compile(module, "cell", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
+    return nodes
 
 
-def _separate(code: ast.stmt) -> list[ast.stmt]:
-    """`import a, b` as two statements, so that one can be selected without the other."""
-    if isinstance(code, ast.Import):
-        return [ast.copy_location(ast.Import([alias]), code) for alias in code.names]
-    return [code]
+def _first_line(node: ast.stmt) -> int:
+    """Return the line, counted from 0, on which a statement or its first decorator starts."""
+    decorators = node.decorator_list if isinstance(node, FunctionOrClass) else []
+    return (decorators[0] if decorators else node).lineno - 1
 
 
-def _executed(node: ast.AST, classes: bool = True) -> Iterator[ast.AST]:
-    """The nodes that are evaluated when this one is: all but the bodies of functions and,
-    optionally, of classes.
-    """
+def _evaluated_nodes(node: ast.AST, enter_classes: bool = True) -> Iterator[ast.AST]:
+    """Walk the syntax nodes that are evaluated when this one is, which excludes function bodies."""
     yield node
     skipped: Sequence[ast.AST] = ()
-    if isinstance(node, Function) or (isinstance(node, ast.ClassDef) and not classes):
+    if isinstance(node, Function) or (isinstance(node, ast.ClassDef) and not enter_classes):
         skipped = node.body
     elif isinstance(node, ast.Lambda):
         skipped = [node.body]
     elif isinstance(node, ast.comprehension):
-        skipped = [node.target]
+        skipped = [node.target]  # the loop variable is local to the comprehension
     for child in ast.iter_child_nodes(node):
         if child not in skipped:
-            yield from _executed(child, classes)
+            yield from _evaluated_nodes(child, enter_classes)
 
 
-def _binds(code: ast.stmt) -> set[str]:
+def _bound_names(code: ast.stmt) -> set[str]:
+    """Return the global names that a statement assigns. A star import binds the name "*"."""
     if isinstance(code, ast.AnnAssign) and code.value is None:
         return set()
-    found = set()
-    for node in _executed(code, classes=False):
-        if isinstance(node, Function | ast.ClassDef):
-            found.add(node.name)
+    names = set()
+    for node in _evaluated_nodes(code, enter_classes=False):
+        if isinstance(node, FunctionOrClass):
+            names.add(node.name)
         elif isinstance(node, ast.alias):
-            found.add((node.asname or node.name).partition(".")[0])
+            names.add((node.asname or node.name).partition(".")[0])
         elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
-            found.add(node.id)
-    return found
+            names.add(node.id)
+    return names
 
 
-def _awaits(code: ast.stmt) -> bool:
-    return any(
-        isinstance(node, ast.Await | ast.AsyncFor | ast.AsyncWith)
-        or getattr(node, "is_async", False)
-        for node in _executed(code)
-    )
+def _awaits_at_top_level(code: ast.stmt) -> bool:
+    for node in _evaluated_nodes(code):
+        if isinstance(node, ast.Await | ast.AsyncFor | ast.AsyncWith):
+            return True
+        if isinstance(node, ast.comprehension) and node.is_async:
+            return True
+    return False
 
 
-def _reads(code: ast.stmt) -> set[str]:
-    if _awaits(code):
-        return set()
-    tables = [symtable.symtable(ast.unparse(code), "cell", "exec")]
-    found: set[str] = set()
-    while tables:
-        table = tables.pop()
-        outer = table.get_type() in ("module", "class")
-        found |= {
-            one.get_name()
-            for one in table.get_symbols()
-            if one.is_global() or (outer and one.is_referenced())
-        }
-        if table.get_type() == "module":
-            found = {name for name in found if table.lookup(name).is_referenced()}
-        tables += table.get_children()
-    for annotation in (
-        node.annotation for node in _executed(code) if isinstance(node, ast.AnnAssign)
-    ):
-        quoted = (node.value for node in ast.walk(annotation) if isinstance(node, ast.Constant))
-        found.update(re.findall(r"\w+", " ".join(map(str, quoted))))
-    return found
+def _global_reads(code: ast.stmt) -> set[str]:
+    """Return the global names that a statement may read, in any of its scopes."""
+    if _awaits_at_top_level(code):
+        return set()  # it is a trial run, and `symtable` may reject it
+
+    module = symtable.symtable(ast.unparse(code), "cell", "exec")
+    names = {symbol.get_name() for symbol in module.get_symbols() if symbol.is_referenced()}
+    scopes = module.get_children()
+    while scopes:
+        scope = scopes.pop()
+        scopes += scope.get_children()
+        # A class body falls back on the global of the same name, as in `timeout = timeout`.
+        is_class = scope.get_type() == "class"
+        for symbol in scope.get_symbols():
+            if symbol.is_global() or (is_class and symbol.is_referenced()):
+                names.add(symbol.get_name())
+    return names | _names_in_quoted_annotations(code)
+
+
+def _names_in_quoted_annotations(code: ast.stmt) -> set[str]:
+    """Return the names in annotations like `entries: "list[Entry]"`, which messages resolve."""
+    names: set[str] = set()
+    for node in _evaluated_nodes(code):
+        if isinstance(node, ast.AnnAssign):
+            for part in ast.walk(node.annotation):
+                if isinstance(part, ast.Constant):
+                    names.update(re.findall(r"\w+", str(part.value)))
+    return names
+
+
+def _mutated_names(nodes: Iterable[ast.AST]) -> set[str]:
+    """Return the names whose objects these nodes change in place, such as `x` in `x.y[0] = 1`."""
+    names = set()
+    for target in mutated_objects(nodes):
+        while isinstance(target, ast.Attribute | ast.Subscript):
+            target = target.value
+        if isinstance(target, ast.Name):
+            names.add(target.id)
+    return names
+
+
+# --- Following the dependencies between statements
 
 
 class Definitions:
     """The definitions in a sequence of cells, in which later ones replace earlier ones.
 
-    ignored: statements to leave out. known: names that are defined before the first cell.
+    A statement's position is its index among the statements that are neither trial runs nor
+    ignored.
+
+    Args:
+        cells: The cells, in the order in which they run.
+        ignored: The statements to leave out.
+        known: The names that are defined before the first cell.
+
+    Attributes:
+        cell_of: The cell of each statement, in order, including those that are left out.
     """
 
     def __init__(
@@ -250,171 +317,197 @@ class Definitions:
         ignored: Collection[Statement] = (),
         known: Collection[str] = (),
     ):
-        self.cell_of = {one: cell for cell in cells for one in cell.statements}
+        self.cell_of = {statement: cell for cell in cells for statement in cell.statements}
         self._known = known
-        self._order: list[Statement] = []
-        # name -> places in `_order` of the statements that bind or update it
+        self._statements: list[Statement] = []  # by position
+        # For each name, the positions of the statements that bind it or change its object.
         self._writers: dict[str, list[int]] = {}
+        # The top-level functions that are currently defined, by name.
         self._functions: dict[str, Statement] = {}
-        # the cells that must run before each, as `select` found
-        self._before: dict[Cell, list[Cell]] = {}
-        tainted = set(TRIALS)
-        for one in self.cell_of:
-            if self._is_trial(one, tainted):
-                tainted |= one.binds | self._changed_by_runs()
-            elif one not in ignored:
-                tainted -= (
-                    set() if isinstance(one.code, Import) and one.binds & TRIALS else one.binds
-                )
-                self._add(one)
+        # For each cell, the cells that must run before it. `select` fills this in.
+        self._cells_before: dict[Cell, list[Cell]] = {}
 
-    def _called(self, one: Statement) -> set[Statement]:
-        """The functions defined so far that a statement may call."""
-        found: set[Statement] = set()
-        names = set(one.eager)
-        while new := {self._functions[name] for name in names & self._functions.keys()} - found:
-            found |= new
-            names.update(*(function.reads for function in new))
-        return found
-
-    def _changed_by_runs(self) -> set[str]:
-        """The global variables that the classes so far change when they run, such as a log for
-        debugging.
-        """
-        classes = [one for one in self._order if isinstance(one.code, ast.ClassDef)]
-        users = [
-            *classes,
-            *(
-                self._functions[name]
-                for one in classes
-                for name in one.reads & self._functions.keys()
-            ),
-        ]
-        return (
-            set().union(*(one.changes for one in users)).difference(*(one.binds for one in classes))
-        )
-
-    def _is_trial(self, one: Statement, tainted: set[str]) -> bool:
-        if isinstance(one.code, Function | ast.ClassDef | Import):
-            return False
-        attributes = {node.attr for node in _executed(one.code) if isinstance(node, ast.Attribute)}
-        names = one.eager.union(*(function.reads for function in self._called(one)))
-        return _awaits(one.code) or "Cluster" in attributes or bool(names & tainted)
-
-    def _add(self, one: Statement) -> None:
-        updated = _updated(_executed(one.code)) & one.eager
-        assigned = set(one.binds)
-        for function in self._called(one):
-            updated |= function.changes
-            # a helper that adds methods to a class
-            updated |= one.eager if "setattr" in function.reads else set()
-            assigned.update(
-                *(node.names for node in ast.walk(function.code) if isinstance(node, ast.Global))
-            )
-        for name in assigned | (updated & self._writers.keys()):
-            self._writers.setdefault(name, []).append(len(self._order))
-        for name in one.binds:
-            self._functions.pop(name, None)
-        if isinstance(one.code, Function):
-            self._functions[one.code.name] = one
-        self._order.append(one)
+        # A name is tainted while its value comes from a trial run.
+        tainted = set(TRIAL_NAMES)
+        for statement in self.cell_of:
+            if self._is_trial(statement, tainted):
+                tainted |= statement.binds | self._globals_mutated_by_classes()
+            elif statement not in ignored:
+                # Importing `Cluster` is not a new definition that makes the name harmless.
+                imports_trial = isinstance(statement.code, Import) and statement.binds & TRIAL_NAMES
+                if not imports_trial:
+                    tainted -= statement.binds
+                self._add(statement)
 
     def of(self, name: str, before: int | None = None) -> list[int]:
-        """The places of the statements that give a name its value before this place; by default at
-        the end.
+        """Return the positions of a name's last definition and of the updates that follow it.
+
+        Args:
+            name: A global name.
+            before: Consider only the statements before this position. By default all count.
         """
-        places = self._writers.get(name, [])
-        places = places if before is None else places[: bisect_left(places, before)]
-        last = [
-            place
-            for place in places
-            if name in self._order[place].binds and self._order[place].replaces
-        ]
-        return places[places.index(last[-1]) :] if last else places
+        positions = self._writers.get(name, [])
+        if before is not None:
+            positions = positions[: bisect_left(positions, before)]
+        for index in reversed(range(len(positions))):
+            statement = self._statements[positions[index]]
+            if name in statement.binds and statement.replaces:
+                return positions[index:]
+        return list(positions)
 
     def last(self, name: str) -> Statement | None:
-        """The statement that last defines a name, if any."""
-        return next((self._order[place] for place in self.of(name)), None)
+        """Return the statement that last defines a name, if any."""
+        positions = self.of(name)
+        return self._statements[positions[0]] if positions else None
 
     def select(self, names: Iterable[str]) -> list[Statement]:
-        """The statements that these names depend on, cell by cell, in an order in which they can
-        run.
+        """Return the statements that these names depend on, cell by cell in a runnable order."""
+        self._cells_before = {}
+        pending = [position for name in names for position in self.of(name)]
+        selected: set[int] = set()
+        while pending:
+            position = pending.pop()
+            if position not in selected:
+                selected.add(position)
+                pending += self._dependencies(position)
+        return self._in_runnable_order([self._statements[index] for index in sorted(selected)])
+
+    def _is_trial(self, statement: Statement, tainted: set[str]) -> bool:
+        if isinstance(statement.code, FunctionOrClass | Import):
+            return False
+        if _awaits_at_top_level(statement.code):
+            return True
+        for node in _evaluated_nodes(statement.code):
+            if isinstance(node, ast.Attribute) and node.attr == "Cluster":  # as in `labkit.Cluster`
+                return True
+
+        used = set(statement.eager)
+        for function in self._called_functions(statement):
+            used |= function.reads
+        return not used.isdisjoint(tainted)
+
+    def _called_functions(self, statement: Statement) -> set[Statement]:
+        """Return the functions defined so far that a statement may call, directly or indirectly."""
+        called: set[Statement] = set()
+        pending = list(statement.eager)
+        while pending:
+            function = self._functions.get(pending.pop())
+            if function is not None and function not in called:
+                called.add(function)
+                pending += function.reads
+        return called
+
+    def _globals_mutated_by_classes(self) -> set[str]:
+        """Return the global variables that a trial run may fill, such as a log for debugging."""
+        mutated: set[str] = set()
+        class_names: set[str] = set()
+        for statement in self._statements:
+            if isinstance(statement.code, ast.ClassDef):
+                class_names |= statement.binds
+                mutated |= statement.mutates
+                for helper in statement.reads & self._functions.keys():
+                    mutated |= self._functions[helper].mutates
+        return mutated - class_names
+
+    def _add(self, statement: Statement) -> None:
+        """Give a statement the next position, and record the names that it writes."""
+        assigned = set(statement.binds)
+        mutated = _mutated_names(_evaluated_nodes(statement.code)) & statement.eager
+        for function in self._called_functions(statement):
+            mutated |= function.mutates
+            if "setattr" in function.reads:
+                mutated |= statement.eager  # the helper may add methods to a class passed to it
+            for node in ast.walk(function.code):
+                if isinstance(node, ast.Global):
+                    assigned.update(node.names)
+
+        position = len(self._statements)
+        self._statements.append(statement)
+        for name in assigned | (mutated & self._writers.keys()):
+            self._writers.setdefault(name, []).append(position)
+
+        for name in statement.binds:
+            self._functions.pop(name, None)
+        if isinstance(statement.code, Function):
+            self._functions[statement.code.name] = statement
+
+    def _dependencies(self, position: int) -> Iterator[int]:
+        """Yield the positions that a statement depends on, and note which cells must precede it."""
+        statement = self._statements[position]
+        if statement.reads & {"globals", "eval"}:  # it may look up any function or class by name
+            yield from self._all_functions_and_classes()
+
+        # A statement that may leave a name as it is also depends on that name's earlier value.
+        maybe_kept = set() if statement.replaces else statement.binds
+        for name in sorted(statement.reads | maybe_kept):
+            sources = self._sources_of(name, position)
+            if name in statement.eager:
+                sources += self._needed_by_calls(sources, caller=position)
+                cells = [self.cell_of[self._statements[source]] for source in sources]
+                self._cells_before.setdefault(self.cell_of[statement], []).extend(cells)
+            yield from sources
+
+    def _all_functions_and_classes(self) -> Iterator[int]:
+        for name in self._writers:
+            definition = self.last(name)
+            if definition is not None and isinstance(definition.code, FunctionOrClass):
+                yield from self.of(name)
+
+    def _sources_of(self, name: str, position: int) -> list[int]:
+        """Return the positions that give a name the value which the statement at `position` sees.
+
+        A name that is read at once has the value from before the statement. A name that is read
+        later, in a function's body, has its final value.
         """
-        wanted = [place for name in names for place in self.of(name)]
-        taken: set[int] = set()
-        self._before = {}
-        while wanted:
-            if (place := wanted.pop()) not in taken:
-                taken.add(place)
-                wanted += self._dependencies(place)
-        by_cell: dict[Cell, list[Statement]] = {}
-        for place in sorted(taken):
-            by_cell.setdefault(self.cell_of[self._order[place]], []).append(self._order[place])
+        statement = self._statements[position]
+        earlier = self.of(name, before=position)
+        if name not in statement.reads:
+            return earlier
+
+        is_builtin = hasattr(builtins, name)
+        is_predefined = is_builtin or name in self._known
+        if name in statement.eager and (earlier or is_predefined):
+            return earlier
+
+        definition = self.last(name)
+        if definition is None:
+            return [] if is_predefined else list(self._writers.get("*", []))  # try star imports
+        if is_builtin and not isinstance(definition.code, FunctionOrClass | Import):
+            return earlier  # a scratch cell has used a name such as `id` or `max` for a variable
+        return self.of(name)
+
+    def _needed_by_calls(self, positions: Iterable[int], caller: int) -> list[int]:
+        """Return what the functions at these positions read when `caller` calls them."""
+        needed: list[int] = []
+        pending = list(positions)
+        while pending:
+            statement = self._statements[pending.pop()]
+            if not isinstance(statement.code, Function):
+                continue
+            sources: set[int] = set()
+            for name in statement.reads:
+                sources.update(self.of(name, before=caller) or self.of(name))
+            new = sorted(sources - {*needed, caller})
+            needed += new
+            pending += new
+        return needed
+
+    def _in_runnable_order(self, selected: list[Statement]) -> list[Statement]:
+        """Order statements so that each cell follows the cells that it needs at once.
+
+        This is a depth-first topological sort, which otherwise keeps the cells' order.
+        """
+        unvisited: dict[Cell, list[Statement]] = {}
+        for statement in selected:
+            unvisited.setdefault(self.cell_of[statement], []).append(statement)
         ordered: list[Statement] = []
 
         def visit(cell: Cell) -> None:
-            if own := by_cell.pop(cell, None):
-                for earlier in self._before.get(cell, ()):
+            if cell_statements := unvisited.pop(cell, None):
+                for earlier in self._cells_before.get(cell, ()):
                     visit(earlier)
-                ordered.extend(own)
+                ordered.extend(cell_statements)
 
-        for cell in list(by_cell):
+        for cell in list(unvisited):
             visit(cell)
         return ordered
-
-    def _dependencies(self, place: int) -> Iterator[int]:
-        one = self._order[place]
-        if one.reads & {"globals", "eval"}:
-            definitions = (
-                name
-                for name in self._writers
-                if isinstance(getattr(self.last(name), "code", 0), Defining)
-            )
-            yield from (other for name in definitions for other in self.of(name))
-        for name in sorted(one.reads | (set() if one.replaces else one.binds)):
-            is_there = name in self._known or hasattr(builtins, name)
-            earlier = self.of(name, place)
-            final = self.of(name)
-            if name not in one.reads or (name in one.eager and (earlier or is_there)):
-                final = []
-            elif (
-                hasattr(builtins, name)
-                and final
-                and not isinstance(self._order[final[0]].code, Defining | Import)
-            ):
-                # a later scratch cell has reused a name such as `id` or `max`
-                final = earlier
-                earlier = []
-            found = [*(earlier if name in one.eager or name not in one.reads else ()), *final]
-            if not found and not is_there and name in one.reads:
-                found = self._writers.get("*", [])
-            if name in one.eager:
-                found += self._needed_by_calls(found, place)
-                self._before.setdefault(self.cell_of[one], []).extend(
-                    self.cell_of[self._order[n]] for n in found
-                )
-            yield from found
-
-    def _needed_by_calls(self, places: Iterable[int], at: int) -> list[int]:
-        """What the functions at these places read when the statement at `at` calls them."""
-        found: list[int] = []
-        waiting = list(places)
-        while waiting:
-            if isinstance((one := self._order[waiting.pop()]).code, Function):
-                new = {
-                    place for name in one.reads for place in self.of(name, at) or self.of(name)
-                } - {*found, at}
-                found = found + sorted(new)
-                waiting = waiting + sorted(new)
-        return found
-
-
-def _updated(nodes: Iterable[ast.AST]) -> set[str]:
-    """The names whose objects these nodes change in place."""
-    found = set()
-    for target in mutated_objects(nodes):
-        while isinstance(target, ast.Attribute | ast.Subscript):
-            target = target.value
-        if isinstance(target, ast.Name):
-            found.add(target.id)
-    return found

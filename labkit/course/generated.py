@@ -10,19 +10,25 @@ import hashlib
 import json
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from labkit.catalog import CourseError
 
-Files = dict[str, bytes]  # by POSIX path, relative to the course's folder
+Files = dict[str, bytes]  # contents by POSIX path, relative to the course's folder
+# The digest of each file as it was generated. None marks a file that is no longer generated.
+_Digests = dict[str, str | None]
 
 
 class Changes(NamedTuple):
     """The paths that an update affects.
 
-    edited: changed by hand, and no update was due. conflicts: changed by hand, so the update was
-    not applied.
+    Attributes:
+        written: The files that were created or replaced.
+        removed: The files that are no longer generated.
+        edited: The files that were changed by hand, and for which no update was due.
+        conflicts: The files that were changed by hand, and so did not get their update.
     """
 
     written: list[str]
@@ -39,66 +45,84 @@ def update(
     prune: bool = True,
     dry_run: bool = False,
 ) -> Changes:
-    """Bring the generated files in `folder` up to date.
+    """Bring the generated files in a folder up to date.
 
-    manifest: the manifest's file name. prune: remove the files that were generated earlier and are
-    not among `files`. dry_run: only report. Raises `CourseError` if the manifest is damaged, and
-    OSError if a file cannot be written.
+    Args:
+        folder: The target folder.
+        files: The contents that the files should have.
+        manifest: The manifest's file name.
+        prune: Whether to remove the files that were generated earlier and are not among `files`.
+        dry_run: Only report the changes, without making them.
+
+    Raises:
+        CourseError: The manifest is damaged.
+        OSError: A file cannot be written.
     """
-    recorded = _read_manifest(folder / manifest)
-    changes = Changes([], [], [], [])
-    for name in sorted({*files, *recorded} if prune else files):
+    digests = _read_manifest(folder / manifest)
+    names = {*files, *digests} if prune else set(files)
+
+    changes = Changes(written=[], removed=[], edited=[], conflicts=[])
+    for name in sorted(names):
         path = folder / name
+        previous = digests.get(name)
         wanted = _digest(files[name]) if name in files else None
-        found = _digest(path.read_bytes()) if path.exists() else None
-        if found not in (wanted, recorded.get(name), None):
-            (changes.edited if wanted == recorded.get(name) else changes.conflicts).append(name)
-            continue
-        if found != wanted:
-            (changes.removed if wanted is None else changes.written).append(name)
-        recorded[name] = wanted
+        current = _digest(path.read_bytes()) if path.exists() else None
+
+        if current == wanted:
+            digests[name] = wanted
+        elif current is None or current == previous:  # nobody's work can be lost
+            digests[name] = wanted
+            affected = changes.removed if wanted is None else changes.written
+            affected.append(name)
+        elif wanted == previous:
+            changes.edited.append(name)
+        else:
+            changes.conflicts.append(name)
+
     if not dry_run:
-        # so that an interrupted first run can be resumed
-        _write(folder / manifest, b"{}\n", replace=False)
-        for name in changes.written:
-            _write(folder / name, files[name])
-        for name in changes.removed:
-            _remove(folder, name)
-        kept = {name: digest for name, digest in sorted(recorded.items()) if digest is not None}
-        _write(folder / manifest, json.dumps(kept, indent=0).encode() + b"\n")
+        _apply(changes, folder, files, folder / manifest, digests)
     return changes
 
 
+def _apply(
+    changes: Changes, folder: Path, files: Mapping[str, bytes], manifest: Path, digests: _Digests
+) -> None:
+    if not manifest.exists():
+        # Mark the folder as generated at once, so that an interrupted first run can be resumed.
+        _write_atomically(manifest, b"{}\n")
+    for name in changes.written:
+        _write_atomically(folder / name, files[name])
+    for name in changes.removed:
+        _remove(folder, name)
+
+    remaining = {name: digest for name, digest in sorted(digests.items()) if digest is not None}
+    _write_atomically(manifest, json.dumps(remaining, indent=0).encode() + b"\n")
+
+
 def _digest(content: bytes) -> str:
-    # git may convert line endings
+    # Git may convert line endings, which must not count as an edit.
     return hashlib.sha256(content.replace(b"\r\n", b"\n")).hexdigest()[:16]
 
 
-def _read_manifest(path: Path) -> dict[str, str | None]:
+def _read_manifest(path: Path) -> _Digests:
     if not path.exists():
         return {}
-    try:
-        recorded = dict(json.loads(path.read_bytes()))
-        inside = all(
-            (path.parent / name).resolve().is_relative_to(path.parent.resolve())
-            for name in recorded
-        )
-    except (ValueError, TypeError):
-        inside = False
-    if not inside:
-        raise CourseError(
-            f"{path}, the list of generated files, is corrupt. Replace its contents with {{}}."
-        )
-    return recorded
+    folder = path.parent.resolve()
+    with suppress(ValueError, TypeError):
+        digests = dict(json.loads(path.read_bytes()))
+        # An update may delete the listed files, so none may lie outside the folder.
+        if all((folder / name).resolve().is_relative_to(folder) for name in digests):
+            return digests
+    raise CourseError(
+        f"{path}, the list of generated files, is corrupt. Replace its contents with {{}}."
+    )
 
 
-def _write(path: Path, content: bytes, replace: bool = True) -> None:
-    """Write a file atomically."""
-    if replace or not path.exists():
-        path.parent.mkdir(parents=True, exist_ok=True)
-        draft = path.with_name(f".{path.name}.new")
-        draft.write_bytes(content)
-        os.replace(draft, path)
+def _write_atomically(path: Path, content: bytes) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    draft = path.with_name(f".{path.name}.new")
+    draft.write_bytes(content)
+    os.replace(draft, path)
 
 
 def _remove(folder: Path, name: str) -> None:
@@ -106,6 +130,7 @@ def _remove(folder: Path, name: str) -> None:
     path = folder / name
     for file in (path, *path.parent.glob(f"__pycache__/{path.stem}.*.pyc")):
         file.unlink()
-    for parent in (folder / parent for parent in Path(name).parents[:-1]):
+    for relative_parent in Path(name).parents[:-1]:  # the last one is the target folder itself
+        parent = folder / relative_parent
         if not any(parent.iterdir()):
             parent.rmdir()

@@ -11,9 +11,10 @@ from labkit.course.definitions import Statement
 
 
 def given_source(lab: Lab) -> str:
-    """The code of the lab's given cells, as it was released.
+    """Return the code of the lab's given cells, as it was released.
 
-    Raises `CourseError` if it is missing.
+    Raises:
+        CourseError: The lab's `given.py` is missing.
     """
     try:
         return (lab.folder / "given.py").read_text("utf-8")
@@ -24,18 +25,24 @@ def given_source(lab: Lab) -> str:
 
 
 def given_names(lab: Lab) -> dict[str, Any]:
-    """The names that the lab's given cells define.
+    """Return the names that the lab's given cells define, with their values.
 
-    Raises `CourseError`, for instance if they need an earlier lab that the learner has not passed.
+    Raises:
+        CourseError: The given code is missing or fails, for instance because it needs an earlier
+            lab that the learner has not passed.
     """
-    given_source(lab)
+    given_source(lab)  # raises a clearer error than the import would if the file is missing
     return vars(import_file(lab, "given"))
 
 
 class GivenMessage(NamedTuple):
-    """A message class that a lab gives.
+    """A message class that a lab provides.
 
-    fixed: whether given code uses it; that code knows only the given fields.
+    Attributes:
+        name: The class's name.
+        fields: The names of its fields, including inherited ones.
+        fixed: Whether given code uses the class. That code knows only the given fields, so the
+            learner may not add any.
     """
 
     name: str
@@ -43,14 +50,15 @@ class GivenMessage(NamedTuple):
     fixed: bool
 
     def objection(self, fields: Iterable[str]) -> str:
-        """Why the learner's version of this class may not have these fields; "" if it may."""
-        theirs = list(fields)
-        if missing := [field for field in self.fields if field not in theirs]:
-            return (
-                f"{self.name} is missing the given field `{missing[0]}`: you may add fields, but "
-                "not remove or rename them"
-            )
-        if self.fixed and theirs != self.fields:
+        """Say why the learner's version may not have these fields, or return "" if it may."""
+        learner_fields = list(fields)
+        for field in self.fields:
+            if field not in learner_fields:
+                return (
+                    f"{self.name} is missing the given field `{field}`: you may add fields, but "
+                    "not remove or rename them"
+                )
+        if self.fixed and learner_fields != self.fields:
             return (
                 f"{self.name} cannot have different fields, because the lab's given code uses it: "
                 "leave it unchanged, and define a message class of your own"
@@ -59,24 +67,27 @@ class GivenMessage(NamedTuple):
 
 
 def given_messages(given: Iterable[Statement]) -> dict[str, GivenMessage]:
-    """The message classes that these statements define, by name."""
-    fields: dict[str, list[str]] = {"Message": []}
-    nested: dict[str, set[str]] = {}
-    fixed: set[str] = set()
-    for one in given:
-        code = one.code
-        if (
-            isinstance(code, ast.ClassDef)
-            and code.bases
-            and (base := ast.unparse(code.bases[0])) in fields
-        ):
-            own = [
-                ast.unparse(line.target) for line in code.body if isinstance(line, ast.AnnAssign)
-            ]
-            fields[code.name] = list(dict.fromkeys(fields[base] + own))
-            nested[code.name] = one.reads
-        else:
-            fixed.update(one.reads)
-    for name in reversed(nested):
-        fixed.update(nested[name] if name in fixed else ())
-    return {name: GivenMessage(name, fields[name], name in fixed) for name in nested}
+    """Return the message classes that these statements define, by name."""
+    fields_of: dict[str, list[str]] = {"Message": []}
+    reads_of: dict[str, set[str]] = {}  # the names that each message class refers to
+    used_by_code: set[str] = set()
+    for statement in given:
+        match statement.code:
+            case ast.ClassDef(name=name, bases=[base, *_], body=body) if (
+                ast.unparse(base) in fields_of
+            ):
+                inherited = fields_of[ast.unparse(base)]
+                own = [ast.unparse(line.target) for line in body if isinstance(line, ast.AnnAssign)]
+                fields_of[name] = list(dict.fromkeys(inherited + own))
+                reads_of[name] = statement.reads
+            case _:
+                used_by_code |= statement.reads
+
+    # Code that uses a message also uses the messages that it refers to. Those are defined before
+    # it, so one backward pass finds them all.
+    for name in reversed(reads_of):
+        if name in used_by_code:
+            used_by_code |= reads_of[name]
+    return {
+        name: GivenMessage(name, fields_of[name], fixed=name in used_by_code) for name in reads_of
+    }

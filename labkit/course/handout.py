@@ -1,11 +1,11 @@
-"""Builds the students' copy of a course: notebooks, checks, and only the answers that are released."""
+"""Builds the students' copy of a course: notebooks, checks, and only the released answers."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from labkit.catalog import Course, CourseError, Lab, cells
+from labkit.catalog import Course, CourseError, Lab, Unit, cells
 from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
 from labkit.catalog.stock import PACKAGED
 from labkit.course import progress
@@ -13,9 +13,10 @@ from labkit.course.generated import Changes, Files, update
 from labkit.course.release import generated_files, start_notebook
 
 MANIFEST = ".labkit-handout.json"
-KEY = "course.key"  # beside course.toml
+KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
 FOLDERS = ("solutions", "exercises", "notebooks")
-PRIVATE = (*FOLDERS, HIDDEN_SOLUTIONS, progress.FOLDER)  # what `include` must not name
+# The folders that `include` in course.toml must not name, because they hold answers or work.
+PRIVATE = (*FOLDERS, HIDDEN_SOLUTIONS, progress.FOLDER)
 
 
 def write(
@@ -28,45 +29,50 @@ def write(
     extra: Files | None = None,
     dry_run: bool = False,
 ) -> Changes:
-    """Build or update a handout of the current course in the folder `target`.
+    """Build or update a handout of the current course.
 
-    week: leave out the units and labs of later weeks. self_study: include every answer that a later
-    lab builds on. hide_answers: put the answers into a hidden folder. extra: further files, by
-    their relative paths. Raises `CourseError`, before anything is written, if `target` holds other
-    files or a secret would be revealed.
+    Args:
+        course: The current course.
+        target: The handout's folder.
+        week: Leave out the units and labs of later weeks.
+        self_study: Include every answer that a later lab builds on, even if it is not released.
+        hide_answers: Put the answers into a hidden folder.
+        extra: Further files, by their relative paths.
+        dry_run: Only report the changes, without making them.
+
+    Raises:
+        CourseError: `target` holds other files, or a secret would be revealed. Nothing has been
+            written then.
     """
     _check_target(course, target.resolve())
-    files = (
-        _contents(course, [course.file, *included_files(course)])
-        | start_notebook(course)
-        | (extra or {})
-    )
+
+    files = _read_public(course, [course.file, *included_files(course)])
+    files |= start_notebook(course)
+    files |= extra or {}
     for owner in course.entries:
-        if week is None or owner.week <= week:
-            files |= _contents(course, public_files(owner))
-            files |= (
-                _contents(course, [owner.notebook])
-                if course.root == PACKAGED
-                else generated_files(course, owner)
-            )
-    answers = _answers(course, week, self_study)
+        if _is_due(owner, week):
+            files |= _files_of(course, owner)
+
+    answers = _labs_with_answers(course, week, self_study)
+    answer_folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
     for lab in answers:
-        _check_answer(course, lab, answers)
-        folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
-        files[f"{folder}/{lab.folder.name}/{lab.notebook.name}"] = lab.solved.read_bytes()
+        _refuse_revealing_answer(course, lab, answers)
+        files[f"{answer_folder}/{lab.folder.name}/{lab.notebook.name}"] = lab.solved.read_bytes()
     refuse_key(course, files)
+
     changes = update(target, files, MANIFEST, dry_run=dry_run)
-    stray = {path.relative_to(target).as_posix() for path in source_files(target / "solutions")}
-    changes.conflicts.extend(sorted(stray - {*files, *changes.removed, *changes.conflicts}))
+    # Any other file in the handout's solutions/ may give an answer away, so report it too.
+    solutions = {path.relative_to(target).as_posix() for path in source_files(target / "solutions")}
+    changes.conflicts.extend(sorted(solutions - {*files, *changes.removed, *changes.conflicts}))
     return changes
 
 
 def warnings(course: Course, *, week: int | None = None, self_study: bool = False) -> Iterator[str]:
-    """A sentence for each lab in the handout that builds on a lab whose answer is not released."""
-    answers = _answers(course, week, self_study)
+    """Yield a warning for each lab in the handout that builds on an unreleased answer."""
+    answers = _labs_with_answers(course, week, self_study)
     for lab in course.labs:
         missing = [earlier.name for earlier in course.prerequisites(lab) if earlier not in answers]
-        if missing and (week is None or lab.week <= week):
+        if missing and _is_due(lab, week):
             yield (
                 f"{lab.name} builds on unreleased solutions ({', '.join(missing)}). Students must "
                 "pass those labs first, and grading uses your version of them, which they cannot "
@@ -75,22 +81,19 @@ def warnings(course: Course, *, week: int | None = None, self_study: bool = Fals
 
 
 def included_files(course: Course) -> list[Path]:
-    """The files that `include` in `course.toml` names.
+    """List the files that `include` in `course.toml` names.
 
-    Raises `CourseError` for an entry that is missing or unsafe.
+    Raises:
+        CourseError: An entry is missing or unsafe.
     """
     files: list[Path] = []
     for entry in course.include:
-        path = course.root / entry
-        if (
-            Path(entry).is_absolute()
-            or ".." in Path(entry).parts
-            or Path(entry).parts[:1] in [(), *zip(PRIVATE)]
-        ):
+        if not _is_safe_to_include(Path(entry)):
             raise CourseError(
                 f"{course.file}: `include` cannot name {entry!r}. List only paths inside the "
                 f"course's folder and outside {', '.join(PRIVATE)}."
             )
+        path = course.root / entry
         if not path.exists():
             raise CourseError(
                 f"{course.file}: `include` names {entry!r}, which does not exist. Remove that "
@@ -100,10 +103,15 @@ def included_files(course: Course) -> list[Path]:
     return files
 
 
+def _is_safe_to_include(entry: Path) -> bool:
+    is_whole_course = not entry.parts
+    if is_whole_course or entry.is_absolute() or ".." in entry.parts:
+        return False
+    return entry.parts[0] not in PRIVATE
+
+
 def refuse_key(course: Course, files: Files) -> None:
-    """Raise `CourseError` if one of these files, which are about to be copied, is or contains the
-    course's key.
-    """
+    """Raise `CourseError` if a file that is about to be copied is or contains the course's key."""
     path = course.root / KEY
     key = path.read_bytes().strip() if path.is_file() else b""
     for name, content in files.items():
@@ -114,33 +122,43 @@ def refuse_key(course: Course, files: Files) -> None:
             )
 
 
-def _answers(course: Course, week: int | None, self_study: bool) -> list[Lab]:
-    due = [lab for lab in course.labs if week is None or lab.week <= week]
-    return [
-        lab
-        for lab in due
-        if lab.released or (self_study and any(lab.name in one.builds_on for one in due))
-    ]
+def _is_due(owner: Unit | Lab, week: int | None) -> bool:
+    return week is None or owner.week <= week
 
 
-def _contents(course: Course, paths: Iterable[Path]) -> Files:
-    """The contents of public files.
+def _labs_with_answers(course: Course, week: int | None, self_study: bool) -> list[Lab]:
+    """List the labs whose solved notebooks belong in the handout."""
+    due = [lab for lab in course.labs if _is_due(lab, week)]
+    built_on = {name for lab in due for name in lab.builds_on}
+    return [lab for lab in due if lab.released or (self_study and lab.name in built_on)]
 
-    Raises `CourseError` for one that is, or contains, a solution.
-    """
+
+def _files_of(course: Course, owner: Unit | Lab) -> Files:
+    """Return the files that students get for one unit or lab."""
+    files = _read_public(course, public_files(owner))
+    if course.root == PACKAGED:  # the course in a wheel has been released already
+        return files | _read_public(course, [owner.notebook])
+    return files | generated_files(course, owner)
+
+
+def _read_public(course: Course, paths: Iterable[Path]) -> Files:
+    """Read files for the handout, and raise `CourseError` for one that holds a solution."""
+    solutions = (course.root / "solutions").resolve()
     files: Files = {}
     for path in paths:
-        content = files[path.relative_to(course.root).as_posix()] = path.read_bytes()
-        marked = path.suffix in (".py", ".ipynb") and b"# BEGIN SOLUTION" in content
-        if marked or path.resolve().is_relative_to((course.root / "solutions").resolve()):
+        content = path.read_bytes()
+        has_marker = path.suffix in (".py", ".ipynb") and cells.BEGIN.encode() in content
+        if has_marker or path.resolve().is_relative_to(solutions):
             raise CourseError(
                 f"{path} would be handed out, but it contains a solution. Keep it in solutions/ "
                 "only."
             )
+        files[path.relative_to(course.root).as_posix()] = content
     return files
 
 
-def _check_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
+def _refuse_revealing_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
+    """Raise `CourseError` if a lab's answer contains an earlier answer that is not handed out."""
     if all(earlier in answers for earlier in course.prerequisites(lab)):
         return
     earlier = cells.continued_lab(cells.read(lab.solved))
@@ -152,14 +170,17 @@ def _check_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
 
 
 def _check_target(course: Course, target: Path) -> None:
-    private = [course.root / name for name in (*FOLDERS, *course.include)]
-    if course.root.is_relative_to(target) or any(map(target.is_relative_to, private)):
+    """Raise `CourseError` unless `target` is a separate folder that is empty or a handout."""
+    own_folders = [course.root / name for name in (*FOLDERS, *course.include)]
+    is_inside_course = any(target.is_relative_to(folder) for folder in own_folders)
+    if is_inside_course or course.root.is_relative_to(target):
         raise CourseError(
             f"{target} overlaps with the course's own files. Choose a separate folder for the "
             "handout."
         )
-    is_empty = not target.exists() or (
-        target.is_dir() and all(one.name.startswith(".") for one in target.iterdir())
-    )
-    if not (is_empty or (target / MANIFEST).exists()):
+
+    if not target.exists() or (target / MANIFEST).exists():
+        return
+    is_empty = target.is_dir() and all(path.name.startswith(".") for path in target.iterdir())
+    if not is_empty:
         raise CourseError(f"{target} exists and is not a handout. Choose a new or empty folder.")

@@ -14,10 +14,12 @@ from labkit.view.kernel import main_loop
 def draw_history(history: History | str = START) -> Any:
     """Show an editable history of reads and writes, with the consistency models that allow it.
 
-    history: its text form, or a `History` such as `History.of(cluster)`. Outside a live notebook
-    the picture is static.
+    Outside a live notebook the picture is static.
+
+    Args:
+        history: The history in its text form, or a `History` such as `History.of(cluster)`.
     """
     text = history if isinstance(history, str) else history.drawing()
-    return (
-        Card(still(text), text) if sealed.solved() or main_loop() is None else HistoryEditor(text)
-    )
+    if sealed.solved() or main_loop() is None:
+        return Card(still(text), text)
+    return HistoryEditor(text)

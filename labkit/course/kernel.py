@@ -1,32 +1,44 @@
-"""What a running notebook has executed, and mistakes in that: cells that failed, or that ran out of
-order.
-"""
+"""Reads what a running notebook has executed, and detects cells that failed or ran out of order."""
 
 from __future__ import annotations
 
 import ast
 import inspect
 import linecache
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from labkit.course.definitions import Cell, Defining, Definitions, Statement
+from labkit.course.definitions import Cell, Definitions, FunctionOrClass, Statement
 from labkit.engine import handlers
 
-_parse = lru_cache(maxsize=4096)(Cell.parse)
+# The global variable in which IPython keeps the source of every cell that it has executed.
+INPUT_HISTORY = "_ih"
+
+# Every check reads the whole history again, so each cell is parsed only once. This also gives a
+# cell the same identity each time.
+_parse_cell = lru_cache(maxsize=4096)(Cell.parse)
+
+
+def is_notebook(namespace: Container[str]) -> bool:
+    """Return whether these are the globals of an IPython session."""
+    return INPUT_HISTORY in namespace
 
 
 def executed_cells(notebook: Mapping[str, Any]) -> list[Cell]:
-    """The cells that a notebook with these globals has executed, in that order.
-
-    IPython keeps them in `_ih`.
-    """
+    """Return the cells that a notebook with these globals has executed, in that order."""
+    history = notebook.get(INPUT_HISTORY, ())
     return [
-        _parse(f"In [{number}]", text)
-        for number, text in enumerate(notebook.get("_ih", ()))
-        if text.strip()
+        _parse_cell(f"In [{number}]", text) for number, text in enumerate(history) if text.strip()
     ]
+
+
+def defining_cell(name: str, executed: Sequence[Cell]) -> Cell | None:
+    """Return the last of these cells that defines a name, if there is one."""
+    for cell in reversed(executed):
+        if cell.defines(name):
+            return cell
+    return None
 
 
 def failed_cell(
@@ -35,13 +47,19 @@ def failed_cell(
     notebook: Mapping[str, Any],
     exempt: Collection[str] = (),
 ) -> str:
-    """A message if the latest cell for one of these names did not compile, or stopped before it had
-    defined the name.
+    """Detect that the latest cell for a name did not compile, or stopped before defining the name.
 
-    exempt: names of which only the first is checked.
+    Args:
+        names: The names to check.
+        executed: The notebook's executed cells.
+        notebook: The notebook's globals.
+        exempt: The names whose cells only need to compile.
+
+    Returns:
+        A message for the learner, or "" if no such cell has failed.
     """
     for name in names:
-        cell = next((cell for cell in reversed(executed) if cell.defines(name)), None)
+        cell = defining_cell(name, executed)
         if cell is None:
             continue
         if cell.error:
@@ -49,75 +67,77 @@ def failed_cell(
                 f"The cell that defines {name} does not compile: {cell.error}. Correct it and run "
                 "it again."
             )
-        one = next(one for one in reversed(cell.statements) if name in one.binds)
-        if (
-            isinstance(one.code, Defining)
-            and name not in exempt
-            and (name not in notebook or _is_older(notebook[name], one))
-        ):
+
+        definition = [statement for statement in cell.statements if name in statement.binds][-1]
+        if name in exempt or not isinstance(definition.code, FunctionOrClass):
+            continue
+        if name not in notebook or _is_stale(notebook[name], definition.code.name, definition.text):
             return (
                 f"The cell that defines {name} raised an error before that definition was "
-                f"complete (line {one.code.lineno}). Read the error below that cell, correct it "
-                "and run it again."
+                f"complete (line {definition.code.lineno}). Read the error below that cell, "
+                "correct it and run it again."
             )
     return ""
 
 
-def _is_older(value: Any, definition: Statement) -> bool:
-    """Whether a class or function in the kernel was compiled from another text than this
-    definition.
+def _is_stale(value: Any, name: str, definition: str) -> bool:
+    """Return whether a class or function in the kernel was compiled from some other definition.
+
+    The value's functions lead to the cell that they were compiled from. Without any functions the
+    source is unknown, and the value is assumed to be current.
     """
-    if not isinstance(definition.code, Defining):
-        return False
     members = vars(value).values() if isinstance(value, type) else [value]
     codes = [inspect.unwrap(member).__code__ for member in members if inspect.isfunction(member)]
-    files = {
-        code.co_filename
-        for code in codes
-        if code.co_qualname.partition(".")[0] == definition.code.name
-    }
-    texts = [text for file in files if (text := "".join(linecache.getlines(file)))]
-    return bool(texts) and not any(definition.text.strip() in text for text in texts)
+    filenames = {code.co_filename for code in codes if code.co_qualname.partition(".")[0] == name}
+    sources = ["".join(linecache.getlines(filename)) for filename in filenames]
+    return any(sources) and not any(definition.strip() in source for source in sources)
 
 
 def changed_since(selected: Sequence[Statement], definitions: Definitions) -> str:
-    """A message if a selected class was built from something that has been given another definition
-    since.
+    """Detect that a selected class was built from something that has been redefined since.
+
+    Returns:
+        A message for the learner, or "" if there is no such class.
     """
-    order = list(definitions.cell_of)
-    for one in (one for one in selected if isinstance(one.code, ast.ClassDef)):
-        for name in sorted(one.eager - one.binds):
-            used = [
-                other
-                for other in selected
-                if name in other.binds and order.index(other) < order.index(one)
-            ]
+    position = {statement: index for index, statement in enumerate(definitions.cell_of)}
+    for statement in selected:
+        if not isinstance(statement.code, ast.ClassDef):
+            continue
+        earlier = [other for other in selected if position[other] < position[statement]]
+        for name in sorted(statement.eager - statement.binds):
+            used = [other for other in earlier if name in other.binds]
             latest = definitions.last(name)
-            is_newer = (
-                latest and order.index(latest) > order.index(one) and name not in latest.eager
-            )
-            if used and latest and is_newer and ast.dump(latest.code) != ast.dump(used[-1].code):
-                return _run_again(one, name)
+            if not used or latest is None or position[latest] <= position[statement]:
+                continue
+            # A definition such as `class Raft(Raft)` extends the old value on purpose.
+            extends_old_value = name in latest.eager
+            if not extends_old_value and ast.dump(latest.code) != ast.dump(used[-1].code):
+                return _ask_to_rerun(statement.code, name)
     return ""
 
 
 def built_from_replaced(definition: Statement, notebook: Mapping[str, Any]) -> str:
-    """A message if the class in the kernel refers to a base class or a message class that has been
-    replaced.
+    """Detect that a class in the kernel uses an old version of a base class or a message class.
+
+    Returns:
+        A message for the learner, or "" if the statement defines no such class.
     """
-    kind = notebook.get(getattr(definition.code, "name", ""))
-    if not isinstance(kind, type):
+    if not isinstance(definition.code, FunctionOrClass):
         return ""
-    for old in (*kind.__mro__[1:], *handlers.own(kind)):
-        new = notebook.get(old.__name__, old)
-        if old.__module__ == kind.__module__ and isinstance(new, type) and not issubclass(new, old):
-            return _run_again(definition, old.__name__)
+    cls = notebook.get(definition.code.name)
+    if not isinstance(cls, type):
+        return ""
+
+    for used in (*cls.__mro__[1:], *handlers.own(cls)):
+        current = notebook.get(used.__name__, used)
+        is_from_notebook = used.__module__ == cls.__module__
+        if is_from_notebook and isinstance(current, type) and not issubclass(current, used):
+            return _ask_to_rerun(definition.code, used.__name__)
     return ""
 
 
-def _run_again(one: Statement, name: str) -> str:
-    kind = getattr(one.code, "name", "")
+def _ask_to_rerun(outdated: FunctionOrClass, redefined: str) -> str:
     return (
-        f"The cell that defines {name} has been rerun since you defined {kind} (line "
-        f"{one.code.lineno}), which still uses the old {name}. Run your cell again."
+        f"The cell that defines {redefined} has been rerun since you defined {outdated.name} (line "
+        f"{outdated.lineno}), which still uses the old {redefined}. Run your cell again."
     )

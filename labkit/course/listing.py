@@ -1,6 +1,4 @@
-"""`source` displays source code in a notebook, and `save_program` writes a notebook's code to a
-file.
-"""
+"""Displays source code in a notebook, and writes a notebook's code to a file."""
 
 from __future__ import annotations
 
@@ -15,29 +13,39 @@ from labkit.errors import LabkitError
 
 
 def source(*things: Any) -> Any:
-    """Display the source of `things`, functions or classes.
+    """Display the source code of functions or classes.
 
-    Raises OSError or TypeError like `inspect.getsource`.
+    Raises:
+        OSError: The source cannot be found.
+        TypeError: An argument is a built-in, or is neither a function nor a class.
     """
     from IPython.display import Markdown
 
-    code = "\n".join(textwrap.dedent(inspect.getsource(thing)).rstrip() + "\n" for thing in things)
+    listings = [textwrap.dedent(inspect.getsource(thing)).rstrip() + "\n" for thing in things]
+    code = "\n".join(listings)
     return Markdown(f"```python\n{code}```")  # type: ignore[no-untyped-call]
 
 
 def save_program(file: str | Path, *classes: type) -> None:
-    """Write these classes of the notebook, with all definitions that they need, to a Python file
-    that runs by itself.
+    """Write classes of the notebook, with everything that they need, to a standalone Python file.
 
-    An existing file is replaced. Raises `LabkitError` if no cell defines one of them, and OSError
-    if the file cannot be written. For example, after `save_program("echo.py", Echo)`, `labkit
-    maelstrom serve echo.py:Echo` runs the node.
+    For example, after `save_program("echo.py", Echo)`, the command
+    `labkit maelstrom serve echo.py:Echo` runs the node.
+
+    Args:
+        file: The file to write. An existing file is replaced.
+        *classes: Classes that the notebook's cells define.
+
+    Raises:
+        LabkitError: No cell defines one of the classes.
+        OSError: The file cannot be written.
     """
     notebook = sys._getframe(1).f_globals
-    for one in classes:
-        if not isinstance(one, type) or not as_module([one.__name__], notebook).strip():
+    for cls in classes:
+        if not isinstance(cls, type) or not as_module([cls.__name__], notebook).strip():
             raise LabkitError(
-                f"save_program: {one!r} is not a class that a cell defines. Pass the class of "
+                f"save_program: {cls!r} is not a class that a cell defines. Pass the class of "
                 "your node."
             )
-    Path(file).write_text(as_module([one.__name__ for one in classes], notebook), encoding="utf-8")
+    text = as_module([cls.__name__ for cls in classes], notebook)
+    Path(file).write_text(text, encoding="utf-8")

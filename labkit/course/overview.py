@@ -7,24 +7,25 @@ import json
 import os
 import re
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
-from html import escape
+from typing import NamedTuple
 from urllib.parse import quote
 
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, current_course
 from labkit.course import progress
 from labkit.course.progress import Answer, DefenceState, PartScore, PassedStep, Record
-from labkit.display import Card
+from labkit.display import Card, markup
 
 _STYLE = """
 .labkit-overview{font:14px/1.45 system-ui,sans-serif;max-width:62rem}
-.labkit-overview .next{border-left:4px solid #0072b2;background:#0072b21f;padding:.6em .9em;margin:.3em 0 .8em;
-  font-size:16px}
+.labkit-overview .next{border-left:4px solid #0072b2;background:#0072b21f;padding:.6em .9em;
+  margin:.3em 0 .8em;font-size:16px}
 .labkit-overview progress{width:10em;margin-right:.6em;vertical-align:middle}
-.labkit-overview[class] table{border-collapse:collapse;table-layout:auto;width:100%;margin:.6em 0;font-size:14px}
-.labkit-overview[class] table :is(th,td){text-align:left;vertical-align:top;padding:6px 12px 6px 6px;max-width:none}
+.labkit-overview[class] table{border-collapse:collapse;table-layout:auto;width:100%;margin:.6em 0;
+  font-size:14px}
+.labkit-overview[class] table :is(th,td){text-align:left;vertical-align:top;
+  padding:6px 12px 6px 6px;max-width:none}
 .labkit-overview[class] table tbody tr:nth-child(n){background:none;border-top:1px solid #8884}
 .labkit-overview[class] table tbody tr.lab{border-top:0}
 .labkit-overview[class] table tbody tr.current{background:#0072b21f}
@@ -32,84 +33,143 @@ _STYLE = """
 body:is([data-jp-theme-light="false"],.vscode-dark) .labkit-overview .done{color:#3fcfa5}
 .labkit-overview small{font-size:12.5px;opacity:.8}
 """
+_OVERVIEW_HTML = """
+<div class="labkit-overview">
+  <style>{{ style|safe }}</style>
+  <div class="next">
+    {{ prompt }}
+    {% if upcoming %}
+      <strong><a href="{{ upcoming.url }}">{{ upcoming.label }}</a></strong>
+    {% endif %}
+  </div>
+  <p>
+    <progress value="{{ completed }}" max="{{ statuses|length }}" aria-label="Completed"></progress>
+    {{ totals }}
+  </p>
+  <table>
+    <thead><tr><th>Unit</th><th>Title</th><th>Progress</th></tr></thead>
+    <tbody>
+      {% for status in statuses %}
+        <tr class="{{ 'lab' if status.is_lab }} {{ 'current' if status is sameas upcoming }}">
+          {% if status.is_lab %}
+            <td></td>
+            <td>Lab: <a href="{{ status.url }}">{{ status.title }}</a></td>
+          {% else %}
+            <td>{{ status.entry.number }}</td>
+            <td>
+              <strong><a href="{{ status.url }}">{{ status.title }}</a></strong><br>
+              <small>{{ status.entry.question }}</small>
+            </td>
+          {% endif %}
+          <td class="{{ 'done' if status.complete }}">
+            {% if status.updated %}
+              {{ status.summary }}
+            {% else %}
+              <small>{{ status.summary }}</small>
+            {% endif %}
+          </td>
+        </tr>
+      {% endfor %}
+    </tbody>
+  </table>
+  <p><small>{{ notes }}</small></p>
+</div>
+"""
 LEGEND = (
     "A unit is complete when you have passed its tasks or, if it has none, made its predictions. "
     "A lab shows the points from the latest check of each part."
 )
 
 
+class Count(NamedTuple):
+    """How many tasks, predictions or points the learner has achieved, and how many there are."""
+
+    achieved: float
+    total: float
+
+
 @dataclass(frozen=True)
 class Status:
     """The learner's progress in a unit or a lab.
 
-    counts: (achieved, total) by what is counted, of which the first decides whether it is complete.
-    updated: the time of the latest work on it, or 0.
+    Attributes:
+        entry: The unit or the lab.
+        title: The heading of its notebook.
+        counts: The counts of "tasks", "predictions" or "points". The first decides whether the
+            entry is complete.
+        updated: The Unix time of the latest work on it, or 0 if there has been none.
     """
 
     entry: Unit | Lab
     title: str
-    counts: dict[str, tuple[float, float]]
+    counts: dict[str, Count]
     updated: float = 0
 
     @property
+    def is_lab(self) -> bool:
+        return isinstance(self.entry, Lab)
+
+    @property
     def complete(self) -> bool:
-        achieved, total = next(iter(self.counts.values()), (0, 1))
-        return achieved >= total
+        if not self.counts:
+            return False
+        first, *_ = self.counts.values()
+        return first.achieved >= first.total
 
     @property
     def label(self) -> str:
-        return (
-            f"{'Unit ' + str(self.entry.number) if isinstance(self.entry, Unit) else 'Lab'}: "
-            f"{self.title}"
-        )
+        if isinstance(self.entry, Unit):
+            return f"Unit {self.entry.number}: {self.title}"
+        return f"Lab: {self.title}"
 
     @property
     def summary(self) -> str:
         counts = ", ".join(
-            f"{achieved:g} of {total:g} {what}" for what, (achieved, total) in self.counts.items()
+            f"{count.achieved:g} of {count.total:g} {noun}" for noun, count in self.counts.items()
         )
         return f"✓ {counts}" if self.complete else counts
 
+    @property
+    def url(self) -> str:
+        """A link to the notebook, relative to the running notebook's working directory."""
+        return quote(os.path.relpath(self.entry.notebook).replace(os.sep, "/"))
+
 
 def overview(path: str | None = None) -> Card:
-    """Show the units and labs of the course, which are complete, the points so far, and what comes
-    next.
+    """Show the units and labs of the course, the learner's progress in each, and what comes next.
 
-    path: show only this path through the course, as named in `course.toml`.
-    Raises `CourseError` outside a course, or if there is no such path.
+    Args:
+        path: Show only this path through the course, as named in `course.toml`.
+
+    Raises:
+        CourseError: The notebook is not inside a course, or there is no such path.
     """
     course = current_course()
-    entries = _entries(course, path)
-    records = [
-        record for kind in (PartScore, PassedStep, Answer) for record in progress.load_all(kind)
-    ]
+    entries = _entries_on_path(course, path)
+    records = _load_records(PartScore, PassedStep, Answer)
     statuses = [_status(entry, records) for entry in entries if entry.notebook.is_file()]
     if not statuses:
         empty = "This folder has no units or labs yet."
         return Card(f"<p>{empty}</p>", empty)
-    following = _next(statuses)
-    if following is None:
-        head = link = "You have completed everything that has been handed out."
-    else:
-        verb = (
-            "Continue"
-            if following.updated
-            else "Next"
-            if any(one.updated for one in statuses)
-            else "Start here"
-        )
-        head = f"{verb} → {following.label}"
-        link = f"{verb} → <strong>{_link(following, following.label)}</strong>"
-    rows = "".join(_row(status, status is following) for status in statuses)
+
+    upcoming = _next_to_work_on(statuses)
+    prompt = _prompt(upcoming, statuses)
+    totals = _totals(statuses)
     notes = " ".join([LEGEND, *_notes(course, entries, path)])
-    html = (
-        f'<div class="labkit-overview"><style>{" ".join(_STYLE.split())}</style><div class="next">{link}</div>'
-        f'<p><progress value="{sum(one.complete for one in statuses)}" max="{len(statuses)}" aria-label="Completed">'
-        f"</progress>{_totals(statuses)}</p><table><thead><tr><th>Unit</th><th>Title</th><th>Progress</th></tr></thead>"
-        f"<tbody>{rows}</tbody></table><p><small>{escape(notes)}</small></p></div>"
+    html = markup(
+        _OVERVIEW_HTML,
+        style=" ".join(_STYLE.split()),
+        prompt=prompt,
+        upcoming=upcoming,
+        completed=sum(status.complete for status in statuses),
+        totals=totals,
+        statuses=statuses,
+        notes=notes,
     )
-    lines = [f"{status.label}  {status.summary}".rstrip() for status in statuses]
-    return Card(html, "\n".join([head, _totals(statuses), *lines, notes]))
+
+    headline = prompt + upcoming.label if upcoming else prompt
+    rows = [f"{status.label}  {status.summary}".rstrip() for status in statuses]
+    return Card(str(html), "\n".join([headline, totals, *rows, notes]))
 
 
 def reset_progress(what: int | str) -> None:
@@ -117,177 +177,190 @@ def reset_progress(what: int | str) -> None:
 
     Notebooks are not changed.
 
-    what: the number of a unit, the name of a lab, or "all". Raises `CourseError` if there is no
-    such unit or lab.
+    Args:
+        what: The number of a unit, the name of a lab, or "all".
+
+    Raises:
+        CourseError: There is no such unit or lab.
     """
     course = current_course()
-    records = [
-        one
-        for kind in (PartScore, PassedStep, Answer, DefenceState)
-        for one in progress.load_all(kind)
-    ]
+    records = _load_records(PartScore, PassedStep, Answer, DefenceState)
     if what != "all":
-        units = {unit.number: unit for unit in course.units}
-        if not isinstance(what, str) and what not in units:
-            raise CourseError(
-                f"There is no unit {what!r}. The units are: {', '.join(map(str, units))}."
-            )
-        records = _belonging(course.lab(what) if isinstance(what, str) else units[what], records)
+        entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
+        records = _records_of(entry, records)
+
     for record in records:
         progress.delete(type(record), record.name, record.key)
     print("The progress has been reset. Run the cells again to see the change.")
 
 
-def _entries(course: Course, path: str | None) -> list[Unit | Lab]:
-    """The units and labs on a path, each lab after its unit."""
-    if path is not None and path not in course.paths:
-        known = (
-            f"Its paths are: {', '.join(course.paths)}."
-            if course.paths
-            else "Call overview() without one."
-        )
-        raise CourseError(f"This course has no path {path!r}. {known}")
-    numbers = [unit.number for unit in course.units] if path is None else list(course.paths[path])
-    for lab in course.labs if path is None else ():
-        if lab.unit not in numbers:
-            numbers.insert(sum(number < lab.unit for number in numbers), lab.unit)
-    return [
-        entry
-        for number in dict.fromkeys(numbers)
-        for entry in course.entries
-        if _number(entry) == number
-    ]
+def _find_unit(course: Course, number: int) -> Unit:
+    for unit in course.units:
+        if unit.number == number:
+            return unit
+    numbers = ", ".join(str(unit.number) for unit in course.units)
+    raise CourseError(f"There is no unit {number!r}. The units are: {numbers}.")
 
 
-def _number(entry: Unit | Lab) -> int:
-    return entry.number if isinstance(entry, Unit) else entry.unit
+def _load_records(*kinds: type[Record]) -> list[Record]:
+    return [record for kind in kinds for record in progress.load_all(kind)]
 
 
-def _next(statuses: Sequence[Status]) -> Status | None:
-    """The first incomplete entry from the latest work onwards, or else the first one that was
-    skipped.
-    """
-    latest = max(range(len(statuses)), key=lambda index: statuses[index].updated, default=0)
-    candidates = [*statuses[latest:], *(status for status in statuses[:latest] if status.counts)]
-    return next((status for status in candidates if not status.complete), None)
-
-
-def _status(entry: Unit | Lab, records: Sequence[Record]) -> Status:
-    own = _belonging(entry, records)
-    if isinstance(entry, Lab):
-        counts = _points(entry, [record for record in own if isinstance(record, PartScore)])
+def _entries_on_path(course: Course, path: str | None) -> list[Unit | Lab]:
+    """List the units and labs on a path, or all of them for None, with each lab after its unit."""
+    if path is None:
+        numbers = _all_unit_numbers(course)
+    elif path in course.paths:
+        numbers = list(dict.fromkeys(course.paths[path]))
+    elif course.paths:
+        paths = ", ".join(course.paths)
+        raise CourseError(f"This course has no path {path!r}. Its paths are: {paths}.")
     else:
-        counts = {
-            what: (len({record.name for record in own if isinstance(record, kind)}), len(names))
-            for what, kind, function in (
-                ("tasks", PassedStep, "step"),
-                ("predictions", Answer, "predict"),
-            )
-            if (names := _arguments(entry, function))
-        }
-    heading = re.search(
-        r"^# +(?:Lab: *)?(.+)", "\n".join(_sources(entry, "markdown")), re.MULTILINE
-    )
+        raise CourseError(f"This course has no path {path!r}. Call overview() without one.")
+
+    entries: list[Unit | Lab] = []
+    for number in numbers:
+        entries += [unit for unit in course.units if unit.number == number]
+        entries += [lab for lab in course.labs if lab.unit == number]
+    return entries
+
+
+def _all_unit_numbers(course: Course) -> list[int]:
+    """List the units' numbers in course order, including the numbers that only labs have."""
+    numbers = [unit.number for unit in course.units]
+    for lab in course.labs:
+        if lab.unit not in numbers:
+            smaller = [number for number in numbers if number < lab.unit]
+            numbers.insert(len(smaller), lab.unit)
+    return numbers
+
+
+def _next_to_work_on(statuses: Sequence[Status]) -> Status | None:
+    """Return the first incomplete entry from the latest work onwards, or else a skipped one."""
+    times = [status.updated for status in statuses]
+    latest = times.index(max(times))
+    # An entry without counts can never be completed, so the learner is not sent back to it.
+    skipped = [status for status in statuses[:latest] if status.counts]
+    for status in [*statuses[latest:], *skipped]:
+        if not status.complete:
+            return status
+    return None
+
+
+def _prompt(upcoming: Status | None, statuses: Sequence[Status]) -> str:
+    """Return the start of the headline, which the label of the upcoming entry completes."""
+    if upcoming is None:
+        return "You have completed everything that has been handed out."
+    if upcoming.updated:
+        return "Continue → "
+    if any(status.updated for status in statuses):
+        return "Next → "
+    return "Start here → "
+
+
+def _status(entry: Unit | Lab, all_records: Sequence[Record]) -> Status:
+    records = _records_of(entry, all_records)
+    counts = _lab_counts(entry, records) if isinstance(entry, Lab) else _unit_counts(entry, records)
+    updated = max((record.time for record in records), default=0)
+    return Status(entry, _title(entry), counts, updated)
+
+
+def _title(entry: Unit | Lab) -> str:
+    """Return the first heading of the entry's notebook, or else the entry's name."""
+    markdown = "\n".join(_cell_sources(entry, "markdown"))
+    heading = re.search(r"^# +(?:Lab: *)?(.+)", markdown, re.MULTILINE)
     title = heading[1].strip().replace("`", "") if heading else entry.name
-    return Status(
-        entry,
-        title[:1].upper() + title[1:],
-        counts,
-        max((record.time for record in own), default=0),
-    )
+    return title[:1].upper() + title[1:]
 
 
-def _points(lab: Lab, scores: Sequence[PartScore]) -> dict[str, tuple[float, float]]:
-    if lab.points is not None and not scores:
-        return {"points": (0, lab.points)}  # without the time that importing its checks takes
+def _unit_counts(unit: Unit, records: Sequence[Record]) -> dict[str, Count]:
+    counts = {}
+    if tasks := _first_arguments(unit, "step"):
+        passed = {record.name for record in records if isinstance(record, PassedStep)}
+        counts["tasks"] = Count(len(passed), len(tasks))
+    if questions := _first_arguments(unit, "predict"):
+        answered = {record.name for record in records if isinstance(record, Answer)}
+        counts["predictions"] = Count(len(answered), len(questions))
+    return counts
+
+
+def _lab_counts(lab: Lab, records: Sequence[Record]) -> dict[str, Count]:
+    share_of_part = {
+        record.key: record.share for record in records if isinstance(record, PartScore)
+    }
+    if lab.points is not None and not share_of_part:
+        return {"points": Count(0, lab.points)}  # this avoids the slow import of the lab's checks
     try:
         exercise = load(lab.name)
     except CourseError:
-        return {}  # `check` explains the error
-    shares = {score.key: score.share for score in scores}
-    return {
-        "points": (
-            round(sum(shares.get(part.name, 0) * part.points for part in exercise.parts), 2),
-            exercise.max,
-        )
-    }
+        return {}  # the learner will see the error when they call `check`
+    points = sum(share_of_part.get(part.name, 0) * part.points for part in exercise.parts)
+    return {"points": Count(round(points, 2), exercise.max)}
 
 
-def _belonging(entry: Unit | Lab, records: Sequence[Record]) -> list[Record]:
-    """The records that were made in this unit or lab."""
+def _records_of(entry: Unit | Lab, records: Sequence[Record]) -> list[Record]:
+    """Select the records that were made in one unit or lab."""
     names: dict[type[Record], set[str]] = {
-        PassedStep: _arguments(entry, "step"),
-        Answer: _arguments(entry, "predict"),
+        PassedStep: _first_arguments(entry, "step"),
+        Answer: _first_arguments(entry, "predict"),
     }
     if isinstance(entry, Lab):
         names |= {PartScore: {entry.name}, DefenceState: {entry.name}}
     return [record for record in records if record.name in names.get(type(record), ())]
 
 
-def _arguments(entry: Unit | Lab, function: str) -> set[str]:
-    """The strings that the notebook passes to `function` as its first argument."""
-    found = set()
-    for source in (source for source in _sources(entry, "code") if f"{function}(" in source):
-        with suppress(SyntaxError, ValueError):
-            for node in ast.walk(ast.parse(cells.python_only(source))):
-                match node:
-                    case ast.Call(ast.Name(name), [ast.Constant(str(text)), *_]) if (
-                        name == function
-                    ):
-                        found.add(text)
-    return found
+def _first_arguments(entry: Unit | Lab, function: str) -> set[str]:
+    """Return the strings that the entry's notebook passes to a function as its first argument."""
+    arguments = set()
+    for source in _cell_sources(entry, "code"):
+        if f"{function}(" not in source:
+            continue  # most cells need not be parsed
+        try:
+            tree = ast.parse(cells.python_only(source))
+        except (SyntaxError, ValueError):
+            continue
+        for node in ast.walk(tree):
+            match node:
+                case ast.Call(ast.Name(called), [ast.Constant(str(text)), *_]) if (
+                    called == function
+                ):
+                    arguments.add(text)
+    return arguments
 
 
-def _sources(entry: Unit | Lab, kind: str) -> list[str]:
-    """The cells of this type in the learner's notebook; none if it cannot be read."""
+def _cell_sources(entry: Unit | Lab, cell_type: str) -> list[str]:
+    """Return the cells of one type in the learner's notebook, or none if it cannot be read."""
     try:
-        notebook = json.loads(entry.notebook.read_bytes())
-        return [cells.source_of(cell) for cell in notebook["cells"] if cell["cell_type"] == kind]
+        all_cells = json.loads(entry.notebook.read_bytes())["cells"]
+        return [cells.source_of(cell) for cell in all_cells if cell["cell_type"] == cell_type]
     except (OSError, ValueError, LookupError, TypeError):
         return []
 
 
 def _totals(statuses: Sequence[Status]) -> str:
+    """Sum up the progress, as in "2 of 9 units complete · 0 of 3 labs complete"."""
     totals = []
-    for kind, what in ((Unit, "units"), (Lab, "labs")):
-        if complete := [status.complete for status in statuses if isinstance(status.entry, kind)]:
-            totals.append(f"{sum(complete)} of {len(complete)} {what} complete")
-    if points := [status.counts["points"] for status in statuses if "points" in status.counts]:
-        totals.append(
-            f"{sum(achieved for achieved, _ in points):g} of "
-            f"{sum(total for _, total in points):g} points"
-        )
+    for kind, noun in ((Unit, "units"), (Lab, "labs")):
+        group = [status for status in statuses if isinstance(status.entry, kind)]
+        if group:
+            completed = sum(status.complete for status in group)
+            totals.append(f"{completed} of {len(group)} {noun} complete")
+
+    points = [status.counts["points"] for status in statuses if "points" in status.counts]
+    if points:
+        achieved = sum(count.achieved for count in points)
+        total = sum(count.total for count in points)
+        totals.append(f"{achieved:g} of {total:g} points")
     return " · ".join(totals)
 
 
 def _notes(course: Course, entries: Sequence[Unit | Lab], path: str | None) -> Iterator[str]:
     if later := [entry for entry in entries if not entry.notebook.is_file()]:
-        first = min(entry.week for entry in later)
+        first_week = min(entry.week for entry in later)
         yield (
-            f"Units and labs that are not in this folder yet: {len(later)}, from week {first} "
+            f"Units and labs that are not in this folder yet: {len(later)}, from week {first_week} "
             "onwards."
         )
     if path is None and course.paths:
         calls = " or ".join(f'overview("{name}")' for name in course.paths)
         yield f"For a shorter path through the course, run {calls}."
-
-
-def _row(status: Status, current: bool) -> str:
-    entry = status.entry
-    title = _link(status, status.title)
-    if isinstance(entry, Unit):
-        number = str(entry.number)
-        title = f"<strong>{title}</strong><br><small>{escape(entry.question)}</small>"
-    else:
-        number = ""
-        title = f"Lab: {title}"
-    summary = status.summary if status.updated else f"<small>{status.summary}</small>"
-    return (
-        f'<tr class="{"lab" * isinstance(entry, Lab)} {"current" * current}"><td>{number}</td><td>{title}</td>'
-        f'<td class="{"done" * status.complete}">{summary}</td></tr>'
-    )
-
-
-def _link(status: Status, text: str) -> str:
-    """A link to the notebook. A kernel's working directory is the folder of its own notebook."""
-    return f'<a href="{quote(os.path.relpath(status.entry.notebook).replace(os.sep, "/"))}">{escape(text)}</a>'

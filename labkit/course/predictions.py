@@ -1,6 +1,4 @@
-"""`predict`: a question whose answer is revealed only after the learner has committed to a
-prediction.
-"""
+"""`predict`: a question whose answer is revealed only after the learner has made a prediction."""
 
 from __future__ import annotations
 
@@ -8,67 +6,98 @@ import asyncio
 import io
 from base64 import b64encode
 from functools import cached_property
-from html import escape
 from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.course import progress, sealed
-from labkit.display import STYLE, Card
+from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.kernel import main_loop
 from labkit.view.question import Question, QuestionPanel
 
-# of a figure
-DARK = (
+# The relative error up to which a typed number counts as close to the answer.
+CLOSE_ENOUGH = 0.1
+# Inserted into a figure's SVG. On a dark page it inverts the brightness and keeps the hues.
+_DARK_MODE_STYLE = (
     b"<style>@media (prefers-color-scheme:dark){svg{filter:invert(1) hue-rotate(180deg)}}</style>"
 )
-CLOSE = 0.1  # the relative error up to which a typed number counts as correct
+
+_REVEALED_HTML = """
+<div class="labkit-result">
+  <style>{{ style|safe }}</style>
+  <div class="said">
+    {{ question|safe }}
+    <p><strong>{{ verdict }}</strong></p>
+    {{ details|safe }}
+  </div>
+</div>
+"""
+_FOLDED_HTML = """
+<style>{{ style|safe }}</style>
+<div class="answers">
+  {% for option, verdict in verdicts.items() %}
+    <details><summary>{{ option }}</summary><strong>{{ verdict }}</strong></details>
+  {% endfor %}
+</div>
+{% if explanation %}
+  <details class="explanation">
+    <summary>Explanation</summary>
+    <div class="labkit-result">{{ explanation|safe }}</div>
+  </details>
+{% endif %}
+"""
 
 
 def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None:
-    """Ask a question, written in Markdown, and reveal the answer once the learner has given one.
+    """Ask a question, and reveal the answer once the learner has given one.
 
     The learner's answer is recorded, and is shown again whenever the cell is run, until the learner
-    resets it.
+    resets it. For example::
 
-    options: words or numbers to choose from, or one cluster to choose a node of. With none, the
-    learner types a number, and may be off by 10%. answer: the correct value; among numeric options,
-    the nearest one counts. show: displayed below the answer: a cluster, a trace, a figure,
-    Markdown, a displayable object, or a tuple of these. Raises `LabkitError` if the answer is not
-    among the options, unless all of them are numbers. For example::
+        cups = year.nodes["ann"].cups
+        predict("How many of 100 coffees does Ann get?", 100, 80, 65, 50, answer=cups, show=year)
 
-        predict("How many of 100 coffees does Ann get?", 100, 80, 65, 50, answer=year.nodes["ann"].cups, show=year)
+    Args:
+        question: The question, in Markdown.
+        *options: Words or numbers to choose from, or one cluster to choose a node of. Without
+            options, the learner types a number, and may be off by 10%.
+        answer: The correct value. Among numeric options, the nearest one counts.
+        show: What to display below the answer: a cluster, a trace, a figure, Markdown, a
+            displayable object, or a tuple of these.
+
+    Raises:
+        LabkitError: The answer is not among the options, and they are not all numbers.
     """
     picture = ""
     if len(options) == 1 and isinstance(options[0], Cluster):
-        picture = Replay(options[0], at=float(options[0].now)).poster()
-        options = tuple(options[0].ids)
+        cluster = options[0]
+        picture = Replay(cluster, at=float(cluster.now)).poster()
+        options = tuple(cluster.ids)
     prediction = Prediction(question, options, answer, show)
-    _hold_back(show)
+    _close_figures(show)
+
     if sealed.solved():
         from IPython.display import display
 
         display(prediction.revealed(None))  # type: ignore[no-untyped-call]
     elif (loop := main_loop()) is not None:
-        _Session(prediction, picture, loop)
+        _LivePrediction(prediction, picture, loop)
     else:
         print(prediction.text)
 
 
 class Prediction:
-    """A question with its options, its answer and what to show afterwards."""
+    """A question with its options, its answer and what to show afterwards; see `predict`."""
 
     def __init__(self, question: str, options: tuple[Any, ...], answer: Any, show: Any):
         self.question = question
         self.options = options
         self.answer = answer
         self.show = show
-        self.numbers = all(
-            isinstance(one, int | float) and not isinstance(one, bool) for one in (answer, *options)
-        )
-        if not self.numbers and answer not in options:
+        self.is_numeric = all(_is_number(value) for value in (answer, *options))
+        if not self.is_numeric and answer not in options:
             raise LabkitError(f"the answer to “{question}” is not among its options")
 
     @property
@@ -79,7 +108,7 @@ class Prediction:
     @cached_property
     def evidence(self) -> str:
         """`show` as HTML. It is rendered once, because later cells may change what it refers to."""
-        return _shown(self.show)
+        return _render_evidence(self.show)
 
     @property
     def explanation(self) -> str:
@@ -87,124 +116,126 @@ class Prediction:
         return sealed.rendered(sealed.explanation(self.question)) + self.evidence
 
     def verdict(self, given: str) -> str:
-        """A sentence that compares the learner's answer with the correct one."""
-        truth = _formatted(self.answer)
-        if float(given) == self.answer if self.numbers else given == str(self.answer):
+        """Return a sentence that compares the learner's answer with the correct one."""
+        truth = _format_answer(self.answer)
+        if not self.is_numeric:
+            if given == str(self.answer):
+                return f"Correct: {truth}."
+            return f"You predicted “{given}”. The answer is “{truth}”."
+
+        if float(given) == self.answer:
             return f"Correct: {truth}."
-        comment = ""
-        if self.numbers and self.options:
-            distance = min(abs(option - self.answer) for option in self.options)
-            comment = ", so you chose the closest option" * (
-                abs(float(given) - self.answer) == distance
-            )
-        elif self.numbers:
-            comment = ", so you were close" * (
-                abs(float(given) - self.answer) <= CLOSE * abs(self.answer)
-            )
-        if self.numbers:
-            return f"You predicted {given}. The answer is {truth}{comment}."
-        return f"You predicted “{given}”. The answer is “{truth}”."
+        comparison = f"You predicted {given}. The answer is {truth}"
+        error = abs(float(given) - self.answer)
+        if self.options and error == min(abs(option - self.answer) for option in self.options):
+            return f"{comparison}, so you chose the closest option."
+        if not self.options and error <= CLOSE_ENOUGH * abs(self.answer):
+            return f"{comparison}, so you were close."
+        return f"{comparison}."
 
     def revealed(self, given: str | None) -> Card:
-        """A card with the question, its answer and the explanation.
+        """Return a card with the question, its answer and the explanation.
 
-        `given` is None in a solved notebook.
+        Args:
+            given: The learner's answer, or None in a solved notebook, which has the explanation in
+                a cell of its own.
         """
-        verdict = (
-            f"The answer: {_formatted(self.answer)}." if given is None else self.verdict(given)
+        if given is None:
+            verdict = f"The answer: {_format_answer(self.answer)}."
+            details = self.evidence
+        else:
+            verdict = self.verdict(given)
+            details = self.explanation
+        question = sealed.rendered(self.question)
+        html = markup(
+            _REVEALED_HTML, style=STYLE, question=question, verdict=verdict, details=details
         )
-        below = self.evidence if given is None else self.explanation
-        body = f"{sealed.rendered(self.question)}<p><strong>{escape(verdict)}</strong></p>{below}"
-        return Card(
-            f'<div class="labkit-result"><style>{STYLE}</style><div class="said">{body}</div></div>',
-            verdict,
-        )
+        return Card(str(html), verdict)
 
     def folded(self) -> Card:
-        """The options for a page without widgets.
-
-        Each one unfolds to its verdict, and then offers the explanation.
-        """
-        verdicts = {str(option): self.verdict(str(option)) for option in self.options}
-        verdicts = verdicts or {
-            "Make a prediction, then click here": f"The answer is {_formatted(self.answer)}."
-        }
-        options = "".join(
-            f"<details><summary>{escape(option)}</summary><strong>{escape(verdict)}</strong></details>"
-            for option, verdict in verdicts.items()
-        )
-        html = f'<div class="answers">{options}</div>'
-        if explanation := self.explanation:
-            body = f'<summary>Explanation</summary><div class="labkit-result">{explanation}</div>'
-            html += f'<details class="explanation">{body}</details>'
-        return Card(f"<style>{STYLE}</style>{html}", self.text)
+        """Return the options for a page without widgets, each of which unfolds to its verdict."""
+        if self.options:
+            verdicts = {str(option): self.verdict(str(option)) for option in self.options}
+        else:
+            truth = _format_answer(self.answer)
+            verdicts = {"Make a prediction, then click here": f"The answer is {truth}."}
+        html = markup(_FOLDED_HTML, style=STYLE, verdicts=verdicts, explanation=self.explanation)
+        return Card(str(html), self.text)
 
 
-class _Session:
-    """Shows a prediction in the current cell: open, or with the answer that the learner has given
-    before.
-    """
+class _LivePrediction:
+    """Shows a prediction as a widget in the current cell, with any answer that was given before."""
 
     def __init__(self, prediction: Prediction, picture: str, loop: asyncio.AbstractEventLoop):
-        options = list(map(str, prediction.options))
+        options = [str(option) for option in prediction.options]
         self._prediction = prediction
-        self._key = "\n".join(options)
+        self._record_key = "\n".join(options)  # an answer lapses if the options are changed
         self._question = Question(
             sealed.rendered(prediction.question), options, prediction.folded(), picture
         )
-        self._panel = QuestionPanel(loop, self._answer, self._reset)
+        self._panel = QuestionPanel(loop, self._on_answer, self._on_reset)
         self._show()
 
     def _show(self, warning: str = "") -> None:
-        saved = progress.load(progress.Answer, self._prediction.question, self._key)
+        saved = progress.load(progress.Answer, self._prediction.question, self._record_key)
         if saved is None or not self._question.accepts(saved.given):
             self._panel.show([], self._question)
-        else:
-            warnings = [Card(f"<p>{escape(warning)}</p>", warning)] if warning else []
-            self._panel.show(
-                [self._prediction.revealed(saved.given), *warnings], reset="Reset this prediction"
-            )
+            return
 
-    def _answer(self, given: str) -> None:
-        self._show(
-            progress.save(progress.Answer(given, name=self._prediction.question, key=self._key))
-        )
+        cards = [self._prediction.revealed(saved.given)]
+        if warning:
+            cards.append(Card(str(markup("<p>{{ warning }}</p>", warning=warning)), warning))
+        self._panel.show(cards, reset="Reset this prediction")
 
-    def _reset(self) -> None:
-        progress.delete(progress.Answer, self._prediction.question, self._key)
+    def _on_answer(self, given: str) -> None:
+        record = progress.Answer(given, name=self._prediction.question, key=self._record_key)
+        self._show(warning=progress.save(record))
+
+    def _on_reset(self) -> None:
+        progress.delete(progress.Answer, self._prediction.question, self._record_key)
         self._show()
 
 
-def _formatted(value: Any) -> str:
+def _is_number(value: Any) -> bool:
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+def _format_answer(value: Any) -> str:
     return f"{value:g}" if isinstance(value, float) else str(value)
 
 
-def _is_figure(thing: Any) -> bool:
-    return hasattr(type(thing), "savefig")
+def _is_figure(value: Any) -> bool:
+    """Recognize a Matplotlib figure without importing Matplotlib."""
+    return hasattr(type(value), "savefig")
 
 
-def _hold_back(show: Any) -> None:
-    """Close the figures, because a notebook displays every open figure when a cell ends."""
-    for thing in show if isinstance(show, tuple) else (show,):
-        if _is_figure(thing):
+def _close_figures(show: Any) -> None:
+    """Close the figures in `show`, because a notebook displays all open ones when a cell ends."""
+    items = show if isinstance(show, tuple) else (show,)
+    for item in items:
+        if _is_figure(item):
             from matplotlib import pyplot
 
-            pyplot.close(thing)
+            pyplot.close(item)
 
 
-def _shown(thing: Any) -> str:
+def _render_evidence(show: Any) -> str:
     """Render the `show` argument of a prediction as HTML."""
-    if thing is None:
+    if show is None:
         return ""
-    if isinstance(thing, tuple):
-        return "".join(map(_shown, thing))
-    if isinstance(thing, str):
-        return sealed.rendered(thing)
-    if isinstance(thing, Cluster | Trace):
-        return Replay(thing).fragment()
-    if _is_figure(thing):
-        drawn = io.BytesIO()
-        thing.savefig(drawn, format="svg", metadata={"Date": None})
-        image = drawn.getvalue().replace(b"<defs>", DARK + b"<defs>", 1)
-        return f'<img class="figure" alt="" src="data:image/svg+xml;base64,{b64encode(image).decode()}">'
-    return str(thing._repr_mimebundle_()["text/html"])
+    if isinstance(show, tuple):
+        return "".join(_render_evidence(item) for item in show)
+    if isinstance(show, str):
+        return sealed.rendered(show)
+    if isinstance(show, Cluster | Trace):
+        return Replay(show).fragment()
+    if _is_figure(show):
+        return _render_figure(show)
+    return str(show._repr_mimebundle_()["text/html"])
+
+
+def _render_figure(figure: Any) -> str:
+    buffer = io.BytesIO()
+    figure.savefig(buffer, format="svg", metadata={"Date": None})
+    svg = buffer.getvalue().replace(b"<defs>", _DARK_MODE_STYLE + b"<defs>", 1)
+    return f'<img class="figure" alt="" src="data:image/svg+xml;base64,{b64encode(svg).decode()}">'

@@ -1,4 +1,4 @@
-"""`Processes`: runs a notebook's nodes as operating-system processes, with real sockets and files."""
+"""`Processes`: runs a notebook's nodes as real processes, with real sockets and files."""
 
 from __future__ import annotations
 
@@ -9,25 +9,45 @@ from labkit.course.prerequisites import as_module
 from labkit.node import Node
 from labkit.transport.processes import NodeProcesses
 
-MODULE = "passed.now.py"  # so that `earlier` gives the learner's own labs there, too
+# The file that the processes load. In a module whose name starts with "passed.", `earlier` returns
+# the learner's own code, as it does in the notebook.
+PROGRAM_FILE = "passed.now.py"
 
 
 class Processes(NodeProcesses):
-    """A context manager that runs each node as a local process.
+    """A context manager that runs each node as a local process, until the block ends.
 
-    nodes: node id to a class defined in the notebook::
+    It works only in a notebook, because it takes the nodes' code from the executed cells.
 
-        with Processes({"n1": Server, "n2": Server, "client": Clerk}) as computers:
-            computers.kill("n1")                                # kill -9
-            computers.start("n1")                               # restarts with its disk
-            computers.connect("client").call(Get(key="list"))
+    Args:
+        nodes: A mapping from node id to a class that the notebook defines.
 
-    The processes end with the block. Raises `LabkitError` if one of them does not start.
+    Raises:
+        LabkitError: A process does not start.
+
+    Example:
+        >>> from labkit import Message, Node, on
+        >>> from labkit.course import Processes
+        >>> class Visit(Message):
+        ...     pass
+        >>> class Visits(Message):
+        ...     count: int
+        >>> class Counter(Node):
+        ...     @on(Visit)
+        ...     def visit(self, msg, sender):
+        ...         self.disk["count"] = self.disk.get("count", 0) + 1
+        ...         return Visits(self.disk["count"])
+        >>> with Processes({"n1": Counter}) as computers:  # doctest: +SKIP
+        ...     computers.connect("n1").call(Visit())
+        ...     computers.kill("n1")  # kill -9
+        ...     computers.start("n1")  # it restarts with its disk
+        ...     computers.connect("n1").call(Visit())
+        Visits(count=1)
+        Visits(count=2)
     """
 
     def __init__(self, nodes: Mapping[str, type[Node]]):
-        names = {id: program.__name__ for id, program in nodes.items()}
-        text = as_module(sorted(set(names.values())), sys._getframe(1).f_globals)
-        super().__init__(
-            {id: f"{MODULE}:{name}" for id, name in names.items()}, files={MODULE: text}
-        )
+        notebook = sys._getframe(1).f_globals
+        class_names = sorted({cls.__name__ for cls in nodes.values()})
+        programs = {node_id: f"{PROGRAM_FILE}:{cls.__name__}" for node_id, cls in nodes.items()}
+        super().__init__(programs, files={PROGRAM_FILE: as_module(class_names, notebook)})

@@ -1,4 +1,4 @@
-"""From a notebook to the program that is judged.
+"""Turns a notebook into the program that is judged.
 
 `check`, `submit` and the grader all use `assemble`.
 
@@ -18,22 +18,29 @@ from itertools import groupby
 from typing import Any
 
 from labkit.catalog import CourseError, Lab, cells
-from labkit.course.definitions import Cell, Defining, Definitions, Statement, statements
+from labkit.course.definitions import Cell, Definitions, FunctionOrClass, Statement, statements
 from labkit.course.given import given_messages, given_source
 
-GIVEN = "the given code"  # the name of a program's first cell
-FUTURE = "from __future__ import annotations"
+GIVEN_LABEL = "the given code"  # the label of a program's first cell
+FUTURE_IMPORT = "from __future__ import annotations"
+# An untouched gap of a lab's stub: in a function, in a list or in a string.
 PLACEHOLDER = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")
+
+_Definition = FunctionOrClass | ast.Assign
 
 
 @dataclass
 class Program:
     """The code that is judged.
 
-    cells: (name, source), in the order in which they run. given: the names of those that are the
-    course's own. names: those that the lab needs. missing: those of them that the notebook does not
-    define. objections: why changes to given messages are not allowed. notes: other things that the
-    learner should know. ambiguous: whether another cell may hold the answer.
+    Attributes:
+        cells: The label and the source of each cell, in the order in which they run.
+        given: The labels of the cells that are the course's own.
+        names: The names that the lab needs.
+        missing: The names that the lab needs but the notebook does not define.
+        objections: Why the learner's changes to given messages are not allowed.
+        notes: Other things that the learner should know.
+        ambiguous: Whether a cell that was not used may hold the intended answer.
     """
 
     cells: list[tuple[str, str]] = field(default_factory=list)
@@ -47,199 +54,257 @@ class Program:
     @property
     def own(self) -> list[str]:
         """The sources of the learner's cells."""
-        return [source for name, source in self.cells if name not in self.given]
+        return [source for label, source in self.cells if label not in self.given]
 
 
 def assemble(
     lab: Lab, names: Sequence[str], notebook: Sequence[Cell], *, saved: bool
 ) -> tuple[Program, Definitions]:
-    """The program that defines `names`, and the definitions from which it was selected.
+    """Assemble the program that defines `names`.
 
-    notebook: the code cells of a file if `saved`, and otherwise a kernel's cells in the order of
-    their execution. Raises `CourseError` if the lab's given code is missing.
+    Args:
+        lab: The lab.
+        names: The names that the learner must define.
+        notebook: The learner's code cells.
+        saved: True if the cells come from a file, and False if they are a kernel's history, in the
+            order of their execution.
+
+    Returns:
+        The program, and the definitions from which it was selected.
+
+    Raises:
+        CourseError: The lab's given code is missing.
     """
     source = given_source(lab)
-    program = Program([(GIVEN, source)], [GIVEN], names)
     given = statements(source)
-    ignored, extended = _versions_of_given_code(program, given, names, notebook, saved)
-    ignored |= set(_leftover_stubs(notebook)) if saved else set()
-    known = set().union(*(one.binds for one in given))
-    definitions = Definitions(notebook, ignored, known)
-    selected = definitions.select([*names, *extended])
-    for cell, own in groupby(selected, definitions.cell_of.__getitem__):
-        text = cell.only(set(own))
-        postponed = any(FUTURE in other.source for other in notebook[: notebook.index(cell) + 1])
-        program.cells.append(
-            (cell.label, f"{FUTURE}\n{text.removeprefix(chr(10))}" if postponed else text)
-        )
-    program.missing = [name for name in names if not definitions.of(name)]
+    names_in_given = {name for statement in given for name in statement.binds}
+    program = Program(cells=[(GIVEN_LABEL, source)], given=[GIVEN_LABEL], names=names)
+
+    given_code = _GivenCodeFilter(program, given, notebook)
     if saved:
-        _note_other_definitions(
-            program,
-            known,
-            {*names}.union(*(one.binds | one.reads for one in selected)),
-            notebook,
-            selected,
-        )
+        leftovers = set(_leftover_stubs(notebook))
+    else:
+        leftovers = set()
+        given_code.ignore_undone_edits()
+    given_code.ignore_redefinitions()
+    extended_messages = given_code.review_messages()
+
+    definitions = Definitions(notebook, given_code.ignored | leftovers, known=names_in_given)
+    selected = definitions.select([*names, *extended_messages])
+    for cell, kept in groupby(selected, key=lambda statement: definitions.cell_of[statement]):
+        program.cells.append((cell.label, _source_to_run(cell, set(kept), notebook)))
+    program.missing = [name for name in names if not definitions.of(name)]
+
+    if saved and (notes := list(_unused_candidates(notebook, selected, names, names_in_given))):
+        program.notes += notes
+        program.ambiguous = True
     return program, definitions
 
 
-def _versions_of_given_code(
-    program: Program,
-    given: Sequence[Statement],
-    names: Sequence[str],
-    notebook: Sequence[Cell],
-    saved: bool,
-) -> tuple[set[Statement], list[str]]:
-    """The learner's statements that the given code takes the place of, and the given messages if
-    any is extended.
+def _source_to_run(cell: Cell, kept: set[Statement], notebook: Sequence[Cell]) -> str:
+    source = cell.only(kept)
+    # In IPython a `__future__` import also applies to all later cells.
+    cells_so_far = notebook[: notebook.index(cell) + 1]
+    if any(FUTURE_IMPORT in other.source for other in cells_so_far):
+        # The import takes the place of a blank first line if possible, to keep the line numbers.
+        return FUTURE_IMPORT + "\n" + source.removeprefix("\n")
+    return source
+
+
+class _GivenCodeFilter:
+    """Decides which of the learner's statements give way to the course's own given code.
+
+    The learner's notebook contains the given cells too, but possibly edited or outdated. Whatever
+    the learner should know about that is added to the program's notes and objections.
+
+    Attributes:
+        ignored: The learner's statements that are not used. At first these are the exact copies of
+            given statements.
     """
-    theirs = [one for cell in notebook for one in cell.statements]
-    ours = {ast.dump(one.code) for one in given}
-    messages = given_messages(given)
-    written = (
-        one
-        for one in given
-        if isinstance(one.code, Defining | ast.Assign) and "earlier" not in one.eager
-    )
-    protected = set().union(*(one.binds for one in written)) - {*names, *messages}
-    ignored = {one for one in theirs if ast.dump(one.code) in ours}
-    last = {name: one for one in theirs if one.replaces for name in one.binds}
-    if not saved:  # a kernel remembers edits of the given cell that have been undone
-        restored = {name for name in last if last[name] in ignored} - {*names}
-        ignored |= {
-            one for one in theirs if isinstance(one.code, Defining) and one.binds <= restored
+
+    def __init__(self, program: Program, given: Sequence[Statement], notebook: Sequence[Cell]):
+        self._program = program
+        self._given = given
+        self._messages = given_messages(given)
+        self._statements = [statement for cell in notebook for statement in cell.statements]
+
+        self._latest: dict[str, Statement] = {}  # the notebook's last definition of each name
+        for statement in self._statements:
+            if statement.replaces:
+                self._latest |= dict.fromkeys(statement.binds, statement)
+
+        given_trees = {ast.dump(statement.code) for statement in given}
+        self._copies = {
+            statement for statement in self._statements if ast.dump(statement.code) in given_trees
         }
-    changed = sorted(name for name in protected if name in last and last[name] not in ignored)
-    ignored |= {
-        one
-        for one in theirs
-        if one.replaces and one.binds & protected and not one.binds & one.eager
-    }
-    if unused := [name for name in changed if last[name] in ignored]:
-        program.ambiguous = True
-        program.notes.append(
-            f"the lab provides {', '.join(unused)}, so the course's version was used. The "
-            "notebook's version was edited, or is from an older release"
-        )
-    versions = given_messages([*given, *theirs])
-    extended = False
-    for name, message in messages.items():
-        if name in last and last[name] not in ignored:
-            objection = message.objection(
-                versions[name].fields if isinstance(last[name].code, Defining) else ()
+        self.ignored = set(self._copies)
+
+    def ignore_undone_edits(self) -> None:
+        """Ignore edits of given code that the learner has undone, but that the history retains."""
+        restored = {name for name, statement in self._latest.items() if statement in self._copies}
+        restored -= set(self._program.names)
+        for statement in self._statements:
+            if isinstance(statement.code, FunctionOrClass) and statement.binds <= restored:
+                self.ignored.add(statement)
+
+    def ignore_redefinitions(self) -> None:
+        """Ignore other versions of the given functions, constants and classes, except messages."""
+        protected = set()
+        for statement in self._given:
+            if isinstance(statement.code, _Definition) and "earlier" not in statement.eager:
+                protected |= statement.binds
+        protected -= {*self._program.names, *self._messages}
+        edited = sorted(name for name in protected if self._uses_learners_version(name))
+
+        for statement in self._statements:
+            extends_old_value = statement.binds & statement.eager  # as in `class Log(Log)`
+            if statement.replaces and statement.binds & protected and not extends_old_value:
+                self.ignored.add(statement)
+
+        if overridden := [name for name in edited if not self._uses_learners_version(name)]:
+            self._program.ambiguous = True
+            self._program.notes.append(
+                f"the lab provides {', '.join(overridden)}, so the course's version was used. The "
+                "notebook's version was edited, or is from an older release"
             )
-            program.objections += [objection] * bool(objection)
+
+    def review_messages(self) -> list[str]:
+        """Accept the fields that the learner has added to given messages, and reject other changes.
+
+        Returns:
+            The names of the given messages that must be taken from the notebook.
+        """
+        versions = given_messages([*self._given, *self._statements])
+        is_any_extended = False
+        for name, message in self._messages.items():
+            if not self._uses_learners_version(name):
+                continue
+            is_class = isinstance(self._latest[name].code, FunctionOrClass)
+            objection = message.objection(versions[name].fields if is_class else ())
+            if objection:
+                self._program.objections.append(objection)
             if objection or message.fixed:
-                ignored |= {one for one in theirs if name in one.binds}
+                self.ignored |= self._statements_binding({name})
             else:
-                extended = True
-    if not extended:
-        return ignored, []
-    # a copy may contain one that is extended
-    free = [name for name in messages if not messages[name].fixed]
-    return ignored - {
-        one for one in theirs if one.binds & {*free} and ast.dump(one.code) in ours
-    }, free
+                is_any_extended = True
+        if not is_any_extended:
+            return []
+
+        # An unchanged message may contain an extended one, so its copy must be defined again too.
+        extensible = [name for name, message in self._messages.items() if not message.fixed]
+        self.ignored -= self._statements_binding(set(extensible)) & self._copies
+        return extensible
+
+    def _uses_learners_version(self, name: str) -> bool:
+        return name in self._latest and self._latest[name] not in self.ignored
+
+    def _statements_binding(self, names: set[str]) -> set[Statement]:
+        return {statement for statement in self._statements if statement.binds & names}
 
 
 def _leftover_stubs(notebook: Sequence[Cell]) -> Iterator[Statement]:
-    """Definitions with more unwritten places than an earlier one of the same name, such as a backup
-    of the stub.
+    """Yield the definitions that have more untouched gaps than an earlier one of the same name.
+
+    Such a definition is not the learner's latest work but, for example, a backup of the stub.
     """
-    fewest: dict[str, int] = {}
-    for one in (one for cell in notebook for one in cell.statements if one.replaces):
-        count = len(PLACEHOLDER.findall(one.text))
-        if any(count > fewest.get(name, count) for name in one.binds - one.eager):
-            yield one
-        else:
-            fewest |= dict.fromkeys(one.binds, count)
-
-
-def _note_other_definitions(
-    program: Program,
-    given: set[str],
-    used: set[str],
-    notebook: Sequence[Cell],
-    selected: list[Statement],
-) -> None:
-    """Note the cells that seem to hold a part of the answer but were not used."""
-    taken = {
-        name: one
-        for one in selected
-        if isinstance(one.code, Defining | ast.Assign)
-        for name in one.binds
-    }
-    notes = len(program.notes)
+    fewest_gaps: dict[str, int] = {}
     for cell in notebook:
-        if cell.error and any(map(cell.defines, used)):
-            program.notes.append(f"{cell.label} does not compile and was not used: {cell.error}")
-        others = (
-            one
-            for one in cell.statements
-            if isinstance(one.code, Defining | ast.Assign) and one not in selected
-        )
-        for one in (one for one in others if not PLACEHOLDER.search(one.text)):
-            for name in one.binds & taken.keys() - given:
-                if ast.dump(one.code) != ast.dump(taken[name].code):
-                    program.notes.append(
-                        f"{name} is defined more than once; the one in {cell.label} was not used"
-                    )
-    program.ambiguous |= len(program.notes) > notes
+        for statement in cell.statements:
+            if not statement.replaces:
+                continue
+            gaps = len(PLACEHOLDER.findall(statement.text))
+            redefined = statement.binds - statement.eager
+            if any(gaps > fewest_gaps.get(name, gaps) for name in redefined):
+                yield statement
+            else:
+                fewest_gaps |= dict.fromkeys(statement.binds, gaps)
 
 
-# -- saved notebooks
+def _unused_candidates(
+    notebook: Sequence[Cell], selected: list[Statement], names: Sequence[str], given: set[str]
+) -> Iterator[str]:
+    """Yield a note for each cell that seems to hold a part of the answer but was not used."""
+    relevant = set(names)
+    chosen: dict[str, Statement] = {}  # the selected definition of each of the learner's names
+    for statement in selected:
+        relevant |= statement.binds | statement.reads
+        if isinstance(statement.code, _Definition):
+            chosen |= dict.fromkeys(statement.binds - given, statement)
+
+    for cell in notebook:
+        if cell.error and any(cell.defines(name) for name in relevant):
+            yield f"{cell.label} does not compile and was not used: {cell.error}"
+        for statement in cell.statements:
+            is_unused = isinstance(statement.code, _Definition) and statement not in selected
+            if not is_unused or PLACEHOLDER.search(statement.text):
+                continue
+            for name in statement.binds & chosen.keys():
+                if ast.dump(statement.code) != ast.dump(chosen[name].code):
+                    yield f"{name} is defined more than once; the one in {cell.label} was not used"
+
+
+# --- Saved notebooks
 
 
 def read_notebook(data: bytes) -> dict[str, Any]:
-    """The notebook in a file's bytes, as JSON data whose `cells` are dictionaries.
+    """Parse a notebook file leniently, into JSON data whose `cells` are all dictionaries.
 
-    Raises `CourseError`.
+    Raises:
+        CourseError: The data is not a notebook.
     """
+    text = data.decode(json.detect_encoding(data), errors="replace")
     try:
-        text = data.decode(json.detect_encoding(data), errors="replace")
         notebook = json.loads(text, strict=False)
     except (ValueError, RecursionError):
-        start = text.lstrip()[:1]
-        if not start:
-            raise CourseError("the file is empty") from None
-        problem = {"{": "is corrupt or truncated", "<": "is a web page, not a notebook"}.get(
-            start, "is not a notebook"
-        )
-        raise CourseError(f"the file {problem}") from None
+        raise CourseError(f"the file {_why_not_json(text)}") from None
     if not isinstance(notebook, dict) or not isinstance(notebook.get("cells"), list):
         raise CourseError("the file is not a notebook in Jupyter's format 4")
     return notebook | {"cells": [cell for cell in notebook["cells"] if isinstance(cell, dict)]}
 
 
+def _why_not_json(text: str) -> str:
+    text = text.lstrip()
+    if not text:
+        return "is empty"
+    if text.startswith("{"):
+        return "is corrupt or truncated"
+    if text.startswith("<"):
+        return "is a web page, not a notebook"
+    return "is not a notebook"
+
+
 def lab_of(notebook: dict[str, Any]) -> str:
-    """The lab that a notebook is for, by its metadata or else by its call of `check`; "" if it does
-    not say.
+    """Return the name of the lab that a notebook is for, or "" if it does not say.
+
+    The name comes from the notebook's metadata, or else from its call of `check` or `submit`. A
+    student controls both, so it is limited to 100 characters.
     """
-    metadata = notebook.get("metadata")
-    ours = metadata.get("labkit") if isinstance(metadata, dict) else None
-    if isinstance(ours, dict) and isinstance(ours.get("exercise"), str):
-        return str(ours["exercise"])[:100]
-    text = "\n".join(map(cells.source_of, notebook["cells"]))
-    called = re.search(r"""^(?:check|submit)\(\s*["']([a-z0-9-]{1,100})["']""", text, re.MULTILINE)
-    return called[1] if called else ""
+    match notebook:
+        case {"metadata": {"labkit": {"exercise": str(name)}}}:
+            return name[:100]
+    text = "\n".join(cells.source_of(cell) for cell in notebook["cells"])
+    call = re.search(r"""^(?:check|submit)\(\s*["']([a-z0-9-]{1,100})["']""", text, re.MULTILINE)
+    return call[1] if call else ""
 
 
 def saved_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> Program:
-    """The program in a saved notebook.
+    """Assemble the program in a saved notebook.
 
-    A solution cell counts even if it has been turned into text.
+    A solution cell counts even if it has been turned into a Markdown or raw cell.
     """
-    code = []
+    code_cells = []
     notes = []
     for number, cell in enumerate(notebook["cells"], 1):
         is_code = cell.get("cell_type") == "code"
+        if not is_code and cells.role(cell) != "solution":
+            continue
+        # JSON can hold lone surrogates, which Python cannot compile.
         text = cells.source_of(cell).encode(errors="replace").decode()
-        if is_code or cells.role(cell) == "solution":
-            parsed = Cell.parse(f"cell {number}", text)
-            code.append(parsed)
-            if not is_code and any(map(parsed.defines, names)):
-                notes.append(f"{parsed.label} is a Markdown or raw cell, and was read as code")
-    program, _ = assemble(lab, names, code, saved=True)
+        parsed = Cell.parse(f"cell {number}", text)
+        code_cells.append(parsed)
+        if not is_code and any(parsed.defines(name) for name in names):
+            notes.append(f"{parsed.label} is a Markdown or raw cell, and was read as code")
+
+    program, _ = assemble(lab, names, code_cells, saved=True)
     program.notes += notes
     return program

@@ -21,15 +21,16 @@ import msgspec
 from labkit.authoring.result import ExerciseResult
 from labkit.catalog import find_course
 from labkit.course import sealed
+from labkit.course.kernel import is_notebook
 
 FOLDER = ".progress"
-VARIABLE = "LABKIT_PROGRESS"
+VARIABLE = "LABKIT_PROGRESS"  # an environment variable that names another folder
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True):
-    """One fact about the learner's work.
+    """One fact about the learner's work, identified by its class, its `name` and its `key`.
 
-    Its class, `name` and `key` identify it; `time` is when it was made.
+    `time` is the Unix time at which it was recorded.
     """
 
     name: str
@@ -38,26 +39,28 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PartScore(Record, frozen=True):
-    """The share of its points, from 0 to 1, that the part `key` of the lab `name` earned in its
-    latest check.
-    """
+    """The result of the latest check of a part. `name` is the lab's name, and `key` the part's."""
 
-    share: float
+    share: float  # of the part's points, from 0 to 1
 
 
 class PassedStep(Record, frozen=True):
-    """The step `name` has passed."""
+    """Records that the step called `name` has passed."""
 
 
 class Answer(Record, frozen=True):
-    """The learner's answer to the prediction whose question is `name` and whose options are `key`."""
+    """The learner's answer to a prediction. `name` is its question, and `key` lists its options."""
 
     given: str
 
 
 class DefenceState(Record, frozen=True):
-    """A defence of the lab `name` with the word `key`: the seed of its questions, and a code for
-    each answer.
+    """The progress of a defence. `name` is the lab's name, and `key` is the defence's word.
+
+    Attributes:
+        seed: The seed from which its questions are drawn.
+        codes: The code of each answer so far.
+        finished: Whether the defence is over.
     """
 
     seed: str
@@ -67,94 +70,90 @@ class DefenceState(Record, frozen=True):
 
 R = TypeVar("R", bound=Record)
 
-# by folder and file name; None if it was deleted
+# The changes that could not be written, by folder and file name. None stands for a deletion.
 _unsaved: dict[tuple[Path | None, str], Record | None] = {}
-_warned: set[Path] = set()
+# The unwritable folders that the learner has already been warned about.
+_warned_folders: set[Path] = set()
 
 
-def record_lab(result: ExerciseResult, notebook: Container[str], *, all_runs: bool = True) -> None:
-    """Record the score of each part that `check` has judged in the namespace `notebook`.
-
-    all_runs: False if the learner chose the seeds. Such a result is not a score, and is not
-    recorded.
-    """
-    for part in result.parts if all_runs else ():
+def record_lab(result: ExerciseResult, notebook: Container[str]) -> None:
+    """Record the score of each part that was judged in the notebook with these globals."""
+    for part in result.parts:
         share = part.points / part.max if part.max else 1.0
         _record(PartScore(share, name=result.exercise, key=part.name), notebook)
 
 
 def record_step(name: str, passed: bool, notebook: Container[str]) -> None:
-    """Record the verdict on the step `name` in the namespace `notebook`.
-
-    A step that has passed once stays passed.
-    """
+    """Record the verdict on a step. A step that has passed once stays passed."""
     if passed:
         _record(PassedStep(name=name), notebook)
 
 
-def _record(record: Record, notebook: Container[str]) -> None:
-    # only IPython's namespace has `_ih`; an audit's does not
-    if "_ih" in notebook and (warning := save(record)):
+def _record(record: Record, namespace: Container[str]) -> None:
+    if not is_notebook(namespace):
+        return  # an audit or a test is not a learner's progress
+    if warning := save(record):
         print(warning)
 
 
 def save(record: Record) -> str:
     """Store a record.
 
-    Returns a warning for the learner the first time that this fails, and otherwise "".
+    Returns:
+        A warning for the learner the first time that this fails, and otherwise "".
     """
     folder = _folder()
-    name = _file_name(type(record), record.name, record.key)
-    _unsaved[folder, name] = record
+    file_name = _file_name(type(record), record.name, record.key)
+    _unsaved[folder, file_name] = record
     if folder is None:
         return ""
+
     try:
-        _write(folder / name, msgspec.json.encode(record))
+        _write_atomically(folder / file_name, msgspec.json.encode(record))
     except OSError as error:
-        if folder in _warned:
+        if folder in _warned_folders:
             return ""
-        _warned.add(folder)
+        _warned_folders.add(folder)
         return (
             f"Your progress is not being saved, because {folder} cannot be written "
             f"({error.strerror}). To save it, work in a copy of the course in a folder of your "
             "own."
         )
-    del _unsaved[folder, name]
+    del _unsaved[folder, file_name]
     return ""
 
 
 def load(kind: type[R], name: str, key: str = "") -> R | None:
-    """The record of this class with this name and key; None if there is none, or its file is
-    damaged.
-    """
+    """Return the record of this class, name and key, or None if it is missing or damaged."""
     return _read(kind, _folder(), _file_name(kind, name, key))
 
 
 def load_all(kind: type[R]) -> list[R]:
-    """All readable records of this class."""
+    """Return all readable records of this class."""
     folder = _folder()
-    names = {name for place, name in _unsaved if place == folder}
-    with suppress(OSError):
-        names.update(os.listdir(folder) if folder else ())
-    records = (
-        _read(kind, folder, name) for name in sorted(names) if name.startswith(f"{kind.__name__}-")
-    )
+    file_names = {name for unsaved_folder, name in _unsaved if unsaved_folder == folder}
+    if folder is not None:
+        with suppress(OSError):
+            file_names.update(os.listdir(folder))
+
+    prefix = f"{kind.__name__}-"
+    records = [_read(kind, folder, name) for name in sorted(file_names) if name.startswith(prefix)]
     return [record for record in records if record is not None]
 
 
 def delete(kind: type[Record], name: str, key: str = "") -> None:
     """Delete a record, if it exists. In a read-only folder it is hidden until the kernel stops."""
     folder = _folder()
-    file = _file_name(kind, name, key)
-    _unsaved[folder, file] = None
+    file_name = _file_name(kind, name, key)
+    _unsaved[folder, file_name] = None
     if folder is not None:
         with suppress(OSError):
-            (folder / file).unlink(missing_ok=True)
-            del _unsaved[folder, file]
+            (folder / file_name).unlink(missing_ok=True)
+            del _unsaved[folder, file_name]
 
 
 def _folder() -> Path | None:
-    """Where records are stored; None outside a course and in a solved notebook."""
+    """Return the folder of the records, or None outside a course and in a solved notebook."""
     course = find_course()
     if course is None or sealed.solved() or Path.cwd().is_relative_to(course.root / "solutions"):
         return None
@@ -162,26 +161,27 @@ def _folder() -> Path | None:
 
 
 def _file_name(kind: type[Record], name: str, key: str) -> str:
-    return (
-        f"{kind.__name__}-{hashlib.sha256(msgspec.json.encode([name, key])).hexdigest()[:16]}.json"
-    )
+    digest = hashlib.sha256(msgspec.json.encode([name, key])).hexdigest()
+    return f"{kind.__name__}-{digest[:16]}.json"
 
 
-def _read(kind: type[R], folder: Path | None, name: str) -> R | None:
-    if folder is None or (folder, name) in _unsaved:
-        record = _unsaved.get((folder, name))
+def _read(kind: type[R], folder: Path | None, file_name: str) -> R | None:
+    if folder is None or (folder, file_name) in _unsaved:
+        record = _unsaved.get((folder, file_name))
         return record if isinstance(record, kind) else None
     try:
-        return msgspec.json.decode((folder / name).read_bytes(), type=kind)
+        return msgspec.json.decode((folder / file_name).read_bytes(), type=kind)
     except (OSError, ValueError, msgspec.MsgspecError):
         return None
 
 
-def _write(file: Path, content: bytes) -> None:
+def _write_atomically(file: Path, content: bytes) -> None:
     if not file.parent.is_dir():
         file.parent.mkdir(parents=True, exist_ok=True)
-        (file.parent / ".gitignore").write_text("*\n")  # a handout may be a repository, too
-    draft = file.with_name(f".{uuid.uuid4().hex}")
+        # The course's folder may be a Git repository, which the records should stay out of.
+        (file.parent / ".gitignore").write_text("*\n")
+
+    draft = file.with_name(f".{uuid.uuid4().hex}")  # unique, as kernels may write at the same time
     try:
         draft.write_bytes(content)
         os.replace(draft, file)

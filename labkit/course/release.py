@@ -15,6 +15,7 @@ from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.course.generated import Changes, Files, update
 from labkit.course.imports import GRADED_MODULES, imported_modules
+from labkit.course.prerequisites import labs_used_by
 from labkit.course.steps import find_step
 from labkit.course.walkthrough import for_learners
 
@@ -25,7 +26,8 @@ START = "notebooks/00-start.ipynb"
 def release(course: Course, dry_run: bool = False) -> Changes:
     """Update the generated files of the current course in place.
 
-    Raises `CourseError` if a notebook is unusable.
+    Raises:
+        CourseError: A solved notebook is unusable.
     """
     files = start_notebook(course)
     for owner in course.entries:
@@ -34,50 +36,66 @@ def release(course: Course, dry_run: bool = False) -> Changes:
 
 
 def start_notebook(course: Course) -> Files:
-    """The notebook that shows the map of the course, unless a unit has the same file name.
+    """Generate the notebook that shows the map of the course, unless a unit has its file name.
 
     It computes the map when it is run, so it needs no update when a handout grows.
     """
     if any(unit.notebook == course.root / START for unit in course.units):
         return {}
     template = (Path(__file__).parent / "template" / "start.ipynb").read_text("utf-8")
-    return {
-        START: template.replace(
-            "COURSE_TITLE", json.dumps(course.title, ensure_ascii=False)[1:-1]
-        ).encode()
-    }
+    escaped_title = json.dumps(course.title, ensure_ascii=False)[1:-1]  # without the quotes
+    return {START: template.replace("COURSE_TITLE", escaped_title).encode()}
 
 
 def generated_files(course: Course, owner: Unit | Lab) -> Files:
-    """The files that are generated for a unit or a lab of the current course."""
-    import nbformat  # slow to import, and a copy of the packaged course does not need it
-
+    """Generate the files of a unit or a lab of the current course."""
     solved = cells.read(owner.solved)
     if (owner.folder / "captions.py").is_file():
-        import_file(owner, "captions")
+        import_file(owner, "captions")  # raises if the captions are unusable
+
     if isinstance(owner, Lab):
-        _validate(course, owner, solved)
-        load(owner.name)  # raises if its checks are unusable
-        notebook = cells.for_students(solved, owner.solved)
-        header = (
-            f'"""The given cells of {owner.notebook.name}. `labkit release` generates this file."""'
-        )
-        texts = {owner.folder / "given.py": f"{header}\n\n{cells.sources(solved)[0]}\n"}
+        texts = _lab_files(course, owner, solved)
     else:
-        notebook = cells.without_outputs(solved)
-        try:
-            sealed = for_learners(notebook)
-        except (cells.CellError, SyntaxError) as error:
-            raise CourseError(f"{owner.solved}: {error}") from None
-        for name in json.loads(sealed)["steps"] if sealed else ():
-            find_step(name)  # raises if the course has no check for it
-        texts = {owner.folder / "sealed.json": sealed} if sealed else {}
-    texts[owner.notebook] = nbformat.writes(notebook, version=4).removesuffix("\n") + "\n"
+        texts = _unit_files(owner, solved)
     return {path.relative_to(course.root).as_posix(): text.encode() for path, text in texts.items()}
 
 
-def _validate(course: Course, lab: Lab, solved: Any) -> None:
-    """Raise `CourseError` for a lab that would work in a notebook but not in the grader."""
+def _lab_files(course: Course, lab: Lab, solved: Any) -> dict[Path, str]:
+    _validate_cells(lab, solved)
+    _validate_code(course, lab, solved)
+    load(lab.name)  # raises if the checks are unusable
+
+    notebook = cells.for_students(solved, lab.solved)
+    given, _ = cells.sources(solved)
+    header = f'"""The given cells of {lab.notebook.name}. `labkit release` generates this file."""'
+    return {lab.folder / "given.py": f"{header}\n\n{given}\n", lab.notebook: _serialize(notebook)}
+
+
+def _unit_files(unit: Unit, solved: Any) -> dict[Path, str]:
+    notebook = cells.without_outputs(solved)
+    try:
+        sealed = for_learners(notebook)
+    except (cells.CellError, SyntaxError) as error:
+        raise CourseError(f"{unit.solved}: {error}") from None
+
+    texts = {}
+    if sealed:
+        for name in json.loads(sealed)["steps"]:
+            find_step(name)  # raises if the course has no check for the step
+        texts[unit.folder / "sealed.json"] = sealed
+    texts[unit.notebook] = _serialize(notebook)
+    return texts
+
+
+def _serialize(notebook: Any) -> str:
+    import nbformat  # slow to import, and a copy of the packaged course does not need it
+
+    text: str = nbformat.writes(notebook, version=4)
+    return text.removesuffix("\n") + "\n"
+
+
+def _validate_cells(lab: Lab, solved: Any) -> None:
+    """Raise `CourseError` if a cell has an unknown role, or checks a different lab."""
     for cell in solved.cells:
         where = f"{lab.solved}, cell {cell.id!r}"
         role = cell.metadata.get("labkit", {}).get("role")
@@ -85,18 +103,22 @@ def _validate(course: Course, lab: Lab, solved: Any) -> None:
             raise CourseError(
                 f"{where}: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}."
             )
-        called = re.findall(r"""^(?:check|defend)\(\s*["']([^"']+)""", cell.source, re.MULTILINE)
-        if cell.cell_type == "code" and set(called) - {lab.name}:
+        checked = re.findall(r"""^(?:check|defend)\(\s*["']([^"']+)""", cell.source, re.MULTILINE)
+        if cell.cell_type == "code" and set(checked) - {lab.name}:
             raise CourseError(
-                f"{where}: it checks the lab {called[0]!r}. Change that name to {lab.name!r}."
+                f"{where}: it checks the lab {checked[0]!r}. Change that name to {lab.name!r}."
             )
+
+
+def _validate_code(course: Course, lab: Lab, solved: Any) -> None:
+    """Raise `CourseError` if the lab's code would work in a notebook but not in the grader."""
     source = "\n".join(cells.sources(solved))
     try:
         tree = ast.parse(source)
     except SyntaxError as error:
-        raise CourseError(
-            f"{lab.solved}: {error.msg} in `{(error.text or '').strip()}`. Correct that cell."
-        ) from None
+        line = (error.text or "").strip()
+        raise CourseError(f"{lab.solved}: {error.msg} in `{line}`. Correct that cell.") from None
+
     for module in imported_modules(tree):
         if module.startswith("labkit.") and not GRADED_MODULES.fullmatch(module):
             raise CourseError(
@@ -104,12 +126,13 @@ def _validate(course: Course, lab: Lab, solved: Any) -> None:
                 "exist when a submission is graded. Put the code into the cell, or the import "
                 "into a cell without a role."
             )
+
+    used_labs = labs_used_by(source)
+    if continued := cells.continued_lab(solved):
+        used_labs.append(continued)
     declared = {earlier.name for earlier in course.prerequisites(lab)}
-    for name in (
-        *re.findall(r"""\bearlier\(\s*["']([^"']+)""", source),
-        cells.continued_lab(solved),
-    ):
-        if name and name not in declared:
+    for name in used_labs:
+        if name not in declared:
             raise CourseError(
                 f"{lab.solved} uses the lab {name!r}. Add it to `builds_on` in {course.file}."
             )

@@ -12,32 +12,42 @@ from labkit.course import generated, handout, release
 from labkit.course.handout import included_files
 
 TEMPLATE = Path(__file__).parent / "template"
-PLACEHOLDER = b"LAB_NAME"
+LAB_NAME_PLACEHOLDER = b"LAB_NAME"
+# Keeps the key and the grades from being committed by accident.
+GITIGNORE = f"{handout.KEY}\nbuild/\ngrades/\nlabkit-work/\n"
 
 
 def new_course(folder: Path, source: Path | None = None) -> Course:
-    """Create a course in `folder` and make it the current one.
+    """Create a course and make it the current one.
 
-    source: a course to copy, with its solutions but without learners' work. Raises `CourseError`,
-    before anything is written, if a file exists already or `source` is not a complete course.
+    Args:
+        folder: The new course's folder.
+        source: A course to copy, with its solutions but without learners' work. By default the new
+            course is empty.
+
+    Raises:
+        CourseError: A file exists already, or `source` is not a complete course. Nothing has been
+            written then.
     """
     folder = folder.resolve()
     if source is None:
-        title = json.dumps(folder.name, ensure_ascii=False).encode()
-        files = {FILE: (TEMPLATE / "empty-course.toml").read_bytes().replace(b'"TITLE"', title)}
+        quoted_title = json.dumps(folder.name, ensure_ascii=False).encode()
+        template = (TEMPLATE / "empty-course.toml").read_bytes()
+        files = {FILE: template.replace(b'"TITLE"', quoted_title)}
     else:
-        files = _copy_of(use_course(source))
+        files = _files_to_copy(use_course(source))
+
     _refuse_existing(folder / name for name in files)
     _create({folder / name: content for name, content in files.items()})
-    # so that no secret and no mark is committed by accident
     if not (folder / ".gitignore").exists():
-        _create({folder / ".gitignore": f"{handout.KEY}\nbuild/\ngrades/\nlabkit-work/\n".encode()})
+        _create({folder / ".gitignore": GITIGNORE.encode()})
+
     course = use_course(folder)
     release.release(course)
     return course
 
 
-def _copy_of(course: Course) -> generated.Files:
+def _files_to_copy(course: Course) -> generated.Files:
     paths = [course.file, *included_files(course), *source_files(course.root / "solutions")]
     paths += [path for owner in course.entries for path in public_files(owner)]
     files = {path.relative_to(course.root).as_posix(): path.read_bytes() for path in paths}
@@ -48,44 +58,54 @@ def _copy_of(course: Course) -> generated.Files:
 
 
 def new_lab(course: Course, name: str, unit: int | None = None) -> Lab:
-    """Add the template lab to the current course under this name.
+    """Add a copy of the template lab to the current course.
 
-    unit: the number of its unit; by default the next free one. Raises `CourseError`, before
-    anything is written, if the name is invalid or taken.
+    Args:
+        course: The current course.
+        name: The new lab's name.
+        unit: The number of its unit. By default it is one more than the highest so far.
+
+    Raises:
+        CourseError: The name is invalid or taken. Nothing has been written then.
     """
     if (course.root / handout.MANIFEST).exists():
         raise CourseError(f"{course.root} is a handout. Add the lab in the course's own folder.")
-    if name in (lab.name for lab in course.labs):
+    if any(lab.name == name for lab in course.labs):
         raise CourseError(f"{course.file} already has a lab {name!r}. Choose another name.")
     if unit is None:
-        unit = (
-            max([0, *(unit.number for unit in course.units), *(lab.unit for lab in course.labs)])
-            + 1
-        )
+        unit = _next_unit_number(course)
+
+    # Parse the extended course.toml before changing it, so that an invalid entry leaves no trace.
     entry = f"\n[[labs]]\nname = {json.dumps(name)}\nunit = {unit}\nreleased = false\n"
     extended = read_course(course.root, course.file.read_text(encoding="utf-8-sig") + entry)
     lab = extended.lab(name)
     _refuse_existing([lab.folder, lab.solved.parent])
-    targets = {
-        TEMPLATE / "checks.py": lab.folder / "checks.py",
-        TEMPLATE / "solved.ipynb": lab.solved,
-    }
-    for kind in ("correct", "mutants", "cheats"):
-        targets |= {
-            path: lab.solved.parent / kind / path.name for path in source_files(TEMPLATE / kind)
-        }
-    _create(
-        {
-            target: path.read_bytes().replace(PLACEHOLDER, name.encode())
-            for path, target in targets.items()
-        }
-    )
+
+    _create(_files_from_template(lab))
     with course.file.open("a", encoding="utf-8") as file:
         file.write(entry)
-    generated.update(
-        course.root, release.generated_files(extended, lab), release.MANIFEST, prune=False
-    )
+    released = release.generated_files(extended, lab)
+    generated.update(course.root, released, release.MANIFEST, prune=False)
     return lab
+
+
+def _next_unit_number(course: Course) -> int:
+    taken = [unit.number for unit in course.units] + [lab.unit for lab in course.labs]
+    return max(taken, default=0) + 1
+
+
+def _files_from_template(lab: Lab) -> dict[Path, bytes]:
+    templates = {
+        lab.folder / "checks.py": TEMPLATE / "checks.py",
+        lab.solved: TEMPLATE / "solved.ipynb",
+    }
+    for folder in ("correct", "mutants", "cheats"):
+        for template in source_files(TEMPLATE / folder):
+            templates[lab.solved.parent / folder / template.name] = template
+    return {
+        target: template.read_bytes().replace(LAB_NAME_PLACEHOLDER, lab.name.encode())
+        for target, template in templates.items()
+    }
 
 
 def _refuse_existing(paths: Iterable[Path]) -> None:

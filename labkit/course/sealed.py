@@ -1,8 +1,7 @@
-"""Reads a unit's `sealed.json`: the explanations of predictions, and the hints and reference code
-of steps.
+"""Reads a unit's `sealed.json`, which holds what learners see only after trying for themselves.
 
-`labkit release` moves these out of the solved notebook, so that the learner's copy gives no answer
-away.
+That is the explanations of predictions, and the hints and reference code of steps. `labkit release`
+moves them out of the solved notebook, so that the learner's copy gives no answer away.
 """
 
 from __future__ import annotations
@@ -26,33 +25,39 @@ class SealedStep:
     code: str
 
 
-def _sealed(section: str) -> Mapping[str, Any]:
-    """The "answers" or the "steps" of all units in the current course; nothing outside a course."""
+def _read_section(section: str) -> Mapping[str, Any]:
+    """Merge the "answers" or the "steps" of all units of the current course, if there is one."""
     course = find_course()
-    found: dict[str, Any] = {}
-    for file in (unit.folder / "sealed.json" for unit in (course.units if course else ())):
+    if course is None:
+        return {}
+
+    merged: dict[str, Any] = {}
+    for unit in course.units:
+        file = unit.folder / "sealed.json"
+        if not file.exists():
+            continue
         try:
-            found |= json.loads(file.read_bytes())[section] if file.exists() else {}
+            merged |= json.loads(file.read_bytes())[section]
         except (ValueError, LookupError, TypeError):
             raise CourseError(
                 f"{file} is corrupt. Delete it and run `labkit release`, or download it again."
             ) from None
-    return found
+    return merged
 
 
 def explanation(question: str) -> str:
-    """What a learner reads after answering this question, as Markdown; "" if there is nothing."""
-    return str(_sealed("answers").get(question, ""))
+    """Return the Markdown that a learner reads after answering a question, or "" if it has none."""
+    return str(_read_section("answers").get(question, ""))
 
 
 def step(name: str) -> SealedStep:
-    """The hints and the code of a step; empty if no notebook has it."""
-    held = _sealed("steps").get(name, {"hints": (), "code": ""})
-    return SealedStep(tuple(held["hints"]), held["code"])
+    """Return the hints and the code of a step. Both are empty if no notebook has the step."""
+    entry = _read_section("steps").get(name, {"hints": (), "code": ""})
+    return SealedStep(tuple(entry["hints"]), entry["code"])
 
 
 def solved() -> bool:
-    """Whether this is a solved notebook being executed for instructors: then answers show at once."""
+    """Return whether a solved notebook is being run for instructors, who see answers at once."""
     return bool(os.environ.get("LABKIT_SOLVED"))
 
 

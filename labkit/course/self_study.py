@@ -9,30 +9,39 @@ from labkit.catalog.course import FILE
 from labkit.course import handout, release
 from labkit.course.generated import Changes
 
-DEFAULT = "labkit-work"
-# marks a copy, and holds the folder of its course; empty for the stock course
+DEFAULT_FOLDER = "labkit-work"
+# This file marks a folder as a self-study copy. It holds the path of the course that was copied,
+# and is empty for the stock course.
 ORIGIN = ".labkit-origin"
 
 
 def default_folder(here: Path) -> Path:
-    """The folder to open from the working directory `here`: the handout or copy around it, or else
-    `DEFAULT`.
+    """Return the folder that `labkit start` opens from the working directory `here`.
+
+    Inside a handout or a self-study copy, it is that folder. Otherwise it is `DEFAULT_FOLDER`, in
+    the enclosing course's source or else in the working directory.
     """
-    around = _course_around(here)
-    if around is None:
-        return here / DEFAULT
-    return around / DEFAULT if (around / release.MANIFEST).exists() else around
+    course = _enclosing_course(here)
+    if course is None:
+        return here / DEFAULT_FOLDER
+    if _is_source(course):
+        return course / DEFAULT_FOLDER
+    return course
 
 
 def prepare(folder: Path) -> Changes | None:
-    """Create or update a self-study copy in `folder`.
+    """Create or update a self-study copy, without overwriting any file that the learner changed.
 
-    A file that the learner has changed is never overwritten.
+    A new copy is made from the course whose source contains `folder`, or else from the stock
+    course.
 
-    A new copy is made of the course whose source contains `folder`, or else of the stock course.
-    Returns None, and changes nothing, if `folder` is an instructor's handout or another course, or
-    if its source has gone. Raises `CourseError` if it holds other files, and `OSError` if it cannot
-    be written.
+    Returns:
+        The changes, or None if `folder` was left alone because it is an instructor's handout or
+        another course, or because its source has gone.
+
+    Raises:
+        CourseError: The folder holds other files.
+        OSError: The folder cannot be written.
     """
     folder = folder.resolve()
     if (folder / ORIGIN).is_file():
@@ -40,8 +49,9 @@ def prepare(folder: Path) -> Changes | None:
     elif (folder / FILE).exists():
         return None
     else:
-        around = _course_around(folder)
-        origin = str(around) if around and (around / release.MANIFEST).exists() else ""
+        course = _enclosing_course(folder)
+        origin = str(course) if course and _is_source(course) else ""
+
     source = Path(origin) if origin else stock_folder()
     if not (source / FILE).is_file():
         return None
@@ -54,5 +64,13 @@ def prepare(folder: Path) -> Changes | None:
     )
 
 
-def _course_around(folder: Path) -> Path | None:
-    return next((one for one in (folder, *folder.parents) if (one / FILE).is_file()), None)
+def _enclosing_course(folder: Path) -> Path | None:
+    for candidate in (folder, *folder.parents):
+        if (candidate / FILE).is_file():
+            return candidate
+    return None
+
+
+def _is_source(course: Path) -> bool:
+    """Return whether a course's folder is the author's original rather than a copy for learners."""
+    return (course / release.MANIFEST).exists()

@@ -2,42 +2,55 @@
 
 from __future__ import annotations
 
-from html import escape
-
-from labkit.authoring import Part, Rule
+from labkit.authoring import Exercise, Part, Rule
 from labkit.authoring.labs import load
 from labkit.catalog import CourseError
-from labkit.display import STYLE, Card
+from labkit.display import STYLE, Card, markup
+
+_SYSTEM_MODEL_HTML = """
+<div class="labkit-result">
+  <style>{{ style|safe }}</style>
+  <h4>System model</h4>
+  <ul>{% for assumption in assumptions %}<li>{{ assumption }}</li>{% endfor %}</ul>
+  <details>
+    <summary>The {{ rules|length }} rules that are checked</summary>
+    <ul>
+      {% for title, statement in rules %}
+        <li><strong>{{ title }}.</strong> {{ statement }}</li>
+      {% endfor %}
+    </ul>
+  </details>
+</div>
+"""
 
 
 def system_model(name: str) -> Card:
-    """Show the system model of the lab `name`, and the rules that a program must keep in it.
+    """Show a lab's system model, and the rules that a program must keep in it.
 
-    Raises `CourseError` if there is no such lab, or it declares no model.
+    Args:
+        name: The lab's name.
+
+    Raises:
+        CourseError: There is no such lab, or it declares no model.
     """
     exercise = load(name)
     if exercise.model is None:
         raise CourseError(f"{name} declares no system model. Its notebook states the assumptions.")
-    checks = [
-        check for part in exercise.parts if isinstance(part, Part) for check in part.properties
-    ]
-    rules = list(
-        dict.fromkeys((rule.title, rule.statement) for rule in checks if isinstance(rule, Rule))
-    )
-    model = exercise.model.describe()
-    assumed = "".join(f"<li>{escape(line)}</li>" for line in model)
-    required = "".join(
-        f"<li><strong>{escape(title)}.</strong> {escape(statement)}</li>"
-        for title, statement in rules
-    )
-    html = (
-        f'<div class="labkit-result"><style>{STYLE}</style><h4>System model</h4><ul>{assumed}</ul>'
-        f"<details><summary>The {len(rules)} rules that are checked</summary><ul>{required}</ul></details></div>"
-    )
+    assumptions = exercise.model.describe()
+    rules = _distinct_rules(exercise)
+
+    html = markup(_SYSTEM_MODEL_HTML, style=STYLE, assumptions=assumptions, rules=rules)
     lines = [
         "System model",
-        *(f"- {line}" for line in model),
+        *(f"- {assumption}" for assumption in assumptions),
         "Rules",
-        *(f"- {a}. {b}" for a, b in rules),
+        *(f"- {title}. {statement}" for title, statement in rules),
     ]
-    return Card(html, "\n".join(lines))
+    return Card(str(html), "\n".join(lines))
+
+
+def _distinct_rules(exercise: Exercise) -> list[tuple[str, str]]:
+    """Return the title and the statement of each rule that any part checks."""
+    parts = [part for part in exercise.parts if isinstance(part, Part)]
+    rules = [check for part in parts for check in part.properties if isinstance(check, Rule)]
+    return list(dict.fromkeys((rule.title, rule.statement) for rule in rules))

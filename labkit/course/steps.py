@@ -1,17 +1,13 @@
-"""`step`: checks a short coding task in a unit, as specified by a `StepCheck` in the unit's
-`steps.py`.
-"""
+"""`step`: checks a short coding task in a unit, by a `StepCheck` from the unit's `steps.py`."""
 
 from __future__ import annotations
 
 import re
 import sys
 import traceback
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from html import escape
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Judge, Part
@@ -22,196 +18,269 @@ from labkit.catalog import CourseError, current_course, import_file
 from labkit.catalog.cells import unwritten
 from labkit.course import sealed
 from labkit.course.definitions import Cell, Definitions
-from labkit.course.kernel import built_from_replaced, executed_cells, failed_cell
+from labkit.course.kernel import built_from_replaced, defining_cell, executed_cells, failed_cell
 from labkit.course.progress import record_step
-from labkit.display import STYLE, Card
+from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
 from labkit.view import Replay
 
-# in a notebook's globals: for each step that has not passed, its cells, our objects and its card
-LENT = "_labkit_lent"
-RUN_ABOVE = "Run the cells above in order (Run ▸ Run All Above Selected Cell), then this one again."
+# The notebook's global variable that maps the name of each unfinished step to its `_Attempt`.
+ATTEMPTS_VARIABLE = "_labkit_attempts"
 
-
-def find_step(name: str) -> StepCheck:
-    """The step with this name in the current course.
-
-    Raises `CourseError`, listing the steps that exist.
-    """
-    return _steps_up_to(name)[-1]
-
-
-def _steps_up_to(name: str) -> Sequence[StepCheck]:
-    """The steps of a unit up to the one with this name."""
-    course = current_course()
-    known: list[str] = []
-    files = {unit: unit.folder / "steps.py" for unit in course.units}
-    units = [unit for unit, file in files.items() if file.is_file()]
-    # The likely unit comes first, so that the others need not be imported.
-    for unit in sorted(units, key=lambda unit: f'"{name}"' not in files[unit].read_text("utf-8")):
-        steps: Sequence[StepCheck] = getattr(import_file(unit, "steps"), "STEPS", ())
-        names = [one.name for one in steps]
-        if name in names:
-            return steps[: names.index(name) + 1]
-        known += names
-    raise CourseError(
-        f"the course in {course.root} has no step {name!r}. Its steps are: "
-        f"{', '.join(sorted(known))}"
-    )
-
-
-def step(name: str) -> Card:
-    """Check the notebook's code for the step `name`, and return a card with the verdict and hints.
-
-    If the code does not pass, the reference code replaces it in the notebook's namespace, so that
-    later cells work. Raises `CourseError` if there is no such step.
-    """
-    notebook = sys._getframe(1).f_globals
-    *earlier, wanted = _steps_up_to(name)
-    for skipped in earlier:  # this step may build on them
-        if skipped.name not in notebook.get(LENT, ()) and _is_unwritten(skipped, notebook):
-            _lend(skipped, notebook)
-    return check_step(wanted, notebook)
-
-
-def check_step(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
-    """Check a step in the namespace `notebook`, and install the reference code there if it does not
-    pass.
-    """
-    cells = _cells(wanted, notebook)
-    lent = notebook.setdefault(LENT, {})
-    before, ours, card = lent.pop(wanted.name, (None, {}, None))
-    if before != cells or not ours or any(notebook.get(name) is not ours[name] for name in ours):
-        is_ours = any(notebook.get(name) is ours[name] for name in ours)
-        found = _verdict(wanted, notebook, is_ours)
-        record_step(wanted.name, found.passed, notebook)
-        if found.passed:
-            return _card(wanted, found, "")
-        ours = _lend(wanted, notebook)
-        then = (
-            f"Until it passes, the cells below use the reference {' and '.join(wanted.writes)}."
-            if ours
-            else ""
-        )
-        card = _card(wanted, found, then)
-    lent[wanted.name] = cells, ours, card
-    return card  # type: ignore[no-any-return]
+# Each hint is nested inside the one before it, and the reference code inside the last.
+_VERDICT_HTML = """
+<div class="labkit-result">
+  <style>{{ style|safe }}</style>
+  <div class="said {{ state }}">
+    <strong>{% if passed %}✓ {% endif %}{{ message|safe }}</strong>
+    {% for hint in hints %}
+      <details><summary>{{ "A hint" if loop.first else "Another hint" }}</summary>{{ hint|safe }}
+    {% endfor %}
+    {% if code %}
+      <details>
+        <summary>{{ "The reference code" if passed else "Show the reference code" }}</summary>
+        <pre>{{ code }}</pre>
+      </details>
+    {% endif %}
+    {% for hint in hints %}</details>{% endfor %}
+    {{ picture|safe }}
+    {% if footer %}<p>{{ footer }}</p>{% endif %}
+  </div>
+</div>
+"""
 
 
 @dataclass(frozen=True)
 class StepVerdict:
-    """The verdict on a step.
+    """The verdict on a step. If it is neither `passed` nor `wrong`, the code was not judged.
 
-    If it is neither `passed` nor `wrong`, the code was not judged. `picture` is HTML.
+    Attributes:
+        message: The feedback for the learner.
+        passed: Whether the code is correct.
+        wrong: Whether the code has a mistake.
+        hint: A hint about this particular mistake.
+        picture: A replay, as HTML.
     """
 
-    said: str
+    message: str
     passed: bool = False
     wrong: bool = False
     hint: str = ""
     picture: str = ""
 
 
-def _card(wanted: StepCheck, found: StepVerdict, then: str) -> Card:
-    help = sealed.step(wanted.name)
-    head = f"<strong>{'✓ ' if found.passed else ''}{with_code(found.said)}</strong>"
-    ladder = _ladder(
-        tuple(filter(None, (found.hint, *help.hints))),
-        _written(help.code, wanted.writes),
-        found.passed,
+class _Attempt(NamedTuple):
+    """The latest attempt at a step that has not passed.
+
+    Attributes:
+        cells: The learner's cells that were checked.
+        reference: The reference code's objects that have replaced the learner's, by name.
+        card: The feedback.
+    """
+
+    cells: list[Cell]
+    reference: dict[str, Any]
+    card: Card
+
+
+def step(name: str) -> Card:
+    """Check the notebook's code for a step.
+
+    If the code does not pass, the reference code replaces it in the notebook's namespace, so that
+    later cells work.
+
+    Args:
+        name: The step's name.
+
+    Returns:
+        A card with the verdict and hints.
+
+    Raises:
+        CourseError: There is no such step.
+    """
+    notebook = sys._getframe(1).f_globals
+    *earlier_steps, this_step = _steps_up_to(name)
+    # This step may build on earlier ones that the learner has skipped.
+    attempts = notebook.get(ATTEMPTS_VARIABLE, {})
+    for earlier in earlier_steps:
+        if earlier.name not in attempts and _is_unwritten(earlier, notebook):
+            _install_reference(earlier, notebook)
+    return check_step(this_step, notebook)
+
+
+def find_step(name: str) -> StepCheck:
+    """Return the current course's step with this name, or raise `CourseError` if there is none."""
+    return _steps_up_to(name)[-1]
+
+
+def _steps_up_to(name: str) -> Sequence[StepCheck]:
+    """Return the steps of a unit up to and including the one with this name."""
+    course = current_course()
+    files = {unit: unit.folder / "steps.py" for unit in course.units}
+    units = [unit for unit, file in files.items() if file.is_file()]
+    # Try the units that mention the name first, so that the others need not be imported.
+    units.sort(key=lambda unit: f'"{name}"' not in files[unit].read_text("utf-8"))
+
+    all_names: list[str] = []
+    for unit in units:
+        steps: Sequence[StepCheck] = getattr(import_file(unit, "steps"), "STEPS", ())
+        names = [check.name for check in steps]
+        if name in names:
+            return steps[: names.index(name) + 1]
+        all_names += names
+    raise CourseError(
+        f"the course in {course.root} has no step {name!r}. Its steps are: "
+        f"{', '.join(sorted(all_names))}"
     )
-    state = "holds" if found.passed else "violated" if found.wrong else ""
-    body = f'<div class="said {state}">{head}{ladder}{found.picture}{then and f"<p>{escape(then)}</p>"}</div>'
-    return Card(f'<div class="labkit-result"><style>{STYLE}</style>{body}</div>', found.said)
 
 
-def _cells(wanted: StepCheck, notebook: Mapping[str, Any]) -> list[Cell]:
-    """The cells that last defined what the learner writes in this step."""
-    executed = executed_cells(notebook)[::-1]
-    found = (
-        next((cell for cell in executed if cell.defines(name)), None) for name in wanted.writes
-    )
-    return [cell for cell in dict.fromkeys(found) if cell is not None]
+def check_step(check: StepCheck, notebook: dict[str, Any]) -> Card:
+    """Check a step in a notebook's globals, and install the reference code there if it fails."""
+    cells = _learners_cells(check, notebook)
+    attempts: dict[str, _Attempt] = notebook.setdefault(ATTEMPTS_VARIABLE, {})
+
+    holds_reference = False
+    if previous := attempts.get(check.name):
+        in_place = [notebook.get(name) is value for name, value in previous.reference.items()]
+        holds_reference = any(in_place)
+        if holds_reference and all(in_place) and cells == previous.cells:
+            return previous.card  # nothing has changed, and the learner's code has been replaced
+        del attempts[check.name]
+
+    verdict = _verdict(check, notebook, holds_reference)
+    record_step(check.name, verdict.passed, notebook)
+    if verdict.passed:
+        return _card(check, verdict)
+
+    reference = _install_reference(check, notebook)
+    footer = ""
+    if reference:
+        names = " and ".join(check.writes)
+        footer = f"Until it passes, the cells below use the reference {names}."
+    card = _card(check, verdict, footer)
+    attempts[check.name] = _Attempt(cells, reference, card)
+    return card
 
 
-def _is_unwritten(wanted: StepCheck, notebook: Mapping[str, Any]) -> bool:
-    stubs = (unwritten(cell.source) for cell in _cells(wanted, notebook))
-    return any(name not in notebook for name in wanted.writes) or any(stubs)
-
-
-def _verdict(wanted: StepCheck, notebook: Mapping[str, Any], is_ours: bool) -> StepVerdict:
-    """is_ours: whether the notebook still holds reference code in place of the learner's."""
+def _learners_cells(check: StepCheck, notebook: Mapping[str, Any]) -> list[Cell]:
+    """Return the cells that last defined what the learner writes in this step."""
     executed = executed_cells(notebook)
-    names = " and ".join(wanted.writes)
-    if failed := failed_cell(wanted.writes, executed, notebook):
-        return StepVerdict(failed, wrong=True)
-    if _is_unwritten(wanted, notebook):
+    cells = [defining_cell(name, executed) for name in check.writes]
+    return [cell for cell in dict.fromkeys(cells) if cell is not None]
+
+
+def _is_unwritten(check: StepCheck, notebook: Mapping[str, Any]) -> bool:
+    if any(name not in notebook for name in check.writes):
+        return True
+    return any(unwritten(cell.source) for cell in _learners_cells(check, notebook))
+
+
+def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, Any]:
+    """Run a step's reference code, and copy all of its definitions into the notebook.
+
+    All of them are needed, because the reference nodes know only their own message classes.
+
+    Returns:
+        The reference versions of what the learner writes, by name. The result is empty if the code
+        fails, which it does if the learner has not run the cells above.
+    """
+    namespace = dict(notebook)
+    code = sealed.step(check.name).code
+    try:
+        exec(compile(code, "<reference code>", "exec", dont_inherit=True), namespace)
+    except Exception:
+        return {}
+    defined = {name: value for name, value in namespace.items() if value is not notebook.get(name)}
+    notebook.update(defined)
+    return {name: defined[name] for name in check.writes if name in defined}
+
+
+# --- Judging
+
+
+def _verdict(check: StepCheck, notebook: Mapping[str, Any], holds_reference: bool) -> StepVerdict:
+    """Judge a step. `holds_reference` says that reference code still replaces the learner's."""
+    names = " and ".join(check.writes)
+    if problem := failed_cell(check.writes, executed_cells(notebook), notebook):
+        return StepVerdict(problem, wrong=True)
+    if _is_unwritten(check, notebook):
         return StepVerdict(
             f"Your turn: write {names} in the cell above, run that cell, then run this one again."
         )
-    if is_ours:
+    if holds_reference:
         return StepVerdict(
             f"The cell that defines {names} did not run to completion. Run it again, then this "
             "one.",
             wrong=True,
         )
-    found = _judged(wanted, notebook)
-    if found.passed:
-        return found
-    own = _cells(wanted, notebook)
-    definitions = Definitions(executed)
-    selected = definitions.select(wanted.writes)
-    replaced = (built_from_replaced(one, notebook) for cell in own for one in cell.statements)
-    used = [
-        one
-        for one in selected
-        if definitions.cell_of[one] in own or (one.replaces and not one.reads - one.eager)
-    ]
-    texts = [cell.only(used) for cell in dict.fromkeys(map(definitions.cell_of.__getitem__, used))]
-    mistake = find_mistake(texts, found.said) or next(filter(None, replaced), "")
-    return StepVerdict(sentence(mistake), wrong=True) if mistake else found
+
+    verdict = _run_check(check, notebook)
+    if not verdict.passed and (mistake := _python_mistake(check, notebook, verdict.message)):
+        return StepVerdict(sentence(mistake), wrong=True)
+    return verdict
 
 
-def _judged(wanted: StepCheck, notebook: Mapping[str, Any]) -> StepVerdict:
+def _run_check(check: StepCheck, notebook: Mapping[str, Any]) -> StepVerdict:
     def find(name: str) -> Any:
         if name not in notebook:
-            raise CourseError(f"This task needs {name}, which is not defined yet. {RUN_ABOVE}")
+            raise CourseError(
+                f"This task needs {name}, which is not defined yet. Run the cells above in order "
+                "(Run ▸ Run All Above Selected Cell), then this one again."
+            )
         return notebook[name]
 
     try:
-        if isinstance(wanted.judged, Part):
-            return _simulated(wanted, wanted.judged, find)
-        told = wanted.judged(find)
-        said, trace = (told, None) if isinstance(told, str) else told
-        return StepVerdict(said, passed=True, picture=_watch(trace))
+        if isinstance(check.judged, Part):
+            return _simulate(check, check.judged, find)
+        feedback = check.judged(find)
+        if isinstance(feedback, str):
+            return StepVerdict(feedback, passed=True)
+        message, trace = feedback
+        return StepVerdict(message, passed=True, picture=_folded_replay(trace))
     except Exception as error:
-        return StepVerdict(_raised(error, notebook), wrong=True)
+        return StepVerdict(_explain_exception(error, notebook), wrong=True)
 
 
-def _simulated(wanted: StepCheck, part: Part, find: Any) -> StepVerdict:
-    build = builder(find, wanted.writes[0])
-    failure = part.judge(
-        Judge(build, wanted.writes, shrinking=wanted.shrinking), wanted.seeds
-    ).failure
+def _simulate(check: StepCheck, part: Part, find: Callable[[str], Any]) -> StepVerdict:
+    build = builder(find, check.writes[0])
+    judge = Judge(build, nodes=check.writes, shrinking=check.shrinking)
+    failure = part.judge(judge, check.seeds).failure
     if failure is not None:
-        said = sentence(failure.message, failure.document["nodes"])
-        return StepVerdict(said, wrong=True, hint=ended(failure.hint), picture=stopped(failure))
-    trace = part.run(build, wanted.seeds[0]).trace
-    return StepVerdict(wanted.tells(trace), passed=True, picture=_watch(trace))
+        message = sentence(failure.message, failure.document["nodes"])
+        return StepVerdict(message, wrong=True, hint=ended(failure.hint), picture=stopped(failure))
+
+    trace = part.run(build, check.seeds[0]).trace
+    return StepVerdict(check.tells(trace), passed=True, picture=_folded_replay(trace))
 
 
-def _raised(error: Exception, notebook: Mapping[str, Any]) -> str:
-    """What to say about an exception in a check: the learner's line, if it was raised there."""
-    frames = [
-        (frame, line)
-        for frame, line in traceback.walk_tb(error.__traceback__)
-        if frame.f_globals is notebook
-    ]
-    if frames:
-        frame, line = frames[-1]
-        return ended(
-            f"Line {line}, in `{frame.f_code.co_name}`, raises {type(error).__name__}: {error}"
-        )
+def _python_mistake(check: StepCheck, notebook: Mapping[str, Any], failure: str) -> str:
+    """Describe a mistake in Python or in the order of cells that explains a failure, if any."""
+    own_cells = _learners_cells(check, notebook)
+    definitions = Definitions(executed_cells(notebook))
+
+    # Search the learner's own cells, and the plain variables of other cells that they use.
+    searched = []
+    for statement in definitions.select(check.writes):
+        is_plain_variable = statement.replaces and statement.reads <= statement.eager
+        if definitions.cell_of[statement] in own_cells or is_plain_variable:
+            searched.append(statement)
+    cells = dict.fromkeys(definitions.cell_of[statement] for statement in searched)
+    if mistake := find_mistake([cell.only(searched) for cell in cells], failure):
+        return mistake
+
+    for cell in own_cells:
+        for statement in cell.statements:
+            if mistake := built_from_replaced(statement, notebook):
+                return mistake
+    return ""
+
+
+def _explain_exception(error: Exception, notebook: Mapping[str, Any]) -> str:
+    """Explain an exception in a check, citing the learner's line if it was raised there."""
+    for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
+        if frame.f_globals is notebook:
+            function = frame.f_code.co_name
+            return ended(f"Line {line}, in `{function}`, raises {type(error).__name__}: {error}")
     if isinstance(error, AssertionError | CourseError):
         return ended(str(error))
     return (
@@ -220,43 +289,41 @@ def _raised(error: Exception, notebook: Mapping[str, Any]) -> str:
     )
 
 
-def _watch(trace: Trace | None) -> str:
-    """A run to watch, if something in it is marked."""
+# --- Showing the verdict
+
+
+def _card(check: StepCheck, verdict: StepVerdict, footer: str = "") -> Card:
+    sealed_step = sealed.step(check.name)
+    if verdict.passed:
+        state = "holds"
+        hints = []
+    else:
+        state = "violated" if verdict.wrong else ""
+        hints = [hint for hint in (verdict.hint, *sealed_step.hints) if hint]
+
+    html = markup(
+        _VERDICT_HTML,
+        style=STYLE,
+        state=state,
+        passed=verdict.passed,
+        message=with_code(verdict.message),
+        hints=[sealed.rendered(hint) for hint in hints],
+        code=_from_first_definition(sealed_step.code, check.writes),
+        picture=verdict.picture,
+        footer=footer,
+    )
+    return Card(str(html), verdict.message)
+
+
+def _folded_replay(trace: Trace | None) -> str:
+    """Return a folded replay as HTML, or "" if no moment of the run is marked as worth seeing."""
     if trace is None or not trace.marks:
         return ""
     return f"<details><summary>Watch it</summary>{Replay(trace).fragment()}</details>"
 
 
-def _lend(wanted: StepCheck, notebook: dict[str, Any]) -> dict[str, Any]:
-    """Install all of the reference code in the notebook, because its nodes know only their own
-    message classes.
-
-    Returns its versions of what the learner writes; nothing if it cannot run, because earlier cells
-    have not.
-    """
-    names = dict(notebook)
-    code = sealed.step(wanted.name).code
-    with suppress(Exception):
-        exec(compile(code, "<reference code>", "exec", dont_inherit=True), names)
-        new = {name: value for name, value in names.items() if value is not notebook.get(name)}
-        notebook |= new
-        return {name: new[name] for name in wanted.writes if name in new}
-    return {}
-
-
-def _written(code: str, names: Sequence[str]) -> str:
-    """A cell's code, without what stands above the first thing that the learner writes."""
-    starts = (re.search(rf"^(class|(async )?def) {name}\b", code, re.M) for name in names)
-    return code[min((found.start() for found in starts if found), default=0) :]
-
-
-def _ladder(hints: Sequence[str], code: str, passed: bool) -> str:
-    """The hints, each folded into the one before, and last the code."""
-    shown = f"<pre>{escape(code)}</pre>"
-    if passed:
-        return f"<details><summary>The reference code</summary>{shown}</details>" if code else ""
-    inner = f"<details><summary>Show the reference code</summary>{shown}</details>" if code else ""
-    for number, hint in reversed(list(enumerate(hints))):
-        summary = "Another hint" if number else "A hint"
-        inner = f"<details><summary>{summary}</summary>{sealed.rendered(hint)}{inner}</details>"
-    return inner
+def _from_first_definition(code: str, names: Sequence[str]) -> str:
+    """Return a cell's code from the first definition of one of these names onwards."""
+    matches = [re.search(rf"^(class|(async )?def) {name}\b", code, re.MULTILINE) for name in names]
+    start = min((match.start() for match in matches if match), default=0)
+    return code[start:]

@@ -1,8 +1,8 @@
-"""Derives the learner's copy of a unit from the solved notebook, by removing answers, hints and
-solutions.
+"""Derives the learner's copy of a unit from the solved notebook.
 
-A Markdown cell that begins with `<!-- answer -->` explains the prediction above it, and one with
-`<!-- hint -->` is a hint for the next step below it. Solutions are marked as in a lab.
+Answers, hints and solutions are removed. A Markdown cell that begins with `<!-- answer -->`
+explains the prediction above it, and one that begins with `<!-- hint -->` is a hint for the next
+step below it. Solutions are marked as in a lab.
 """
 
 from __future__ import annotations
@@ -18,69 +18,92 @@ HINT = "<!-- hint -->"
 
 
 def for_learners(notebook: Any) -> str:
-    """Remove answers, hints and solutions from the notebook in place.
+    """Remove the answers, hints and solutions from a notebook, in place.
 
-    Returns them as JSON, or "" if there are none. Raises `CellError` for an explanation without a
-    question, a step without code, or a hint without a step.
+    Returns:
+        What was removed, as the text of `sealed.json`, or "" if nothing was.
+
+    Raises:
+        CellError: An answer has no prediction, a step has no solution, or a hint has no step.
     """
-    answers: dict[str, str] = {}
-    steps: dict[str, dict[str, Any]] = {}
-    kept: list[Any] = []
-    code = ""
-    question = ""
-    hints: list[str] = []
+    answers = _collect_answers(notebook)
+    steps = _collect_steps(notebook)
+
+    notebook.cells = [cell for cell in notebook.cells if _marker(cell) not in (ANSWER, HINT)]
     for cell in notebook.cells:
-        if cell.cell_type == "markdown":
-            mark, _, text = cell.source.partition("\n")
-            if mark.strip() == ANSWER:
-                if not question:
-                    raise cells.CellError(
-                        f"cell {cell.id!r}: an answer without a prediction above it"
-                    )
-                answers[question] = "\n\n".join(filter(None, [answers.get(question), text.strip()]))
-                continue
-            if mark.strip() == HINT:
-                hints.append(text.strip())
-                continue
-        elif cell.cell_type == "code":
-            if cells.has_solution(cell.source):
-                code = cells.without_markers(cell.source)
-                cell.source = cells.without_solution(cell.source, errors=False)
-            question = _first_word(cell.source, "predict") or question
-            if name := _first_word(cell.source, "step"):
-                if not code:
-                    raise cells.CellError(
-                        f"cell {cell.id!r}: there is no solution above the step {name!r}"
-                    )
-                steps[name] = {"hints": hints, "code": code}
-                code = ""
-                hints = []
-        kept.append(cell)
-    if hints:
-        raise cells.CellError("the last hint has no step below it")
-    notebook.cells = kept
+        if cell.cell_type == "code" and cells.has_solution(cell.source):
+            cell.source = cells.without_solution(cell.source, errors=False)
+
     if not answers and not steps:
         return ""
     return json.dumps({"answers": answers, "steps": steps}, ensure_ascii=False, indent=1) + "\n"
 
 
-def _first_word(source: str, function: str) -> str:
-    """The text that a cell calls this function with; "" if it doesn't.
+def _collect_answers(notebook: Any) -> dict[str, str]:
+    """Return the explanation of each prediction, by its question."""
+    paragraphs: dict[str, list[str]] = {}
+    question = ""
+    for cell in notebook.cells:
+        if cell.cell_type == "code":
+            question = _first_argument(cell.source, "predict") or question
+        elif _marker(cell) == ANSWER:
+            if not question:
+                raise cells.CellError(f"cell {cell.id!r}: an answer without a prediction above it")
+            paragraphs.setdefault(question, []).append(_text_after_marker(cell))
+    return {question: "\n\n".join(filter(None, texts)) for question, texts in paragraphs.items()}
 
-    Raises `CellError` if it isn't a plain string: an explanation is found by its question, and a
-    hint by its step.
+
+def _collect_steps(notebook: Any) -> dict[str, dict[str, Any]]:
+    """Return the hints and the reference code of each step, by its name."""
+    steps = {}
+    hints: list[str] = []
+    code = ""
+    for cell in notebook.cells:
+        if _marker(cell) == HINT:
+            hints.append(_text_after_marker(cell))
+        if cell.cell_type != "code":
+            continue
+
+        if cells.has_solution(cell.source):
+            code = cells.without_markers(cell.source)
+        if name := _first_argument(cell.source, "step"):
+            if not code:
+                raise cells.CellError(
+                    f"cell {cell.id!r}: there is no solution above the step {name!r}"
+                )
+            steps[name] = {"hints": hints, "code": code}
+            hints = []
+            code = ""
+
+    if hints:
+        raise cells.CellError("the last hint has no step below it")
+    return steps
+
+
+def _marker(cell: Any) -> str:
+    """Return the first line of a Markdown cell, which may be `ANSWER` or `HINT`."""
+    if cell.cell_type != "markdown":
+        return ""
+    return cells.source_of(cell).partition("\n")[0].strip()
+
+
+def _text_after_marker(cell: Any) -> str:
+    return cells.source_of(cell).partition("\n")[2].strip()
+
+
+def _first_argument(source: str, function: str) -> str:
+    """Return the string that a cell passes to a function, or "" if the cell does not call it.
+
+    Raises:
+        CellError: The argument is not a string literal. It must be one, because explanations and
+            hints are stored under it.
     """
     for node in ast.walk(ast.parse(cells.python_only(source))):
-        if (
-            isinstance(node, ast.Call)
-            and isinstance(node.func, ast.Name)
-            and node.func.id == function
-            and node.args
-        ):
-            word = node.args[0]
-            if not (isinstance(word, ast.Constant) and isinstance(word.value, str)):
+        match node:
+            case ast.Call(func=ast.Name(id=called), args=[argument, *_]) if called == function:
+                if isinstance(argument, ast.Constant) and isinstance(argument.value, str):
+                    return argument.value
                 raise cells.CellError(
-                    f"the text of a {function} must be a plain string: {ast.unparse(word)}"
+                    f"the text of a {function} must be a plain string: {ast.unparse(argument)}"
                 )
-            return word.value
     return ""

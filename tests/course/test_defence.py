@@ -15,7 +15,7 @@ from labkit.authoring.exercise import builder
 from labkit.authoring.requests import request
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
-from labkit.course.defence.session import _asked, revealed
+from labkit.course.defence.session import question_html, revealed
 from tests.harness.suites import lab_suite
 
 
@@ -152,7 +152,7 @@ def test_one_question_asks_what_survives_a_restart_and_is_explained_by_start() -
     (question,) = asked(Recorder, kind="restart")
     assert question.answer == "only highest"
     assert "self.refused = 0 Sets refused." in explained(question)
-    assert "disk[" not in text_of(_asked(question, 1))
+    assert "disk[" not in text_of(question_html(question, 1))
 
 
 class Doorman(Node):
@@ -162,13 +162,12 @@ class Doorman(Node):
         while True:
             _, sender = await self.receive()
             guests += 1
-            if guests % 3:
-                self.send(sender, Reply(lucky=True))  # noqa: E701
+            if guests % 3: self.send(sender, Reply(lucky=True))  # noqa: E701  # fmt: skip
 
 
 def test_a_question_shows_private_attributes_and_the_variables_of_a_suspended_coroutine() -> None:
     for question in asked(Doorman, 4):
-        text = text_of(_asked(question, 1))
+        text = text_of(question_html(question, 1))
         assert "_door 'green'" in text
         assert "is suspended at: _, sender = await self.receive()" in text
         assert ("Reply" in question.answer) == bool(
@@ -192,7 +191,7 @@ class Gambler(Node):
 
 def test_random_values_that_decide_the_answer_are_part_of_the_question() -> None:
     for question in asked(Gambler, 6):
-        text = text_of(_asked(question, 1))
+        text = text_of(question_html(question, 1))
         silent = float(re.findall(r"random\(\) returns (0\.\d+)", text)[0]) < 0.5
         sent = (
             "nothing"
@@ -217,7 +216,7 @@ class Alarm(Node):
 
 def test_a_question_shows_the_arguments_of_its_timer_and_the_state_of_parts() -> None:
     for question in asked(Alarm, 4):
-        text = text_of(_asked(question, 1))
+        text = text_of(question_html(question, 1))
         assert "alarms.asked 0" in text
         assert ("Reply" in question.answer) == bool(
             int(re.findall(r"calls ring\((\d+), 'c1'\)", text)[0]) % 2
@@ -249,7 +248,7 @@ def test_a_program_that_is_not_deterministic_is_told_so() -> None:
             self.boots = next(counter)
 
     question = asked(Restless, 1)[0]
-    assert "not deterministic" in _asked(question, 1)
+    assert "not deterministic" in question_html(question, 1)
     assert "not deterministic" in explained(question)
 
 

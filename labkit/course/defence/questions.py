@@ -16,73 +16,116 @@ from typing import Any, NamedTuple, TypeVar
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Build
 from labkit.check.steps import Envelope, Fields, Step
-from labkit.course.defence.runs import Case, DefenceQuestion, Handler, cases, is_unused_reply
+from labkit.course.defence.runs import (
+    Case,
+    DefenceQuestion,
+    Handler,
+    collect_cases,
+    is_unused_reply,
+)
 
-OPTIONS = 4  # of a question, at most
-SAMPLE = 150  # steps of a handler in which values are compared
-CHANGING = 0.6  # the share of value questions that is reserved for steps that change the value
-# the longest message and option, and a comfortable state, in characters
-MESSAGE = 300
-VALUE = 70
-STATE = 400
-EFFECTS = (
+MAX_OPTIONS = 4
+# Each kind of question makes random choices and may find nothing, so it is tried several times
+# before a handler is given up.
+ATTEMPTS_PER_KIND = 3
+# These bound the work for a handler with many steps: how many are searched for a computed value,
+# and how many are compared to find one that is easy to read.
+VALUE_SAMPLE_SIZE = 150
+READABILITY_SAMPLE_SIZE = 20
+# The share of value questions that is reserved for steps that change the value, so that "it stays
+# the same" is not a good guess.
+CHANGED_VALUE_SHARE = 0.6
+
+# Limits, in characters, on what a learner has to read.
+MAX_EVENT_LENGTH = 300  # the sentence that quotes the received message
+MAX_OPTION_LENGTH = 70  # it must fit on a button
+COMFORTABLE_STATE_LENGTH = 400  # a longer state is avoided if possible
+
+# The next question is about the handler with the lowest score. Each earlier question about it adds
+# 1, and these penalties are added once.
+RESTART_PENALTY = 0.25
+FEW_OUTCOMES_PENALTY = 0.5  # a handler with one or two outcomes is easy to guess
+PART_PENALTY = 1.5  # a part, such as a store's Raft, usually comes from an earlier lab
+MAX_RANDOM_PENALTY = 0.5  # varies the order from one defence to the next
+
+EFFECTS_NOTE = (
     "Count everything that the node does before it next waits. An attribute changes if it ends "
     "up with a different value. Ignore timers, the disk, and attributes whose names begin with "
     "`_`."
 )
-NOTATION = "The options show sets and tuples as lists, and dictionary keys as strings."
-RESTARTS = (
+NOTATION_NOTE = "The options show sets and tuples as lists, and dictionary keys as strings."
+RESTART_NOTE = (
     "In your program's runs, each of these attributes either survived every restart or survived "
     "none."
 )
+# The options of a restart question, by whether its first and its second attribute survive.
+RESTART_OPTIONS = {
+    (True, True): "both",
+    (True, False): "only {first}",
+    (False, True): "only {second}",
+    (False, False): "neither",
+}
+
 T = TypeVar("T")
+# Makes one kind of question about one of a handler's steps, or returns None if it finds none.
 Ask = Callable[[Handler, Sequence[Case], random.Random], DefenceQuestion | None]
 
 
 def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQuestion]:
-    """Yield questions about the program behind `build`, each about the handler that was asked about
-    least, until no more are found.
+    """Yield questions about a program, spread over its handlers, until no more are found.
 
-    The same program and `word` give the same questions.
+    Args:
+        exercise: The lab, whose scenarios provide the runs.
+        build: The program's cluster factory.
+        word: Seeds all choices. The same program and word give the same questions.
     """
     rng = random.Random(f"{exercise.name}/{word}")
-    left = cases(exercise, build, rng)
-    rank = {handler: _rank(handler, found) + rng.random() / 2 for handler, found in left.items()}
-    group = {handler: _group(handler, found[0]) for handler, found in left.items()}
-    asked = Counter[Hashable]()
-    texts: set[str] = set()
-    kinds: list[Ask] = [_ask_effects, _ask_value]  # they take turns at being tried first
-    while left:
-        handler = min(left, key=lambda handler: asked[group[handler]] + rank[handler])
-        ways: list[Ask] = [_ask_restart] if handler.cause == "boot" else kinds * 3
-        found = (ask(handler, left[handler], rng) for ask in ways)
-        question = next((one for one in found if one and one.text not in texts), None)
-        if question is None or handler.cause == "boot":
-            del left[handler]
-        if question is not None:
-            asked[group[handler]] += 1
-            texts.add(question.text)
-            kinds.reverse()
-            yield question
-            left = {
-                key: rest
-                for key, old in left.items()
-                if (rest := [it for it in old if it is not question.case])
-            }
+    remaining = collect_cases(exercise, build, rng)
+    penalty = {handler: _penalty(handler, cases, rng) for handler, cases in remaining.items()}
+    topic = {handler: _topic(handler, cases[0]) for handler, cases in remaining.items()}
+
+    times_asked: Counter[Hashable] = Counter()
+    asked_texts: set[str] = set()
+    kinds: list[Ask] = [_ask_effects, _ask_value]
+    while remaining:
+        handler = min(remaining, key=lambda handler: times_asked[topic[handler]] + penalty[handler])
+        is_restart = handler.cause == "boot"
+        attempts: list[Ask] = [_ask_restart] if is_restart else kinds * ATTEMPTS_PER_KIND
+        for ask in attempts:
+            question = ask(handler, remaining[handler], rng)
+            if question is not None and question.text not in asked_texts:
+                break
+        else:
+            del remaining[handler]
+            continue
+
+        times_asked[topic[handler]] += 1
+        asked_texts.add(question.text)
+        kinds.reverse()  # the kinds take turns at being tried first
+        yield question
+
+        # No step is asked about twice, and each class gets at most one question about restarts.
+        remaining[handler] = [case for case in remaining[handler] if case is not question.case]
+        if is_restart or not remaining[handler]:
+            del remaining[handler]
 
 
-def _rank(handler: Handler, found: Sequence[Case]) -> float:
-    """Lower for a handler with several outcomes.
+def _penalty(handler: Handler, cases: Sequence[Case], rng: random.Random) -> float:
+    """Return a number that is lower for handlers that make better questions."""
+    penalty = 0.0
+    if handler.cause == "boot":
+        penalty += RESTART_PENALTY
+    elif len({_effects(case.step) for case in cases}) <= 2:
+        penalty += FEW_OUTCOMES_PENALTY
+    if "." in handler.name:
+        penalty += PART_PENALTY
+    return penalty + rng.random() * MAX_RANDOM_PENALTY
 
-    Higher for one of a part, such as an earlier lab's Raft in a store.
-    """
-    simple = 0.5 if handler.cause == "boot" else len({_effects(case.step) for case in found}) < 3
-    return simple / 2 + 1.5 * ("." in handler.name)
 
+def _topic(handler: Handler, case: Case) -> Hashable:
+    """Return a key that is equal for handlers that count as one when questions are spread out.
 
-def _group(handler: Handler, case: Case) -> Hashable:
-    """Handlers that count as one: all restarts, and a class's requests from clients, which often
-    share one method.
+    All restarts are one topic. So are a class's requests from clients, which often share a method.
     """
     message = case.step.message
     if message is not None and message.sender not in case.run.trace.nodes:
@@ -90,291 +133,359 @@ def _group(handler: Handler, case: Case) -> Hashable:
     return "restart" if handler.cause == "boot" else handler
 
 
-# --- the effects of a step
+# --- Questions about the effects of a step
 
 
 def _ask_effects(
-    handler: Handler, found: Sequence[Case], rng: random.Random
+    handler: Handler, cases: Sequence[Case], rng: random.Random
 ) -> DefenceQuestion | None:
-    """Ask what a node sends and changes.
-
-    If the handler has few outcomes, their halves are recombined as options.
-    """
-    outcomes = _grouped(found, lambda case: _effects(case.step))
-    readable = {
-        one: case
-        for one in _shuffled(outcomes, rng)[: 2 * OPTIONS]
-        if (case := _pick(outcomes[one], rng))
-    }
-    if len(readable) < 2:
+    """Ask what a node sends and changes in a step."""
+    cases_by_outcome = _group_by(cases, lambda case: _effects(case.step))
+    # Try twice as many outcomes as are needed, because some have no step that is easy to read.
+    examples = {}
+    for outcome in _shuffled(cases_by_outcome, rng)[: 2 * MAX_OPTIONS]:
+        if example := _pick_readable(cases_by_outcome[outcome], rng):
+            examples[outcome] = example
+    if len(examples) < 2:
         return None
-    case = next(iter(readable.values()))
-    mixed = [
-        *_shuffled(product(*zip(*readable, strict=True)), rng),
-        ("sends nothing", "changes nothing"),
-    ]
-    options = [*dict.fromkeys("; ".join(one) for one in [*readable, *mixed])][:OPTIONS]
-    step = case.step
-    text = f"{_event(step)} What does the node send, and which of its attributes change?"
-    sent = tuple(one.kind for one in step.sent)
-    changed = tuple(step.changed)
-    offered = _shuffled(options, rng)
+
+    # The first outcome is the answer. If the others are too few to fill the options, what one sends
+    # is combined with what another changes.
+    outcomes = list(examples)
+    sends = [sent for sent, _ in outcomes]
+    changes = [changed for _, changed in outcomes]
+    recombined = _shuffled(product(sends, changes), rng)
+    candidates = dict.fromkeys([*outcomes, *recombined, ("sends nothing", "changes nothing")])
+    options = ["; ".join(outcome) for outcome in candidates][:MAX_OPTIONS]
+
+    case = examples[outcomes[0]]
+    event = _describe_event(case.step)
     return DefenceQuestion(
-        "effects", text, offered, options[0], str(handler), case, sent, changed, EFFECTS
+        kind="effects",
+        text=f"{event} What does the node send, and which of its attributes change?",
+        options=_shuffled(options, rng),
+        answer=options[0],
+        about=str(handler),
+        case=case,
+        sent=tuple(envelope.kind for envelope in case.step.sent),
+        changed=tuple(case.step.changed),
+        note=EFFECTS_NOTE,
     )
 
 
 def _effects(step: Step) -> tuple[str, str]:
-    return f"sends {listed(map(_kind, step.sent))}", f"changes {listed(step.changed)}"
+    """Describe a step's outcome, as in ("sends Vote(granted=True)", "changes term")."""
+    sent = [_kind_with_flags(envelope) for envelope in step.sent]
+    return f"sends {join_names(sent)}", f"changes {join_names(step.changed)}"
 
 
-def _kind(envelope: Envelope) -> str:
-    """The class of a message, with its Boolean fields: `Vote(granted=True)`."""
+def _kind_with_flags(envelope: Envelope) -> str:
+    """Return a message's class with its Boolean fields, as in "Vote(granted=True)"."""
     flags = ", ".join(
         f"{name}={value}" for name, value in envelope.fields.items() if isinstance(value, bool)
     )
     return f"{envelope.kind}({flags})" if flags else envelope.kind
 
 
-def listed(names: Iterable[str]) -> str:
-    """The distinct names in order, as "a, b and c"; "nothing" if there are none."""
+def join_names(names: Iterable[str]) -> str:
+    """Join the distinct names in sorted order, as "a, b and c". Return "nothing" for none."""
     *others, last = sorted(set(names)) or ["nothing"]
     return f"{', '.join(others)} and {last}" if others else last
 
 
-# --- one value
+# --- Questions about one value
 
 
 class Variable(NamedTuple):
-    """A field of the message `kind` that a step sends, or an attribute after the step if `kind` is
-    empty.
+    """A result of a step: a field of a message that it sends, or an attribute after it.
+
+    Attributes:
+        message_kind: The message's class name, or "" for an attribute.
+        name: The name of the field or the attribute.
     """
 
-    kind: str
+    message_kind: str
     name: str
 
     def value(self, step: Step) -> str | None:
-        """Its value as text; None if it has no single value that can be worked out by hand and fits
-        on a button.
+        """Return its value in a step as text, or None if that value is unfit for a question.
+
+        The value must be unambiguous, short, and free of floats, which nobody works out by hand.
         """
-        values = [one[self.name] for one in step.sent if one.kind == self.kind]
-        if not self.kind and _is_current(self.name, step.after):
+        if self.message_kind:
+            values = [sent[self.name] for sent in step.sent if sent.kind == self.message_kind]
+        elif _is_reliable(self.name, step.after):
             values = [step.after[self.name]]
-        if (
-            not values
-            or any(one != values[0] for one in values)
-            or float in map(type, _nested(values[0]))
-        ):
+        else:
             return None
-        return text if len(text := _written(values[0])) <= VALUE else None
+
+        if not values or any(value != values[0] for value in values):
+            return None
+        if any(type(item) is float for item in _walk(values[0])):
+            return None
+        text = _format(values[0])
+        return text if len(text) <= MAX_OPTION_LENGTH else None
 
     def sources(self, step: Step) -> frozenset[str]:
-        """The places in the node's state and in the received message that already held the value
-        before the step.
-        """
+        """Return the step's inputs that already held the value, so that it may be a mere copy."""
         value = self.value(step)
-        return frozenset(place for place, known in _known(step).items() if known == value)
+        return frozenset(name for name, text in _inputs(step).items() if text == value)
 
 
 def _ask_value(
-    handler: Handler, found: Sequence[Case], rng: random.Random
+    handler: Handler, cases: Sequence[Case], rng: random.Random
 ) -> DefenceQuestion | None:
     """Ask for a value that the handler computes or chooses."""
-    sample = _shuffled(found, rng)[:SAMPLE]
-    variables = {Variable("", name) for case in sample for name in case.step.changed}
-    variables |= {
-        Variable(one.kind, name) for case in sample for one in case.step.sent for name in one.fields
-    }
-    for variable in _shuffled(sorted(variables), rng):
-        if (case := _computing(variable, sample, rng)) and len(
-            options := _values(variable, case, found, rng)
-        ) > 2:
-            kind, name = variable
+    sample = _shuffled(cases, rng)[:VALUE_SAMPLE_SIZE]
+    for variable in _shuffled(sorted(_variables(sample)), rng):
+        case = _pick_computing_step(variable, sample, rng)
+        if case is None:
+            continue
+        options = _value_options(variable, case, cases, rng)
+        if len(options) <= 2:
+            continue  # too easy to guess
+
+        kind, name = variable
+        if kind:
+            ask = f"The node then sends `{kind}`. What is the value of `{name}` in that message?"
+        else:
             ask = f"What is the value of `{name}` after this step?"
-            if kind:
-                ask = (
-                    f"The node then sends `{kind}`. What is the value of `{name}` in that message?"
-                )
-            sent, changed = ((kind,), ()) if kind else ((), (name,))
-            text = f"{_event(case.step)} {ask}"
-            note = NOTATION * any(option[0] in "[{" for option in options)
-            offered = _shuffled(options, rng)
-            return DefenceQuestion(
-                "value", text, offered, options[0], str(handler), case, sent, changed, note
-            )
+        has_containers = any(option.startswith(("[", "{")) for option in options)
+        return DefenceQuestion(
+            kind="value",
+            text=f"{_describe_event(case.step)} {ask}",
+            options=_shuffled(options, rng),
+            answer=options[0],
+            about=str(handler),
+            case=case,
+            sent=(kind,) if kind else (),
+            changed=() if kind else (name,),
+            note=NOTATION_NOTE if has_containers else "",
+        )
     return None
 
 
-def _computing(variable: Variable, found: Sequence[Case], rng: random.Random) -> Case | None:
-    """A step in which to ask for the variable; None if it is constant, or always copied from the
-    same place.
+def _variables(cases: Sequence[Case]) -> set[Variable]:
+    """Return every attribute that one of these steps changes, and every field that one sends."""
+    variables: set[Variable] = set()
+    for case in cases:
+        variables.update(Variable("", name) for name in case.step.changed)
+        for envelope in case.step.sent:
+            variables.update(Variable(envelope.kind, name) for name in envelope.fields)
+    return variables
 
-    A string that a timer sends is usually the timer's argument, which a trace does not show.
-    """
-    usable = [case for case in found if variable.value(case.step) is not None]
+
+def _pick_computing_step(
+    variable: Variable, cases: Sequence[Case], rng: random.Random
+) -> Case | None:
+    """Pick a step in which to ask for a variable, unless the variable needs no thought."""
+    usable = [case for case in cases if variable.value(case.step) is not None]
     values = {str(variable.value(case.step)) for case in usable}
-    if len(values) < 2 or (
-        variable.kind and found[0].step.timer and all(value[0] == "'" for value in values)
-    ):
+    if len(values) < 2:
+        return None  # it is constant
+
+    # A string that a timer sends is usually the timer's argument, which the trace does not show.
+    is_sent_by_timer = variable.message_kind and cases[0].step.timer
+    if is_sent_by_timer and all(value.startswith("'") for value in values):
         return None
-    origins = _grouped(usable, lambda case: variable.sources(case.step))
-    if frozenset.intersection(*origins):
-        return None
-    changing = [those for places, those in origins.items() if f"self.{variable.name}" not in places]
-    return _pick(
-        rng.choice(changing if changing and rng.random() < CHANGING else [*origins.values()]), rng
-    )
+
+    by_sources = _group_by(usable, lambda case: variable.sources(case.step))
+    if frozenset.intersection(*by_sources):
+        return None  # it is always copied from the same input
+
+    old_value = f"self.{variable.name}"
+    changing = [group for sources, group in by_sources.items() if old_value not in sources]
+    if changing and rng.random() < CHANGED_VALUE_SHARE:
+        group = rng.choice(changing)
+    else:
+        group = rng.choice(list(by_sources.values()))
+    return _pick_readable(group, rng)
 
 
-def _values(
-    variable: Variable, case: Case, others: Sequence[Case], rng: random.Random
+def _value_options(
+    variable: Variable, case: Case, all_cases: Sequence[Case], rng: random.Random
 ) -> list[str]:
-    """The right value, then wrong ones: values that the step could have kept or copied, adjacent
-    integers, and the values of the nearest other steps.
+    """Return the variable's correct value, followed by the most plausible wrong ones.
+
+    Those are values that the step could have kept or copied, then adjacent integers, and then the
+    values in the nearest other steps.
     """
-    step = case.step
-    known = _known(case.step)
 
     def distance(other: Case) -> tuple[bool, bool, int]:
-        return (
-            other.run is not case.run,
-            other.step.node != step.node,
-            abs(other.begins - case.begins),
-        )
+        in_other_run = other.run is not case.run
+        on_other_node = other.step.node != case.step.node
+        return in_other_run, on_other_node, abs(other.begins - case.begins)
 
-    values = [
-        value for other in sorted(others, key=distance) if (value := variable.value(other.step))
-    ]
-    answer = values[0]
-    adjacent: list[str] = []
-    if answer.isdigit():
-        lowest = max(0, int(answer) - rng.randrange(OPTIONS))
-        adjacent = sorted(
-            map(str, range(lowest, lowest + OPTIONS)), key=lambda text: abs(int(text) - int(answer))
-        )
-    same_name = [text for place, text in known.items() if place.rpartition(".")[2] == variable.name]
-    copied = [text for text in values if text in known.values() and text != answer][:1]
-    options = dict.fromkeys([answer, *same_name, *copied, *adjacent, *values])
-    return [option for option in options if len(option) <= VALUE][:OPTIONS]
+    values = [variable.value(other.step) for other in sorted(all_cases, key=distance)]
+    nearest_values = [value for value in values if value]
+    answer = nearest_values[0]  # the nearest step is the case itself
+
+    inputs = _inputs(case.step)
+    same_name = [text for name, text in inputs.items() if name.rpartition(".")[2] == variable.name]
+    copied = [text for text in nearest_values if text in inputs.values() and text != answer]
+    adjacent = _adjacent_integers(int(answer), rng) if answer.isdigit() else []
+
+    options = dict.fromkeys([answer, *same_name, *copied[:1], *adjacent, *nearest_values])
+    return [option for option in options if len(option) <= MAX_OPTION_LENGTH][:MAX_OPTIONS]
 
 
-def _known(step: Step) -> dict[str, str]:
-    """The values that a step starts from, by place."""
-    known = {f"self.{name}": _written(value) for name, value in step.before.items()} | {
-        "self.id": repr(step.node)
-    }
-    if step.message is not None:
-        messages = [
-            one for one in _nested(step.message.fields) if isinstance(one, dict) and "$" in one
-        ]
-        known |= {
-            f"{one['$']}.{name}": _written(value) for one in messages for name, value in one.items()
-        }
-        known |= {"sender": repr(step.message.sender), "message": _written(step.message.fields)}
-    return known
+def _adjacent_integers(answer: int, rng: random.Random) -> list[str]:
+    """Return consecutive integers around the answer, the nearest first.
+
+    The answer's position among them is random, so that the middle option is not a good guess.
+    """
+    lowest = max(0, answer - rng.randrange(MAX_OPTIONS))
+    numbers = sorted(range(lowest, lowest + MAX_OPTIONS), key=lambda number: abs(number - answer))
+    return [str(number) for number in numbers]
 
 
-# --- a restart
+def _inputs(step: Step) -> dict[str, str]:
+    """Return the values that a step starts from as text, by names such as "self.term"."""
+    inputs = {f"self.{name}": _format(value) for name, value in step.before.items()}
+    inputs["self.id"] = repr(step.node)
+    if step.message is None:
+        return inputs
+
+    for message in filter(_is_message, _walk(step.message.fields)):
+        for name, value in message.items():
+            inputs[f"{message['$']}.{name}"] = _format(value)
+    inputs["sender"] = repr(step.message.sender)
+    inputs["message"] = _format(step.message.fields)
+    return inputs
+
+
+# --- Questions about a restart
 
 
 def _ask_restart(
-    handler: Handler, found: Sequence[Case], rng: random.Random
+    handler: Handler, cases: Sequence[Case], rng: random.Random
 ) -> DefenceQuestion | None:
     """Ask which of two attributes survive a crash.
 
     Each survives either all restarts in the runs or none, so that the answer follows from the code
     without the contents of the disk.
     """
-    initial = {
-        (case.run, case.step.node): case.step.after for case in found if not case.step.before
-    }
-    survival: list[tuple[Case, dict[str, bool]]] = []
-    for case in found:
-        before = case.step.before
-        first = initial.get((case.run, case.step.node), case.step.before)
-        names = sorted(
-            name for name in before if before[name] != first[name] and _is_current(name, before)
-        )
-        survival.append((case, {name: before[name] == case.step.after[name] for name in names}))
-    seen = {fact for _, kept in survival for fact in kept.items()}
-    pairs: dict[tuple[bool, bool], list[tuple[Case, str, str]]] = defaultdict(list)
-    for case, kept in survival:
-        for one, other in combinations(
-            [name for name in kept if (name, not kept[name]) not in seen], 2
-        ):
-            pairs[kept[one], kept[other]].append((case, one, other))
-    if not pairs:
+    restarts = _survival_by_restart(cases)
+    observed = {observation for _, survives in restarts for observation in survives.items()}
+
+    pairs_by_outcome: dict[tuple[bool, bool], list[tuple[Case, str, str]]] = defaultdict(list)
+    for case, survives in restarts:
+        consistent = [name for name in survives if (name, not survives[name]) not in observed]
+        for first, second in combinations(consistent, 2):
+            pairs_by_outcome[survives[first], survives[second]].append((case, first, second))
+    if not pairs_by_outcome:
         return None
-    outcome = rng.choice(sorted(pairs))
-    case, one, other = rng.choice(pairs[outcome])
-    options = {(True, True): "both", (True, False): f"only {one}", (False, True): f"only {other}"}
+
+    outcome = rng.choice(sorted(pairs_by_outcome))
+    case, first, second = rng.choice(pairs_by_outcome[outcome])
+    options = {
+        key: text.format(first=first, second=second) for key, text in RESTART_OPTIONS.items()
+    }
     text = (
-        f"{case.step.node} crashes in the state shown, and then restarts. Which of `{one}` and "
-        f"`{other}` have the same value immediately after the restart as before the crash?"
+        f"{case.step.node} crashes in the state shown, and then restarts. Which of `{first}` and "
+        f"`{second}` have the same value immediately after the restart as before the crash?"
     )
-    answer = options.get(outcome, "neither")
-    offered = (*options.values(), "neither")
     return DefenceQuestion(
-        "restart", text, offered, answer, str(handler), case, (), (one, other), RESTARTS
+        kind="restart",
+        text=text,
+        options=tuple(options.values()),
+        answer=options[outcome],
+        about=str(handler),
+        case=case,
+        changed=(first, second),
+        note=RESTART_NOTE,
     )
 
 
-# --- shared
+def _survival_by_restart(boots: Sequence[Case]) -> list[tuple[Case, dict[str, bool]]]:
+    """For each boot, determine whether each attribute has the same value as before the crash.
+
+    An attribute that still had its initial value is left out, because it would look the same
+    whether it survived or was reset.
+    """
+    first_boots = [case for case in boots if not case.step.before]
+    initial_states = {(case.run, case.step.node): case.step.after for case in first_boots}
+
+    restarts = []
+    for case in boots:
+        before = case.step.before
+        initial = initial_states.get((case.run, case.step.node), before)
+        survives = {}
+        for name in sorted(before):
+            if before[name] != initial[name] and _is_reliable(name, before):
+                survives[name] = before[name] == case.step.after[name]
+        restarts.append((case, survives))
+    return restarts
 
 
-def _event(step: Step) -> str:
+# --- Helpers for all kinds of question
+
+
+def _describe_event(step: Step) -> str:
     if step.message is None:
         return f"At {step.time:.3f} s, the timer `{step.timer}` fires on {step.node}."
     return (
-        f"At {step.time:.3f} s, {step.node} receives `{_written(step.message.fields)}` from "
+        f"At {step.time:.3f} s, {step.node} receives `{_format(step.message.fields)}` from "
         f"{step.message.sender}."
     )
 
 
-def _is_current(name: str, state: Fields) -> bool:
-    """Whether the recorded value of an attribute is certainly its real one.
+def _is_reliable(name: str, state: Fields) -> bool:
+    """Return whether the recorded value of an attribute is certainly its real one.
 
     If `store` is sometimes None and sometimes an object, the trace keeps both `store` and
     `store.data`, and one of them is stale.
     """
-    return name in state and not any(
-        name.startswith(f"{other}.") or other.startswith(f"{name}.") for other in state
-    )
+    overlaps = any(name.startswith(f"{other}.") or other.startswith(f"{name}.") for other in state)
+    return name in state and not overlaps
 
 
-def _pick(found: Sequence[Case], rng: random.Random) -> Case | None:
-    """A random step with a readable message, preferably of a node with little state."""
-    sample = [case for case in _shuffled(found, rng)[:20] if len(_event(case.step)) <= MESSAGE]
-    case = min(sample, key=lambda case: max(STATE, len(_written(case.step.before))), default=None)
-    return None if case is None or is_unused_reply(case) else case
+def _pick_readable(cases: Sequence[Case], rng: random.Random) -> Case | None:
+    """Pick a random step with a short message, preferably of a node with little state."""
+    sample = _shuffled(cases, rng)[:READABILITY_SAMPLE_SIZE]
+    readable = [case for case in sample if len(_describe_event(case.step)) <= MAX_EVENT_LENGTH]
+    if not readable:
+        return None
+
+    def excess_state(case: Case) -> int:
+        return max(0, len(_format(case.step.before)) - COMFORTABLE_STATE_LENGTH)
+
+    case = min(readable, key=excess_state)
+    return None if is_unused_reply(case) else case
 
 
-def _written(value: Any) -> str:
-    """Plain data in Python's notation.
+def _is_message(value: Any) -> bool:
+    """Return whether plain data stands for a message, whose class name is under the key "$"."""
+    return isinstance(value, dict) and "$" in value
 
-    Keys are sorted, because their order may depend on the hash seed.
-    """
+
+def _format(value: Any) -> str:
+    """Write plain data in Python's notation."""
     if isinstance(value, list):
-        return f"[{', '.join(map(_written, value))}]"
-    if isinstance(value, dict) and "$" in value:
-        return f"{value['$']}({', '.join(f'{name}={_written(item)}' for name, item in value.items() if name != '$')})"
+        return "[" + ", ".join(_format(item) for item in value) + "]"
+    if _is_message(value):
+        fields = [f"{name}={_format(item)}" for name, item in value.items() if name != "$"]
+        return f"{value['$']}({', '.join(fields)})"
     if isinstance(value, dict):
-        return f"{{{', '.join(f'{key!r}: {_written(value[key])}' for key in sorted(value))}}}"
+        # The keys are sorted, because their order may depend on the hash seed.
+        items = [f"{key!r}: {_format(value[key])}" for key in sorted(value)]
+        return "{" + ", ".join(items) + "}"
     return repr(value)
 
 
-def _nested(value: Any) -> Iterator[Any]:
-    """Plain data and everything in it."""
+def _walk(value: Any) -> Iterator[Any]:
+    """Yield plain data and every value that is nested in it."""
     yield value
-    for item in (
-        value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
-    ):
-        yield from _nested(item)
+    if isinstance(value, dict):
+        value = list(value.values())
+    if isinstance(value, list):
+        for item in value:
+            yield from _walk(item)
 
 
-def _grouped(found: Iterable[Case], key: Callable[[Case], T]) -> dict[T, list[Case]]:
+def _group_by(cases: Iterable[Case], key: Callable[[Case], T]) -> dict[T, list[Case]]:
     groups: dict[T, list[Case]] = defaultdict(list)
-    for case in found:
+    for case in cases:
         groups[key(case)].append(case)
     return groups
 

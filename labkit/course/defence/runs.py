@@ -1,6 +1,6 @@
-"""New runs of a learner's program, and the steps in them that a defence can ask about.
+"""Makes new runs of a learner's program, and finds the steps that a defence can ask about.
 
-This module and `questions` read only traces and the network, so the referee, whose nodes run in
+This module and `questions` read only traces and the network, so the grader, whose nodes run in
 other processes, finds the same questions as the notebook. `visible_state` and `explanation` inspect
 the program, but marking needs neither.
 """
@@ -13,6 +13,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
+from itertools import cycle, islice
 from typing import Literal, NamedTuple
 
 from labkit.authoring.exercise import Exercise
@@ -24,15 +25,29 @@ from labkit.engine.faults import Faults
 from labkit.engine.message_faults import in_flight
 from labkit.errors import BudgetExceeded, LabkitError
 
-# no further run is started after this many runs, or events in all
-RUNS = 12
-EVENTS = 40_000
+# The learner waits while the runs are made, so no further run starts after this many runs, or after
+# this many events in all.
+MAX_RUNS = 12
+MAX_EVENTS = 40_000
+
+# An unfinished program may never stop, or give the scenario replies that it cannot use.
+_ERRORS_OF_UNFINISHED_PROGRAMS = (
+    BudgetExceeded,
+    RequestMismatch,
+    LookupError,
+    TypeError,
+    ValueError,
+    AttributeError,
+)
 
 
 class Handler(NamedTuple):
-    """What a class reacts to.
+    """A kind of event that one of the learner's classes reacts to.
 
-    cause: "message", "timer" or "boot". name: of the message class or the timer.
+    Attributes:
+        program: The name of the class.
+        cause: "message", "timer" or "boot".
+        name: The name of the message class or of the timer, or "" for a boot.
     """
 
     program: str
@@ -45,9 +60,13 @@ class Handler(NamedTuple):
 
 
 class Case(NamedTuple):
-    """A step in a run.
+    """A step that a question can be about.
 
-    begins: the event before which the node's state is shown; for a restart, the crash.
+    Attributes:
+        run: The cluster after the run that contains the step.
+        step: The step.
+        begins: The sequence number of the event before which the node's state is shown. For a
+            restart, this is the crash.
     """
 
     run: Cluster
@@ -59,8 +78,16 @@ class Case(NamedTuple):
 class DefenceQuestion:
     """A multiple-choice question about one step of a node.
 
-    text, note: the question and how to read its options, in Markdown. about: the handler, in
-    Markdown. sent, changed: the message classes and the attributes that the answer concerns.
+    Attributes:
+        kind: Whether it asks for the step's effects, for one value, or for what survives a restart.
+        text: The question, in Markdown.
+        options: The options, in the order in which they are offered.
+        answer: The correct option.
+        about: The handler that it is about, in Markdown.
+        case: The step that it is about.
+        sent: The names of the message classes that the answer concerns.
+        changed: The names of the attributes that the answer concerns.
+        note: How to read the options, in Markdown.
     """
 
     kind: Literal["effects", "value", "restart"]
@@ -74,86 +101,95 @@ class DefenceQuestion:
     note: str = ""
 
 
-def cases(exercise: Exercise, build: Build, rng: random.Random) -> dict[Handler, list[Case]]:
-    """Run the lab's parts with new seeds, and return the steps of the learner's nodes by handler,
-    in order.
-    """
+def collect_cases(
+    exercise: Exercise, build: Build, rng: random.Random
+) -> dict[Handler, list[Case]]:
+    """Run the lab's parts with new seeds, and group the steps of the learner's nodes by handler."""
     parts = [part for part in exercise.parts if isinstance(part, Part) and part.defended]
-    found: dict[Handler, list[Case]] = defaultdict(list)
+    shuffled_parts = rng.sample(parts, len(parts))
+
+    cases: dict[Handler, list[Case]] = defaultdict(list)
     events = 0
-    for part in (rng.sample(parts, len(parts)) * RUNS)[:RUNS]:
-        run = _run(part, build, rng.randrange(1 << 30))
+    for part in islice(cycle(shuffled_parts), MAX_RUNS):
+        run = _run_quietly(part, build, seed=rng.randrange(1 << 30))
         roles = part.roles or dict.fromkeys(run.trace.nodes, exercise.nodes[0])
-        for handler, case in _steps(
-            run, {id: name for id, name in roles.items() if name in exercise.nodes}
-        ):
-            found[handler].append(case)
-        if (events := events + len(run.trace)) > EVENTS:
+        learners_nodes = {node: name for node, name in roles.items() if name in exercise.nodes}
+        for handler, case in _cases_in(run, learners_nodes):
+            cases[handler].append(case)
+
+        events += len(run.trace)
+        if events > MAX_EVENTS:
             break
-    return found
+    return cases
 
 
-def _run(part: Part, build: Build, seed: int) -> Cluster:
-    """A run of the part.
-
-    It ends early if an unfinished program never stops, or gives the scenario unusable replies.
-    """
+def _run_quietly(part: Part, build: Build, seed: int) -> Cluster:
+    """Run a part's scenario as far as the program allows, and discard what it prints."""
     cluster = part.maker(build)(seed, Faults())
-    unfinished = suppress(
-        BudgetExceeded, RequestMismatch, LookupError, TypeError, ValueError, AttributeError
-    )
-    with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()), unfinished:
+    with (
+        redirect_stdout(io.StringIO()),
+        redirect_stderr(io.StringIO()),
+        suppress(*_ERRORS_OF_UNFINISHED_PROGRAMS),
+    ):
         part.drive(cluster)
     return cluster
 
 
-def _steps(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, Case]]:
-    """The complete steps of these nodes, up to the first exception.
+def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, Case]]:
+    """Yield the complete steps of some nodes, up to the first exception in the run.
 
-    A faulty disk can delay or undo a step's effects, so a node that has one is omitted from then
-    on.
+    Args:
+        run: The cluster after its run.
+        roles: The class name of each node to consider, by id.
     """
-    end = next((event.seq for event in run.trace.select("error")), len(run.trace))
+    first_error = next(run.trace.select("error"), None)
+    end = len(run.trace) if first_error is None else first_error.seq
+
     roles = dict(roles)
-    interrupted: set[str] = set()
-    crashes: dict[str, int] = {}
+    crashed_mid_step: set[str] = set()
+    clean_crashes: dict[str, int] = {}  # for each node that crashed between steps, the event's seq
     for step in read_steps(run.trace):
         if step.seq >= end:
             return
         node = str(step.node)
-        if not isinstance(step, Step):
+
+        if not isinstance(step, Step):  # it is a fault
             if step.kind in ("faulty", "damage"):
+                # A faulty disk can delay or undo a step's effects, so drop the node from here on.
                 roles.pop(node, None)
-            elif step.kind == "crash" and node not in interrupted:
-                crashes[node] = step.seq
-            interrupted.discard(node)
+            elif step.kind == "crash" and node not in crashed_mid_step:
+                clean_crashes[node] = step.seq
+            crashed_mid_step.discard(node)
         elif step.interrupted:
-            interrupted.add(node)
+            crashed_mid_step.add(node)
         elif node in roles and step.cause == "boot":
-            if node in crashes or not step.before:
-                yield (
-                    Handler(roles[node], "boot", ""),
-                    Case(run, step, crashes.pop(node, step.first)),
-                )
-        elif node in roles and step.cause != "wakeup" and "<" not in step.timer:
+            is_first_boot = not step.before
+            if is_first_boot or node in clean_crashes:
+                begins = clean_crashes.pop(node, step.first)
+                yield Handler(roles[node], "boot", ""), Case(run, step, begins)
+        elif node in roles and _has_named_cause(step):
             name = step.timer if step.message is None else step.message.kind
             yield Handler(roles[node], step.cause, name), Case(run, step, step.first)
 
 
+def _has_named_cause(step: Step) -> bool:
+    """Return whether a question can name the step's cause, unlike a wakeup or a "<lambda>"."""
+    return step.cause != "wakeup" and "<" not in step.timer
+
+
 def is_unused_reply(case: Case) -> bool:
-    """Whether a message without effect answers a `call`.
+    """Return whether a step has no effect and only receives the reply to a `call`.
 
-    If that call was over, none of the learner's code ran.
-
-    Only the network knows which messages are replies, so the run is replayed up to the delivery.
+    If that call was already over, none of the learner's code ran, so there is nothing to ask. Only
+    the network knows which messages are replies, so the run is replayed up to the delivery.
     """
     step = case.step
     if step.message is None or step.sent or step.changed:
         return False
     try:
-        flying = in_flight(case.run.fork(at=step.first - 1).network)
+        messages = in_flight(case.run.fork(at=step.first - 1).network)
     except LabkitError:  # the program is not deterministic
         return True
-    return all(
-        one.envelope.reply is not None for one in flying if one.id == case.run.trace[step.first].id
-    )
+    delivery = case.run.trace[step.first]
+    delivered = [message for message in messages if message.id == delivery.id]
+    return all(message.envelope.reply is not None for message in delivered)

@@ -13,8 +13,8 @@ import json
 import secrets
 import sys
 from collections.abc import Sequence
-from html import escape
 from itertools import islice
+from typing import Any
 
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load
@@ -25,54 +25,79 @@ from labkit.course.answer import classes
 from labkit.course.defence.explanation import Execution, explanation
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
-from labkit.course.defence.visible_state import recorded_state, state_shown
-from labkit.display import STYLE, Card
+from labkit.course.defence.visible_state import recorded_state, replayed_state
+from labkit.display import STYLE, Card, markup
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.kernel import main_loop
 from labkit.view.question import Question, QuestionPanel
 
-NUMBER = 5  # questions
-LETTERS = "ABCD"
-LOOKING = "Running your program to find a question …"
-NOTHING = (
-    "There are no questions yet, because {nodes} did too little in these runs. Get a part of "
-    "check({name!r}) to pass."
-)
-NONDETERMINISTIC = (
+NUMBER = 5  # the number of questions in a defence
+LETTERS = "ABCD"  # the labels of a question's options
+REPLAY_SECONDS_AFTER_STEP = 0.5  # virtual seconds
+
+NONDETERMINISM_NOTE = (
     "**Your program is not deterministic**, so this step cannot be replayed, and a defence in "
     "class cannot be marked. Use `self.random` and `self.now`, and keep all state in attributes "
     "of the node."
 )
-LATER = 0.5  # virtual seconds for which the replay continues after the step
+
+# `_card` fills in these templates. In each, `text` is the card's plain text.
+_PLAIN_HTML = "<p>{{ text }}</p>"
+_WAITING_HTML = "<p><em>{{ text }}</em></p>"
+_ANSWERED_HTML = "{{ question|safe }}<p>{{ text }}</p>"
+_REVEALED_HTML = "{{ question|safe }}<p><strong>{{ text }}</strong></p>{{ details|safe }}"
+_CODE_HTML = "<p><strong>{{ text }}</strong></p><p>Save the notebook, and hand it in.</p>"
+_SCORE_HTML = """
+<p><strong>{{ text }}</strong></p>
+{% if to_review %}
+  <p>Review how your program handles these cases:</p>
+  <ul>{% for handler in to_review %}<li>{{ handler|safe }}</li>{% endfor %}</ul>
+{% endif %}
+"""
+
+_CARD_HTML = """
+<div class="labkit-result"><style>{{ style|safe }}</style><div class="said">{{ body }}</div></div>
+"""
+_STATIC_OPTIONS_HTML = """
+<p>{% for option in options %}{{ option }}{% if not loop.last %}<br>{% endif %}{% endfor %}</p>
+<p>{{ advice }} <code>{{ call }}</code></p>
+"""
 
 
 def defend(name: str, word: str | None = None, *, answers: str = "") -> None:
-    """Ask up to five multiple-choice questions about how this notebook's program for the lab `name`
-    behaves.
-
-    word: announced by the instructor. It fixes the runs, hides the answers, and yields a code to
-    hand in. answers: one letter for each question answered so far, such as "BA", for a notebook
-    that shows no buttons.
+    """Ask up to five multiple-choice questions about how this notebook's program behaves.
 
     Answers are recorded, so running the cell again continues the defence. Without a word, a
-    finished defence is replaced by a new one. Raises `LabkitError` if there is no such lab, the
-    notebook does not define its classes, or `answers` has a letter that is not an option.
+    finished defence is replaced by a new one.
+
+    Args:
+        name: The lab's name.
+        word: The word that the instructor has announced. It fixes the runs, hides the correct
+            answers, and yields a code to hand in.
+        answers: For a notebook that shows no buttons: one letter for each question answered so far,
+            such as "BA".
+
+    Raises:
+        LabkitError: There is no such lab, the notebook does not define its classes, or `answers`
+            has a letter that is not an option.
     """
     if not isinstance(answers, str) or len(answers) > NUMBER or set(answers.upper()) - set(LETTERS):
         raise CourseError(
-            f'answers={answers!r}: give one letter from A to D for each question, such as answers="BA".'
+            f"answers={answers!r}: give one letter from A to D for each question, such as "
+            'answers="BA".'
         )
     exercise = load(name)
-    find = classes(
-        sys._getframe(1).f_globals, current_course().lab(name), as_graded=word is not None
-    )
+    notebook = sys._getframe(1).f_globals
+    find = classes(notebook, current_course().lab(name), as_graded=word is not None)
     build = builder(find, exercise.nodes[0])
+
     if sealed.solved():
         from IPython.display import display
 
         example = next(questions(exercise, build, "an example"), None)
-        display(_nothing(exercise) if example is None else revealed(example, None))  # type: ignore[no-untyped-call]
+        card = _no_questions(exercise) if example is None else revealed(example, None)
+        display(card)  # type: ignore[no-untyped-call]
     elif (loop := main_loop()) is None:
         print(f"Run defend({name!r}) in a notebook: it is interactive.")
     else:
@@ -80,15 +105,14 @@ def defend(name: str, word: str | None = None, *, answers: str = "") -> None:
 
 
 class Defence:
-    """One interactive session in the current cell, which asks its questions in sequence and records
-    the answers.
-    """
+    """An interactive session in the current cell, which asks questions and records the answers."""
 
     def __init__(
         self, exercise: Exercise, build: Build, word: str | None, loop: asyncio.AbstractEventLoop
     ):
         self.exercise = exercise
         self.word = normalize_word(word or "") or None
+        self._record_key = self.word or ""
         self._build = build
         self._loop = loop
         self._panel = QuestionPanel(loop, self._on_answer, self._on_reset)
@@ -97,160 +121,176 @@ class Defence:
         self._cards: list[Card] = []
 
     def resume(self, letters: str = "") -> None:
-        """Go on to the first question that neither `letters` nor a recorded answer covers.
+        """Go on to the first question that neither `letters` nor a recorded answer covers."""
+        saved = progress.load(progress.DefenceState, self.exercise.name, self._record_key)
+        is_practice = self.word is None
+        if saved is None or (saved.finished and is_practice and not letters):
+            saved = progress.DefenceState(seed=secrets.token_hex(8), name=self.exercise.name)
 
-        A recorded answer counts only for the same question, which a changed program may no longer
-        produce.
-        """
-        saved = progress.load(progress.DefenceState, self.exercise.name, self.word or "")
-        if saved is None or (saved.finished and self.word is None and not letters):
-            saved = progress.DefenceState(secrets.token_hex(8), name=self.exercise.name)
         self._seed = self.word or saved.seed
         self._remaining = islice(questions(self.exercise, self._build, self._seed), NUMBER)
         self._asked = []
         self._answers = []
         self._cards = []
         self._show_waiting()
+
         for index, question in enumerate(self._remaining):
             self._asked.append(question)
+            answer = None
             if index < len(letters):
-                answer = dict(zip(LETTERS, question.options, strict=False)).get(letters[index])
-            else:
-                recorded = saved.codes[index : index + 1]
-                answer = next(
-                    (one for one in question.options if answer_code([question], [one]) in recorded),
-                    None,
-                )
+                answer = _options_by_letter(question).get(letters[index])
+            elif index < len(saved.codes):
+                answer = _decode_answer(question, saved.codes[index])
             if answer is None:
                 break
             self._accept(answer)
-        self._show()
-        if len(self._answers) < min(len(letters), len(self._asked)):
-            raise CourseError(
-                f"Question {len(self._asked)} has no option {letters[len(self._answers)]}."
-            )
+        self._save_and_show()
+
+        answered = len(self._answers)
+        if answered < len(letters) and answered < len(self._asked):
+            raise CourseError(f"Question {len(self._asked)} has no option {letters[answered]}.")
+
+    def result(self) -> Card:
+        """Return the score or, if there is a word, the code to hand in."""
+        if self.word is not None:
+            code = answer_code(self._asked, self._answers)
+            return _card(f"Defence of {self.exercise.name}, {self.word}: {code}", _CODE_HTML)
+
+        missed = []
+        for question, given in zip(self._asked, self._answers, strict=True):
+            if given != question.answer:
+                missed.append(question.about)
+        score = f"{len(self._asked) - len(missed)} of {len(self._asked)} answers are correct."
+        to_review = [sealed.rendered(handler) for handler in dict.fromkeys(missed)]
+        return _card(score, _SCORE_HTML, to_review=to_review)
 
     def _accept(self, answer: str) -> None:
         question = self._asked[-1]
         self._answers.append(answer)
         if self.word is None:
-            self._cards.append(revealed(question, answer))
+            card = revealed(question, answer)
         else:
-            text = f"Your answer: {answer}."
-            self._cards.append(
-                _card(f"{sealed.rendered(question.text)}<p>{escape(text)}</p>", text)
-            )
+            question_text = sealed.rendered(question.text)
+            card = _card(f"Your answer: {answer}.", _ANSWERED_HTML, question=question_text)
+        self._cards.append(card)
 
     def _on_answer(self, answer: str) -> None:
         self._accept(answer)
         self._show_waiting()
+        # Finding the next question takes a while, so let the verdict appear first.
         self._loop.call_soon(self._ask_next)
 
     def _ask_next(self) -> None:
-        self._asked += islice(self._remaining, 1)
-        self._show()
+        question = next(self._remaining, None)
+        if question is not None:
+            self._asked.append(question)
+        self._save_and_show()
 
     def _on_reset(self) -> None:
-        progress.delete(progress.DefenceState, self.exercise.name, self.word or "")
+        progress.delete(progress.DefenceState, self.exercise.name, self._record_key)
         self.resume()
 
     def _show_waiting(self) -> None:
-        waiting = (
-            [_card(f"<p><em>{LOOKING}</em></p>", LOOKING)] if len(self._answers) < NUMBER else []
-        )
-        self._panel.show([*self._cards, *waiting])
+        cards = list(self._cards)
+        if len(self._answers) < NUMBER:
+            cards.append(_card("Running your program to find a question …", _WAITING_HTML))
+        self._panel.show(cards)
 
-    def _show(self) -> None:
+    def _save_and_show(self) -> None:
         """Record the answers so far, and show them with the open question or the result."""
         if not self._asked:
-            self._panel.show([_nothing(self.exercise)])
+            self._panel.show([_no_questions(self.exercise)])
             return
+
         finished = len(self._answers) == len(self._asked)
-        codes = tuple(
-            answer_code([one], [given])
-            for one, given in zip(self._asked, self._answers, strict=False)
-        )
+        answered = zip(self._asked, self._answers, strict=False)
         state = progress.DefenceState(
-            self._seed, codes, finished, name=self.exercise.name, key=self.word or ""
+            name=self.exercise.name,
+            key=self._record_key,
+            seed=self._seed,
+            codes=tuple(answer_code([question], [given]) for question, given in answered),
+            finished=finished,
         )
         if warning := progress.save(state):
-            self._cards.append(_card(f"<p>{escape(warning)}</p>", warning))
-        reset = (
-            "Start again with new questions"
-            if self.word is None
-            else "Discard my answers and start again"
-        )
-        if finished:
-            self._panel.show([*self._cards, self.result()], reset=reset)
+            self._cards.append(_card(warning))
+
+        if not self._answers:
+            reset_label = ""
+        elif self.word is None:
+            reset_label = "Start again with new questions"
         else:
-            self._panel.show(
-                self._cards, self._open_question(), reset=reset if self._answers else ""
-            )
+            reset_label = "Discard my answers and start again"
+
+        if finished:
+            self._panel.show([*self._cards, self.result()], reset=reset_label)
+        else:
+            self._panel.show(self._cards, self._open_question(), reset=reset_label)
 
     def _open_question(self) -> Question:
         question = self._asked[-1]
-        letters = answer_code(self._asked[:-1], self._answers).partition("-")[0]
-        arguments = ", ".join(
-            json.dumps(one, ensure_ascii=False) for one in (self.exercise.name, self.word) if one
-        )
-        call = f'defend({arguments}, answers="{letters}?")'
-        options = [
-            f"{letter}. {option}" for letter, option in zip(LETTERS, question.options, strict=False)
-        ]
-        advice = "To answer, replace the question mark with your letter, and run:"
-        html = (
-            f"<p>{'<br>'.join(map(escape, options))}</p><p>{advice} <code>{escape(call)}</code></p>"
-        )
-        static = Card(html, "\n".join([question.text, *options, f"{advice} {call}"]))
-        return Question(_asked(question, len(self._asked)), question.options, static)
+        html = question_html(question, number=len(self._asked))
+        return Question(html, question.options, self._static_options(question))
 
-    def result(self) -> Card:
-        """The score or, if there is a word, the code to hand in."""
-        if self.word is not None:
-            code = answer_code(self._asked, self._answers)
-            said = f"Defence of {self.exercise.name}, {self.word}: {code}"
-            return _card(
-                f"<p><strong>{escape(said)}</strong></p><p>Save the notebook, and hand it in.</p>",
-                said,
-            )
-        wrong = [
-            one.about
-            for one, said in zip(self._asked, self._answers, strict=True)
-            if one.answer != said
-        ]
-        said = f"{len(self._asked) - len(wrong)} of {len(self._asked)} answers are correct."
-        again = "".join(f"<li>{sealed.rendered(about)}</li>" for about in dict.fromkeys(wrong))
-        look = (
-            f"<p>Review how your program handles these cases:</p><ul>{again}</ul>" if wrong else ""
-        )
-        return _card(f"<p><strong>{said}</strong></p>{look}", said)
+    def _static_options(self, question: DefenceQuestion) -> Card:
+        """Return the options for a page without widgets, with the call that answers by letter."""
+        arguments = [self.exercise.name] if self.word is None else [self.exercise.name, self.word]
+        quoted = ", ".join(json.dumps(argument, ensure_ascii=False) for argument in arguments)
+        letters_so_far = _letters(self._asked[:-1], self._answers)
+        call = f'defend({quoted}, answers="{letters_so_far}?")'
+
+        options = [f"{letter}. {option}" for letter, option in _options_by_letter(question).items()]
+        advice = "To answer, replace the question mark with your letter, and run:"
+        html = markup(_STATIC_OPTIONS_HTML, options=options, advice=advice, call=call)
+        return Card(str(html), "\n".join([question.text, *options, f"{advice} {call}"]))
+
+
+# --- Encoding the answers
 
 
 def normalize_word(word: str) -> str:
-    """The word in lower case, with its whitespace normalized."""
+    """Return the word in lower case, with its whitespace normalized."""
     return " ".join(word.lower().split())
 
 
 def answer_code(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str:
-    """The code to hand in: the answers as letters, and four hexadecimal digits that identify the
-    questions.
+    """Return the code to hand in, such as "BADCA-12ef".
+
+    The letters are the answers, and the hexadecimal digits are a digest of the questions.
     """
-    letters = "".join(
-        LETTERS[one.options.index(said)] for one, said in zip(asked, answers, strict=True)
-    )
-    texts = "\n".join("\n".join([one.text, *one.options]) for one in asked)
-    return f"{letters}-{hashlib.sha256(texts.encode()).hexdigest()[:4]}"
+    texts = "\n".join("\n".join([question.text, *question.options]) for question in asked)
+    digest = hashlib.sha256(texts.encode()).hexdigest()
+    return f"{_letters(asked, answers)}-{digest[:4]}"
 
 
-# --- as HTML
+def _decode_answer(question: DefenceQuestion, code: str) -> str | None:
+    """Return the option that a recorded code stands for, or None if it is for another question.
+
+    That happens if the program has changed since the answer was given.
+    """
+    for option in question.options:
+        if answer_code([question], [option]) == code:
+            return option
+    return None
 
 
-def _asked(question: DefenceQuestion, number: int) -> str:
-    """A question with the state of the node just before the step."""
+def _letters(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str:
+    answered = zip(asked, answers, strict=True)
+    return "".join(LETTERS[question.options.index(given)] for question, given in answered)
+
+
+def _options_by_letter(question: DefenceQuestion) -> dict[str, str]:
+    return dict(zip(LETTERS, question.options, strict=False))
+
+
+# --- Rendering
+
+
+def question_html(question: DefenceQuestion, number: int) -> str:
+    """Render a question, with the state of the node just before the step."""
     case = question.case
     note = question.note
     try:
-        state = state_shown(case)
+        state = replayed_state(case)
         if draws := Execution(case).draws:
             note = (
                 "In this step, the random number generator behaves as follows: "
@@ -258,48 +298,55 @@ def _asked(question: DefenceQuestion, number: int) -> str:
             )
     except LabkitError:
         state = recorded_state(case)
-        note = f"{NONDETERMINISTIC} {note}"
+        note = f"{NONDETERMINISM_NOTE} {note}"
     text = sealed.rendered(f"{number} of {NUMBER}. {question.text}")
     return f'{text}{state}<div class="note">{sealed.rendered(note)}</div>'
 
 
 def revealed(question: DefenceQuestion, given: str | None) -> Card:
-    """A card with the correct answer, the lines that decide it, and a replay.
+    """Return a card with the correct answer, the lines that decide it, and a replay.
 
-    `given` is None in a solved notebook.
+    Args:
+        question: The question.
+        given: The learner's answer, or None in a solved notebook.
     """
-    said = (
-        f"Correct: {given}."
-        if given == question.answer
-        else f"You answered: {given}. Correct answer: {question.answer}."
-    )
     if given is None:
         others = " / ".join(option for option in question.options if option != question.answer)
-        said = f"Correct answer: {question.answer}. (Other options: {others}.)"
-    run = question.case.run
-    step = question.case.step
+        verdict = f"Correct answer: {question.answer}. (Other options: {others}.)"
+    elif given == question.answer:
+        verdict = f"Correct: {given}."
+    else:
+        verdict = f"You answered: {given}. Correct answer: {question.answer}."
+
     try:
-        lines = explanation(question, Execution(question.case))
-        played = Replay(run.fork(at=min(run.now, step.time + LATER)), at=step.first).fragment()
-        lines += (
-            "<details><summary>The state before this "
-            f"step</summary>{state_shown(question.case)}</details>"
-        )
-        lines += f"<details><summary>Watch this step</summary>{played}</details>"
+        details = _details_html(question)
     except LabkitError:
-        lines = sealed.rendered(NONDETERMINISTIC)
+        details = sealed.rendered(NONDETERMINISM_NOTE)
+    return _card(verdict, _REVEALED_HTML, question=sealed.rendered(question.text), details=details)
+
+
+def _details_html(question: DefenceQuestion) -> str:
+    """Render the explanation, followed by the folded state and the folded replay."""
+    case = question.case
+    lines = explanation(question, Execution(case))
+    end = min(case.run.now, case.step.time + REPLAY_SECONDS_AFTER_STEP)
+    replay = Replay(case.run.fork(at=end), at=case.step.first).fragment()
+    return (
+        f"{lines}"
+        f"<details><summary>The state before this step</summary>{replayed_state(case)}</details>"
+        f"<details><summary>Watch this step</summary>{replay}</details>"
+    )
+
+
+def _no_questions(exercise: Exercise) -> Card:
+    nodes = " and ".join(exercise.nodes)
     return _card(
-        f"{sealed.rendered(question.text)}<p><strong>{escape(said)}</strong></p>{lines}", said
+        f"There are no questions yet, because {nodes} did too little in these runs. Get a part of "
+        f"check({exercise.name!r}) to pass."
     )
 
 
-def _nothing(exercise: Exercise) -> Card:
-    said = NOTHING.format(nodes=" and ".join(exercise.nodes), name=exercise.name)
-    return _card(f"<p>{escape(said)}</p>", said)
-
-
-def _card(body: str, text: str) -> Card:
-    return Card(
-        f'<div class="labkit-result"><style>{STYLE}</style><div class="said">{body}</div></div>',
-        text,
-    )
+def _card(text: str, template: str = _PLAIN_HTML, **values: Any) -> Card:
+    """Make a framed card from its plain text and a template for its HTML."""
+    body = markup(template, text=text, **values)
+    return Card(str(markup(_CARD_HTML, style=STYLE, body=body)), text)

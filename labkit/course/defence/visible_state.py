@@ -1,5 +1,6 @@
-"""Renders what a learner needs to predict a step: the node's attributes, disk, timers and suspended
-coroutines.
+"""Renders what a learner needs to predict a step.
+
+That is the node's attributes, its disk, its timers and its suspended coroutines.
 """
 
 from __future__ import annotations
@@ -8,8 +9,6 @@ import asyncio
 import linecache
 import sys
 from collections.abc import Iterable, Iterator
-from functools import partial
-from html import escape
 from math import inf, nextafter
 from random import Random
 from types import FrameType
@@ -17,6 +16,7 @@ from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.course.defence.runs import Case
+from labkit.display import markup
 from labkit.engine.descriptions import brief
 from labkit.engine.message_faults import in_flight
 from labkit.engine.process import Process
@@ -24,175 +24,217 @@ from labkit.engine.timers import Timer
 from labkit.engine.values import ObjectState, in_order, object_state, without_addresses
 from labkit.node import Node
 
-# characters and levels of nesting of a value
-LONG = 3_000
-DEPTH = 6
-REPEATED = 40  # characters of a value on the disk that is shown even if an attribute holds it too
-BRACKETS: dict[type, str] = {list: "[{}]", tuple: "({})", set: "{{{}}}"}
-CELL = "padding:1px 10px 1px 0;text-align:left;vertical-align:top;overflow-wrap:break-word"
+# A value is abbreviated beyond this many characters, or this many levels of nesting.
+MAX_VALUE_LENGTH = 3_000
+MAX_DEPTH = 6
+# A value on the disk that is longer than this is not repeated if an attribute shows it already.
+MAX_REPEATED_LENGTH = 40
+
+BRACKETS: dict[type, str] = {list: "[]", tuple: "()", set: "{}"}
+CELL_STYLE = "padding:1px 10px 1px 0;text-align:left;vertical-align:top;overflow-wrap:break-word"
+
+_STATE_HTML = """
+<div style="overflow:auto;max-height:32em;font-size:12.5px;margin:.4em 0" tabindex="0">
+  The state of {{ node }} (class {{ class_name }}) before {{ moment }}:
+  <table>
+    {% for name, value in rows if value %}
+      <tr>
+        <th style="{{ cell_style }}">{{ name }}</th>
+        <td style="{{ cell_style }};white-space:pre-line">{{ value }}</td>
+      </tr>
+    {% endfor %}
+  </table>
+</div>
+"""
+
+Row = tuple[str, str]  # a name and a value; a row with an empty value is not shown
 
 
-def state_shown(case: Case) -> str:
-    """The state of the node before the step, as HTML. Raises `LabkitError` if the run cannot be
-    replayed.
+def replayed_state(case: Case) -> str:
+    """Replay the run up to the step, and render everything about the node's state as HTML.
+
+    Raises:
+        LabkitError: The run cannot be replayed.
     """
     cluster = case.run.fork(at=case.begins - 1)
-    # a coroutine may wake up without an event
+    # A coroutine may wake up without an event, so go on until the instant before the step.
     cluster.advance(nextafter(case.run.trace[case.begins].time, -inf))
     process = cluster.network.machines[case.step.node].process
-    nodes = programs(cluster, case.step.node)
-    if not isinstance(process, Process):  # the crash was triggered by the event before it
+    if not isinstance(process, Process):  # the preceding event has already triggered the crash
         return recorded_state(case)
-    rows = [
-        (prefix + name, readable(value))
-        for prefix, node in nodes.items()
-        for name, value in _attributes(node)
-    ]
+
+    rows = []
+    for prefix, node in node_and_parts(cluster, case.step.node).items():
+        rows += [(prefix + name, readable(value)) for name, value in _attributes(node)]
     if case.step.cause == "boot":
-        return _table(case, rows)
-    held = {text for _, text in rows} | {
-        readable(vars(one)) for one in vars(process.node).values() if _is_object(one)
-    }
-    stored = [(f"disk[{key!r}]", readable(value)) for key, value in process.disk.items()]
-    rows += [(name, text) for name, text in stored if len(text) <= REPEATED or text not in held]
-    rows += [("peers", readable(process.peers)), ("now (local clock)", readable(process.clock()))]
-    return _table(case, [*rows, *_event(case, cluster, process), *_coroutines(process)])
+        return _table(case, rows)  # the disk would give away what survives the restart
+
+    rows += _disk_rows(process, rows)
+    rows.append(("peers", readable(process.peers)))
+    rows.append(("now (local clock)", readable(process.clock())))
+    if case.run.trace[case.step.first].kind == "timer":
+        rows += _timer_rows(case, cluster, process)
+    else:
+        rows += _reply_rows(case, cluster, process)
+    rows += _coroutine_rows(process)
+    return _table(case, rows)
 
 
 def recorded_state(case: Case) -> str:
-    """The public attributes before the step, as HTML. They come from the trace, so no replay is
-    needed.
-    """
-    return _table(case, [(name, brief(value, LONG)) for name, value in case.step.before.items()])
+    """Render the public attributes before the step as HTML. This needs only the trace."""
+    rows = [(name, brief(value, MAX_VALUE_LENGTH)) for name, value in case.step.before.items()]
+    return _table(case, rows)
 
 
-def _table(case: Case, rows: Iterable[tuple[str, str]]) -> str:
-    """A table of names and values. Rows without a value are omitted."""
-    cells = (
-        f'<th style="{CELL}">{escape(name)}</th><td style="{CELL};white-space:pre-line">{escape(text)}</td>'
-        for name, text in rows
-        if text
-    )
+def _table(case: Case, rows: Iterable[Row]) -> str:
     node = case.step.node
-    when = "the crash" if case.step.cause == "boot" else "this step"
-    return (
-        f'<div style="overflow:auto;max-height:32em;font-size:12.5px;margin:.4em 0" tabindex="0">The state of '
-        f"{escape(node)} (class {case.run.programs[node].__name__}) before {when}:"
-        f"<table>{''.join(f'<tr>{row}</tr>' for row in cells)}</table></div>"
+    html = markup(
+        _STATE_HTML,
+        node=node,
+        class_name=case.run.programs[node].__name__,
+        moment="the crash" if case.step.cause == "boot" else "this step",
+        rows=rows,
+        cell_style=CELL_STYLE,
     )
+    return str(html)
 
 
-def programs(cluster: Cluster, id: str) -> dict[str, Any]:
-    """A node and its parts, by the prefix of their attributes; empty while it is down."""
-    process = cluster.network.machines[id].process
+def node_and_parts(cluster: Cluster, node_id: str) -> dict[str, Any]:
+    """Return a node and its parts, keyed by the prefix of their attributes, such as "raft.".
+
+    The result is empty while the node is down.
+    """
+    process = cluster.network.machines[node_id].process
     if not isinstance(process, Process):
         return {}
     return {"": process.node} | {f"{path}.": part.node for path, part in process.parts.items()}
 
 
 def is_learners(frame: FrameType) -> bool:
-    """Whether a frame runs code of a notebook or a lab, as opposed to labkit or another library."""
+    """Return whether a frame runs code of a notebook or a lab, rather than of a library."""
     module = str(frame.f_globals.get("__name__"))
     if module.startswith("labkit."):
         return module.startswith("labkit.labs.")
-    return (
-        module.partition(".")[0] not in sys.stdlib_module_names
-        and "site-packages" not in frame.f_code.co_filename
-    )
+    is_standard = module.partition(".")[0] in sys.stdlib_module_names
+    return not is_standard and "site-packages" not in frame.f_code.co_filename
 
 
 def readable(value: Any) -> str:
-    """A value in one line; "" if it is a function, a node or a random number generator."""
+    """Format a value on one line. Return "" for a function, a node or a random generator."""
     if callable(value) or isinstance(value, Node | Random):
         return ""
-    text = _written(value, DEPTH)
-    return text if len(text) <= LONG else f"{text[: LONG // 2]} … {text[-LONG // 2 :]}"
+    text = _format(value, MAX_DEPTH)
+    if len(text) <= MAX_VALUE_LENGTH:
+        return text
+    half = MAX_VALUE_LENGTH // 2
+    return f"{text[:half]} … {text[-half:]}"
 
 
-def _written(value: Any, depth: int) -> str:
-    """Like `repr`, with short numbers, sorted sets, and the attributes of objects that have no
-    `repr` of their own.
-    """
-    kind = type(value)
-    inner = partial(_written, depth=depth - 1)
+def _format(value: Any, depth: int) -> str:
+    """Like `repr`, but with rounded floats, sorted sets, and the attributes of plain objects."""
+    cls = type(value)
     if isinstance(value, Timer):
         return "<pending timer>" if value.pending else "<timer, not pending>"
     if isinstance(value, asyncio.Future):
-        return f"<{'finished' if value.done() else 'pending'} {kind.__name__.lower()}>"
-    if kind is float:
+        state = "finished" if value.done() else "pending"
+        return f"<{state} {cls.__name__.lower()}>"
+    if cls is float:
         return repr(round(value, 4))
+
     if depth and isinstance(value, dict):
-        return f"{{{', '.join(f'{inner(key)}: {inner(item)}' for key, item in value.items())}}}"
-    if depth and kind in BRACKETS and value:
-        items = ", ".join(map(inner, in_order(value) if kind is set else value))
-        return BRACKETS[kind].format(items + "," * (kind is tuple and len(value) == 1))
-    if kind.__repr__ is not object.__repr__ and not callable(value):
+        pairs = [
+            f"{_format(key, depth - 1)}: {_format(item, depth - 1)}" for key, item in value.items()
+        ]
+        return "{" + ", ".join(pairs) + "}"
+    if depth and cls in BRACKETS and value:
+        return _format_collection(value, depth)
+    if cls.__repr__ is not object.__repr__ and not callable(value):
         return without_addresses(repr(value))
-    if depth and _is_object(value):
-        return f"{kind.__name__}({', '.join(f'{name}={inner(item)}' for name, item in vars(value).items())})"
-    return f"<{kind.__name__}>"
+    if depth and _is_plain_object(value):
+        fields = [f"{name}={_format(item, depth - 1)}" for name, item in vars(value).items()]
+        return f"{cls.__name__}({', '.join(fields)})"
+    return f"<{cls.__name__}>"
 
 
-def _is_object(value: Any) -> bool:
+def _format_collection(collection: Any, depth: int) -> str:
+    """Format a list, a tuple or a set that is not empty."""
+    items = in_order(collection) if isinstance(collection, set) else collection
+    text = ", ".join(_format(item, depth - 1) for item in items)
+    if isinstance(collection, tuple) and len(collection) == 1:
+        text += ","
+    brackets = BRACKETS[type(collection)]
+    return brackets[0] + text + brackets[1]
+
+
+def _is_plain_object(value: Any) -> bool:
+    """Return whether a value is an instance of a helper class, whose attributes are its state."""
     return type(object_state(value)) is ObjectState and not isinstance(value, Node)
 
 
 def _attributes(node: Node) -> Iterator[tuple[str, Any]]:
-    """The attributes of a node, private ones included, and those of the objects that it holds:
-    "store.data".
+    """Yield a node's attributes, including private ones.
+
+    A plain object is replaced with its own attributes, under names such as "store.data".
     """
     for name, value in vars(node).items():
-        if _is_object(value):
-            yield from ((f"{name}.{inner}", item) for inner, item in vars(value).items())
+        if _is_plain_object(value):
+            for inner_name, inner_value in vars(value).items():
+                yield f"{name}.{inner_name}", inner_value
         elif name != "_process":
             yield name, value
 
 
-def _event(case: Case, cluster: Cluster, process: Process) -> Iterator[tuple[str, str]]:
-    """What the trace does not say about the event: a timer's arguments, or the `call` that a
-    message answers.
-    """
+def _disk_rows(process: Process, attribute_rows: list[Row]) -> list[Row]:
+    """List the disk's contents, except long values that the attributes show already."""
+    shown = {text for _, text in attribute_rows}
+    for value in vars(process.node).values():
+        if _is_plain_object(value):
+            shown.add(readable(vars(value)))
+
+    rows = [(f"disk[{key!r}]", readable(value)) for key, value in process.disk.items()]
+    return [
+        (name, text) for name, text in rows if len(text) <= MAX_REPEATED_LENGTH or text not in shown
+    ]
+
+
+def _timer_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]:
+    """Yield the arguments of the timer that is about to fire, which the trace does not record."""
     event = case.run.trace[case.step.first]
-    if event.kind == "timer":
-        timers = (
-            one
-            for _, _, fire, one in cluster.loop.heap
-            if fire == process.fire and one.id == event.id
-        )
-        if (timer := next(timers, None)) and timer.args:
-            yield (
-                "this timer",
-                f"calls {timer.name}({', '.join(readable(one) or '…' for one in timer.args)})",
-            )
+    for _, _, callback, timer in cluster.loop.heap:
+        if callback == process.fire and timer.id == event.id:
+            if timer.args:
+                arguments = ", ".join(readable(argument) or "…" for argument in timer.args)
+                yield "this timer", f"calls {timer.name}({arguments})"
+            return
+
+
+def _reply_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]:
+    """Yield a row if the arriving message answers a pending `call`, which the trace omits."""
+    event = case.run.trace[case.step.first]
+    arriving = [message for message in in_flight(cluster.network) if message.id == event.id]
+    call = arriving[0].envelope.reply if arriving else None
+    if call is None or not process.awaits_reply(call):
         return
-    call = next(
-        (one.envelope.reply for one in in_flight(cluster.network) if one.id == event.id), None
-    )
-    request = case.step.message and case.step.message.cause
-    if call is not None and process.awaits_reply(call):
-        yield (
-            "this message",
-            "is the reply to a pending "
-            f"call{f' with {readable(request.message)}' if request else ''}",
-        )
+
+    text = "is the reply to a pending call"
+    if case.step.message and (request := case.step.message.cause):
+        text += f" with {readable(request.message)}"
+    yield "this message", text
 
 
-def _coroutines(process: Process) -> Iterator[tuple[str, str]]:
-    """Each suspended coroutine of the learner: where it waits, and its local variables."""
+def _coroutine_rows(process: Process) -> Iterator[Row]:
+    """Yield a row for each suspended coroutine of the learner's."""
     for task in process.tasks.waiting:
         coroutine: Any = task.get_coro()
         while frame := getattr(coroutine, "cr_frame", None):
             if is_learners(frame):
-                line = linecache.getline(
-                    frame.f_code.co_filename, frame.f_lineno, frame.f_globals
-                ).strip()
-                known = [
-                    f"{name} = {text}"
-                    for name, value in frame.f_locals.items()
-                    if (text := readable(value))
-                ]
-                yield (
-                    f"{frame.f_code.co_name}()",
-                    f"is suspended at: {line}\n{', '.join(known)}".strip(),
-                )
+                yield f"{frame.f_code.co_name}()", _describe_suspended(frame)
             coroutine = coroutine.cr_await
+
+
+def _describe_suspended(frame: FrameType) -> str:
+    """Say where a coroutine waits, and list its local variables."""
+    line = linecache.getline(frame.f_code.co_filename, frame.f_lineno, frame.f_globals).strip()
+    values = {name: readable(value) for name, value in frame.f_locals.items()}
+    variables = ", ".join(f"{name} = {text}" for name, text in values.items() if text)
+    return f"is suspended at: {line}\n{variables}".strip()

@@ -1,190 +1,257 @@
-"""The picture of a load test: throughput and latency over time, with the kills, in SVG that follows
-the theme.
+"""Draws a load test as SVG that follows the theme: throughput and latency over time, with kills.
+
+All coordinates are in pixels, and y grows downwards.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from html import escape
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
 
 from labkit.check.history import History
 from labkit.check.operation import Op
 from labkit.course.load_testing.timing import Outage, brief, latency, percentile
-from labkit.display import SVG_STYLE, ink
+from labkit.display import SVG_STYLE, ink, markup
 
+# The throughput plot is above the latency plot, and both share the time axis.
 WIDTH = 760.0
-LEFT = 58.0
-RIGHT = 14.0
-# heights: of throughput, of latency, between them, and above
-HIGH = 74.0
-LOW = 180.0
-GAP = 34.0
-TOP = 44.0
-# in the picture, of half a second at least: each has its throughput and its percentiles
-WINDOWS = 40
-WORST = 'stroke-width="2" stroke-dasharray="6 3"'
-TYPICAL = 'stroke-width="2"'
+PLOT_LEFT = 58.0
+PLOT_RIGHT = WIDTH - 14
+THROUGHPUT_TOP = 44.0
+THROUGHPUT_BOTTOM = THROUGHPUT_TOP + 74
+LATENCY_TOP = THROUGHPUT_BOTTOM + 34
+LATENCY_BOTTOM = LATENCY_TOP + 180
+LEGEND_BASELINE = LATENCY_BOTTOM + 44
+HEIGHT = LEGEND_BASELINE + 14
+OUTAGE_LABEL_WIDTH = 110  # a label that has less room on its right extends to the left instead
+
+# Time is divided into windows, each with its own throughput and percentiles. A window is not made
+# shorter than the minimum, because it would hold too few requests.
+MAX_WINDOWS = 40
+MIN_WINDOW_SECONDS = 0.5
+MAX_TIME_TICKS = 8
+THROUGHPUT_HEADROOM = 1.15  # leaves room above the highest bar
+MIN_LATENCY_RANGE = 0.05  # seconds; keeps the jitter of a fast service from looking dramatic
+# The latency axis ends at one of these times a power of ten. They are close together, so that the
+# data fills most of the plot.
+LATENCY_RANGE_FACTORS = (1, 1.2, 1.6, 2, 3, 4, 6, 8)
+
+_TEXT_SVG = '<text x="{{ x }}" y="{{ y }}" {{ attributes|safe }} {{ ink|safe }}>{{ text }}</text>'
 
 
-def draw(history: History, outages: Sequence[Outage], rate: float, seconds: float) -> str:
-    """The chart as SVG. Each request is a dot at its start time.
+class _Curve(NamedTuple):
+    """How one percentile of the latencies is drawn."""
 
-    rate: requests per second. seconds: the duration.
-    """
-    operations = [op for op in history if op.time is not None]
-    answered = [op for op in operations if op.type == "ok"]
-    window = max(0.5, seconds / WINDOWS)
-    across = _Scale(0.0, max([seconds, *(op.end or 0.0 for op in answered)]), LEFT, WIDTH - RIGHT)
-    served = _windows(answered, window, ends=True)
-    most = max([rate, *(len(part) / window for part in served.values())]) * 1.15
-    speed = _Scale(0.0, most, TOP + HIGH, TOP)
-    bottom = TOP + HIGH + GAP + LOW
-    slow = _Scale(
-        0.0,
-        _round(max([0.05, *map(latency, answered)]), (1, 1.2, 1.6, 2, 3, 4, 6, 8)),
-        bottom,
-        bottom - LOW,
-    )
-    parts = [
-        _frame(bottom + 58),
-        *(_outage(outage, across, bottom) for outage in outages),
-        *_axes(across, speed, slow),
-        *_throughput(served, window, rate, across, speed),
-        *_dots(operations, across, slow),
-        *_percentiles(_windows(answered, window), window, across, slow),
-        *_legend(bottom + 44),
-    ]
-    return "".join([*parts, "</svg>"])
+    share: float
+    label: str
+    colour: str
+    attributes: str
 
 
+MEDIAN = _Curve(0.5, "p50 (median)", "text", 'stroke-width="2"')
+P99 = _Curve(0.99, "p99 (99th percentile)", "amber", 'stroke-width="2" stroke-dasharray="6 3"')
+
+
+@dataclass(frozen=True)
 class _Scale:
-    """From a value to a place on the picture."""
+    """Maps the values from 0 to `maximum` to the coordinates from `start` to `end`."""
 
-    def __init__(self, first: float, last: float, start: float, end: float):
-        self.first = first
-        self.last = last
-        self.start = start
-        self.end = end
+    maximum: float
+    start: float
+    end: float
 
     def __call__(self, value: float) -> float:
-        share = (min(value, self.last) - self.first) / ((self.last - self.first) or 1.0)
+        share = min(value, self.maximum) / (self.maximum or 1.0)
         return self.start + share * (self.end - self.start)
 
 
-def _windows(answered: Iterable[Op], window: float, ends: bool = False) -> dict[int, list[float]]:
-    """Latencies by window: of the time when a request was due, or (ends) answered."""
-    found = defaultdict[int, list[float]](list)
+def draw(history: History, outages: Sequence[Outage], rate: float, seconds: float) -> str:
+    """Draw the chart. Each request is a dot at the time when it was made.
+
+    Args:
+        history: The requests, timed in seconds from the start.
+        outages: When servers were down.
+        rate: The offered load, in requests per second.
+        seconds: How long requests were sent.
+    """
+    operations = [op for op in history if op.time is not None]
+    answered = [op for op in operations if op.type == "ok"]
+    window = max(MIN_WINDOW_SECONDS, seconds / MAX_WINDOWS)
+    by_request_time = _latencies_by_window(answered, window, time_of=lambda op: op.time)
+    by_reply_time = _latencies_by_window(answered, window, time_of=lambda op: op.end)
+    throughputs = {number: len(replies) / window for number, replies in by_reply_time.items()}
+
+    max_time = max([seconds, *(op.end or 0.0 for op in answered)])
+    max_throughput = max([rate, *throughputs.values()]) * THROUGHPUT_HEADROOM
+    max_latency = max([MIN_LATENCY_RANGE, *(latency(op) for op in answered)])
+    time_scale = _Scale(max_time, start=PLOT_LEFT, end=PLOT_RIGHT)
+    throughput_scale = _Scale(max_throughput, start=THROUGHPUT_BOTTOM, end=THROUGHPUT_TOP)
+    latency_scale = _Scale(
+        _round_up(max_latency, LATENCY_RANGE_FACTORS), start=LATENCY_BOTTOM, end=LATENCY_TOP
+    )
+
+    elements = [
+        *(_outage(outage, time_scale) for outage in outages),
+        *_axis(throughput_scale, "replies per second"),
+        *_axis(latency_scale, "latency"),
+        *_latency_grid(latency_scale),
+        *_time_ticks(time_scale),
+        *_throughput_bars(throughputs, window, time_scale, throughput_scale),
+        *_offered_load(rate, throughput_scale),
+        *_request_dots(operations, time_scale, latency_scale),
+        *_percentile_curves(by_request_time, window, time_scale, latency_scale),
+        *_legend(),
+    ]
+    return (
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH:.0f} {HEIGHT:.0f}" '
+        f'width="{WIDTH:.0f}" font-family="system-ui, sans-serif" font-size="12">{SVG_STYLE}'
+        f'<rect width="{WIDTH:.0f}" height="{HEIGHT:.0f}" rx="8" {ink(fill="page")}/>'
+        f"{''.join(elements)}</svg>"
+    )
+
+
+def _latencies_by_window(
+    answered: Iterable[Op], window: float, time_of: Callable[[Op], float | None]
+) -> dict[int, list[float]]:
+    """Group the latencies by the number of the window that contains `time_of(op)`."""
+    latencies: dict[int, list[float]] = defaultdict(list)
     for op in answered:
-        found[int(((op.end if ends else op.time) or 0.0) / window)].append(latency(op))
-    return found
+        number = int((time_of(op) or 0.0) / window)
+        latencies[number].append(latency(op))
+    return latencies
 
 
-def _frame(height: float) -> str:
-    return (
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH:.0f} {height:.0f}" width="{WIDTH:.0f}" '
-        f'font-family="system-ui, sans-serif" font-size="12">{SVG_STYLE}'
-        f'<rect width="{WIDTH:.0f}" height="{height:.0f}" rx="8" {ink(fill="page")}/>'
-    )
-
-
-def _text(x: float, y: float, text: str, colour: str = "muted", more: str = "") -> str:
-    return f'<text x="{x:.1f}" y="{y:.1f}" {more} {ink(fill=colour)}>{escape(text)}</text>'
-
-
-def _line(x1: float, y1: float, x2: float, y2: float, colour: str, more: str = "") -> str:
-    return f'<line x1="{x1:.1f}" y1="{y1:.1f}" x2="{x2:.1f}" y2="{y2:.1f}" {more} {ink(stroke=colour)}/>'
-
-
-def _outage(outage: Outage, across: _Scale, bottom: float) -> str:
-    """The time in which a server was down."""
-    start = across(outage.start)
-    end = across(outage.end)
-    who = f"✗ {outage.server}" + (", the leader" if outage.led else "")
-    anchor = 'text-anchor="end"' if start > WIDTH - 110 else ""
-    return (
-        f'<rect x="{start:.1f}" y="{TOP - 8:.0f}" width="{end - start:.1f}" height="{bottom - TOP + 8:.0f}" '
-        f'opacity=".6" {ink(fill="fault-soft")}/>'
-        + _line(start, TOP - 8, start, bottom, "fault", 'stroke-width="1.5"')
-        + _text(start, TOP - 14, who, "fault", f'font-weight="600" {anchor}')
-    )
-
-
-def _axes(across: _Scale, speed: _Scale, slow: _Scale) -> Iterable[str]:
-    step = _round(across.last / 8)
-    for scale, words in ((speed, "replies per second"), (slow, "latency")):
-        yield _line(LEFT, scale.start, WIDTH - RIGHT, scale.start, "line")
-        yield _text(6, scale.end - 6, words)
-        for share in (0.5, 1.0) if scale is slow else ():
-            value = scale.last * share
-            yield _line(LEFT, scale(value), WIDTH - RIGHT, scale(value), "line", 'opacity=".35"')
-            yield _text(
-                LEFT - 6,
-                scale(value) + 4 + 6 * (share == 1),
-                brief(value),
-                more='text-anchor="end"',
-            )
-    for number in range(int(across.last / step) + 1):
-        yield _text(
-            across(number * step),
-            slow.start + 16,
-            f"{number * step:g} s",
-            more='text-anchor="middle"',
-        )
-
-
-def _throughput(
-    served: dict[int, list[float]], window: float, rate: float, across: _Scale, speed: _Scale
-) -> Iterable[str]:
-    for number, part in served.items():
-        x = across(number * window)
-        y = speed(len(part) / window)
-        width = across((number + 1) * window) - x - 1
-        yield (
-            f'<rect x="{x:.1f}" y="{y:.1f}" width="{max(width, 0.5):.1f}" height="{speed.start - y:.1f}" '
-            + (f'opacity=".75" {ink(fill="blue")}/>')
-        )
-    yield _line(LEFT, speed(rate), WIDTH - RIGHT, speed(rate), "text", 'stroke-dasharray="2 3"')
-    yield _text(LEFT - 6, speed(rate) + 4, f"{rate:g}", more='text-anchor="end"')
-
-
-def _dots(operations: Iterable[Op], across: _Scale, slow: _Scale) -> Iterable[str]:
-    for op in operations:
-        x = across(op.time or 0.0)
-        if op.type == "ok":
-            yield f'<circle cx="{x:.1f}" cy="{slow(latency(op)):.1f}" r="1.8" opacity=".55" {ink(fill="blue")}/>'
-        else:
-            yield _text(x, slow.end + 8, "×", "fault", 'text-anchor="middle"')
-
-
-def _percentiles(
-    parts: dict[int, list[float]], window: float, across: _Scale, slow: _Scale
-) -> Iterable[str]:
-    for share, colour, look in ((0.99, "amber", WORST), (0.5, "text", TYPICAL)):
-        points = [
-            f"{across((number + 0.5) * window):.1f},{slow(percentile(sorted(part), share)):.1f}"
-            for number, part in sorted(parts.items())
-        ]
-        yield f'<polyline points="{" ".join(points)}" fill="none" {look} {ink(stroke=colour)}/>'
-
-
-def _legend(y: float) -> Iterable[str]:
-    yield f'<circle cx="{LEFT + 4}" cy="{y - 4}" r="2.5" {ink(fill="blue")}/>' + _text(
-        LEFT + 14, y, "one request"
-    )
-    for x, colour, look, words in (
-        (LEFT + 110, "text", TYPICAL, "p50 (median)"),
-        (LEFT + 290, "amber", WORST, "p99 (99th percentile)"),
-    ):
-        yield _line(x, y - 4, x + 26, y - 4, colour, look) + _text(x + 34, y, words)
-    yield _text(LEFT + 506, y, "× no reply", "fault")
-
-
-def _round(value: float, factors: Sequence[float] = (1, 2, 5)) -> float:
-    """A round number that is no smaller."""
-    size = 1e-3
+def _round_up(value: float, factors: Sequence[float] = (1, 2, 5)) -> float:
+    """Return the smallest factor times a power of ten that is at least `value` and 0.001."""
+    power_of_ten = 1e-3
     while True:
         for factor in factors:
-            if size * factor >= value:
-                return size * factor
-        size *= 10
+            if power_of_ten * factor >= value:
+                return power_of_ten * factor
+        power_of_ten *= 10
+
+
+# --- The parts of the chart
+
+
+def _outage(outage: Outage, time_scale: _Scale) -> str:
+    """Shade the time in which a server was down, and label its start."""
+    left = time_scale(outage.start)
+    right = time_scale(outage.end)
+    top = THROUGHPUT_TOP - 8
+    shade = (
+        f'<rect x="{left:.1f}" y="{top:.0f}" width="{right - left:.1f}" '
+        f'height="{LATENCY_BOTTOM - top:.0f}" opacity=".6" {ink(fill="fault-soft")}/>'
+    )
+    edge = _line((left, top), (left, LATENCY_BOTTOM), "fault", 'stroke-width="1.5"')
+
+    label = f"✗ {outage.server}, the leader" if outage.was_leader else f"✗ {outage.server}"
+    anchor = 'text-anchor="end"' if left > WIDTH - OUTAGE_LABEL_WIDTH else ""
+    return shade + edge + _text(left, top - 6, label, "fault", f'font-weight="600" {anchor}')
+
+
+def _axis(scale: _Scale, title: str) -> Iterator[str]:
+    yield _horizontal_line(scale.start, "line")
+    yield _text(6, scale.end - 6, title)
+
+
+def _latency_grid(scale: _Scale) -> Iterator[str]:
+    # The top label sits below its line, to stay clear of the axis title.
+    for value, label_offset in ((scale.maximum / 2, 4), (scale.maximum, 10)):
+        y = scale(value)
+        yield _horizontal_line(y, "line", 'opacity=".35"')
+        yield _text(PLOT_LEFT - 6, y + label_offset, brief(value), attributes='text-anchor="end"')
+
+
+def _time_ticks(scale: _Scale) -> Iterator[str]:
+    interval = _round_up(scale.maximum / MAX_TIME_TICKS)
+    for number in range(int(scale.maximum / interval) + 1):
+        time = number * interval
+        label = f"{time:g} s"
+        yield _text(scale(time), LATENCY_BOTTOM + 16, label, attributes='text-anchor="middle"')
+
+
+def _throughput_bars(
+    throughputs: dict[int, float], window: float, time_scale: _Scale, throughput_scale: _Scale
+) -> Iterator[str]:
+    for number, throughput in throughputs.items():
+        left = time_scale(number * window)
+        right = time_scale((number + 1) * window)
+        width = max(right - left - 1, 0.5)  # a gap of one pixel separates the bars
+        top = throughput_scale(throughput)
+        yield (
+            f'<rect x="{left:.1f}" y="{top:.1f}" width="{width:.1f}" '
+            f'height="{THROUGHPUT_BOTTOM - top:.1f}" opacity=".75" {ink(fill="blue")}/>'
+        )
+
+
+def _offered_load(rate: float, throughput_scale: _Scale) -> Iterator[str]:
+    y = throughput_scale(rate)
+    yield _horizontal_line(y, "text", 'stroke-dasharray="2 3"')
+    yield _text(PLOT_LEFT - 6, y + 4, f"{rate:g}", attributes='text-anchor="end"')
+
+
+def _request_dots(
+    operations: Iterable[Op], time_scale: _Scale, latency_scale: _Scale
+) -> Iterator[str]:
+    """Draw a dot for each answered request, and a cross at the top for each unanswered one."""
+    for op in operations:
+        x = time_scale(op.time or 0.0)
+        if op.type == "ok":
+            y = latency_scale(latency(op))
+            yield f'<circle cx="{x:.1f}" cy="{y:.1f}" r="1.8" opacity=".55" {ink(fill="blue")}/>'
+        else:
+            yield _text(x, LATENCY_TOP + 8, "×", "fault", 'text-anchor="middle"')
+
+
+def _percentile_curves(
+    latencies: dict[int, list[float]], window: float, time_scale: _Scale, latency_scale: _Scale
+) -> Iterator[str]:
+    for curve in (P99, MEDIAN):
+        points = []
+        for number, values in sorted(latencies.items()):
+            x = time_scale((number + 0.5) * window)
+            y = latency_scale(percentile(sorted(values), curve.share))
+            points.append(f"{x:.1f},{y:.1f}")
+        style = f"{curve.attributes} {ink(stroke=curve.colour)}"
+        yield f'<polyline points="{" ".join(points)}" fill="none" {style}/>'
+
+
+def _legend() -> Iterator[str]:
+    symbol_y = LEGEND_BASELINE - 4
+    yield f'<circle cx="{PLOT_LEFT + 4}" cy="{symbol_y}" r="2.5" {ink(fill="blue")}/>'
+    yield _text(PLOT_LEFT + 14, LEGEND_BASELINE, "one request")
+    for curve, x in ((MEDIAN, PLOT_LEFT + 110), (P99, PLOT_LEFT + 290)):
+        yield _line((x, symbol_y), (x + 26, symbol_y), curve.colour, curve.attributes)
+        yield _text(x + 34, LEGEND_BASELINE, curve.label)
+    yield _text(PLOT_LEFT + 506, LEGEND_BASELINE, "× no reply", "fault")
+
+
+# --- SVG elements
+
+
+def _text(x: float, y: float, text: str, colour: str = "muted", attributes: str = "") -> str:
+    svg = markup(
+        _TEXT_SVG,
+        x=f"{x:.1f}",
+        y=f"{y:.1f}",
+        attributes=attributes,
+        ink=ink(fill=colour),
+        text=text,
+    )
+    return str(svg)
+
+
+def _line(
+    start: tuple[float, float], end: tuple[float, float], colour: str, attributes: str = ""
+) -> str:
+    x1, y1 = start
+    x2, y2 = end
+    coordinates = f'x1="{x1:.1f}" y1="{y1:.1f}" x2="{x2:.1f}" y2="{y2:.1f}"'
+    return f"<line {coordinates} {attributes} {ink(stroke=colour)}/>"
+
+
+def _horizontal_line(y: float, colour: str, attributes: str = "") -> str:
+    return _line((PLOT_LEFT, y), (PLOT_RIGHT, y), colour, attributes)

@@ -1,13 +1,10 @@
-"""The result of a load test: throughput, latency, the effect of each kill, and a linearizability
-verdict.
-"""
+"""The result of a load test: latencies, the effect of each kill, and a linearizability verdict."""
 
 from __future__ import annotations
 
 import math
 from dataclasses import dataclass
 from functools import cached_property
-from html import escape
 from itertools import pairwise
 from typing import Any
 
@@ -18,16 +15,34 @@ from labkit.check.operation import Op
 from labkit.check.verdict import SIGNS, Verdict
 from labkit.course.load_testing.chart import draw
 from labkit.course.load_testing.timing import Outage, brief, latency, percentile
-from labkit.display import STYLE, Displayable
+from labkit.display import STYLE, Displayable, markup
 
-NOTICED = 0.1  # seconds without any answer, which a client might notice
+# A gap between two replies counts as unavailability only if a client might notice it, in seconds.
+NOTICEABLE_GAP = 0.1
+# Real timings are noisy, so one duration counts as longer than another only from this ratio on.
+SIGNIFICANT_RATIO = 1.5
+# The budget of the linearizability checker, whose search can take exponential time.
+MAX_CHECKER_STEPS = 10_000_000
+
+_RESULT_HTML = """
+<div class="labkit-verdict">
+  <style>{{ style|safe }}</style>
+  {{ picture|safe }}
+  <ul>{% for sentence in sentences %}<li>{{ sentence }}</li>{% endfor %}</ul>
+</div>
+"""
 
 
 @dataclass(frozen=True, repr=False)
 class LoadResult(Displayable):
     """The result of a load test.
 
-    `history` holds all requests and kills, timed in seconds from the start.
+    Attributes:
+        service: The name of the service.
+        history: All requests, kills and restarts, timed in seconds from the start.
+        rate: The offered load, in requests per second.
+        seconds: How long requests were sent.
+        model: The specification for the linearizability check. None skips the check.
     """
 
     service: str
@@ -38,6 +53,7 @@ class LoadResult(Displayable):
 
     @cached_property
     def answered(self) -> list[Op]:
+        """The requests that got a reply."""
         return [op for op in self.history if op.type == "ok"]
 
     @cached_property
@@ -47,119 +63,126 @@ class LoadResult(Displayable):
 
     @cached_property
     def outages(self) -> list[Outage]:
-        events = [event for event in self.history.events if event["process"] == "nemesis"]
-        found = []
-        for place, event in enumerate(events):
-            if event["f"] == "kill":
-                later = (
-                    one["time"]
-                    for one in events[place:]
-                    if one["f"] == "start" and one["value"] == event["value"]
-                )
-                found.append(
-                    Outage(event["value"], "role" in event, event["time"], next(later, math.inf))
-                )
-        return found
+        """One outage for each kill, in order."""
+        faults = [event for event in self.history.events if event["process"] == "nemesis"]
+        outages = []
+        for index, fault in enumerate(faults):
+            if fault["f"] != "kill":
+                continue
+            server = fault["value"]
+            later = [other for other in faults[index:] if other["value"] == server]
+            restarts = [other["time"] for other in later if other["f"] == "start"]
+            end = restarts[0] if restarts else math.inf
+            outages.append(Outage(server, was_leader="role" in fault, start=fault["time"], end=end))
+        return outages
 
     @cached_property
     def verdict(self) -> Verdict | None:
-        """Whether the answers are linearizable."""
-        return (
-            None
-            if self.model is None
-            else linearizable(self.history, self.model, max_steps=10_000_000)
-        )
+        """Whether the history is linearizable, or None if there is no model to check it against."""
+        if self.model is None:
+            return None
+        return linearizable(self.history, self.model, max_steps=MAX_CHECKER_STEPS)
 
     def percentile(self, share: float) -> float:
+        """Return a percentile of the latencies in seconds, for a `share` from 0 to 1."""
         return percentile(self.latencies, share)
 
     def sentences(self) -> list[str]:
-        """A summary: the latencies, the effect of each kill, and the verdict."""
-        return [self._requests(), *map(self._kill, self.outages), *self._waiting(), *self._judged()]
-
-    def _requests(self) -> str:
-        asked = len(self.history)
-        answered = len(self.answered)
-        if not answered:
-            return f"{asked} requests, none of them answered."
-        share = (
-            "all of them answered"
-            if asked == answered
-            else f"{asked - answered} of them unanswered"
-        )
-        numbers = ", ".join(
-            f"{name} {brief(self.percentile(p))}" for name, p in (("p50", 0.5), ("p99", 0.99))
-        )
-        return (
-            f"{asked} requests, {share}. Latency: {numbers}, maximum {brief(self.latencies[-1])}."
-        )
-
-    def _kill(self, outage: Outage) -> str:
-        who = outage.server if outage.server[-1].isdecimal() else f"The {outage.server}"
-        who += ", the leader," if outage.led else ""
-        said = f"{who} was killed at {outage.start:.1f} s"
-        said += "." if math.isinf(outage.end) else f" and restarted at {outage.end:.1f} s."
-        pause = self._pause(outage.start)
-        usual = self._pause(0.0)
-        if math.isinf(pause):
-            return f"{said} No request was served after that."
-        if pause > max(NOTICED, 1.5 * usual):
-            return f"{said} The service was unavailable for {pause:.2f} s."
-        return (
-            f"{said} The service stayed available: the longest gap between two replies was "
-            f"{brief(pause)}."
-        )
-
-    def _pause(self, start: float) -> float:
-        """The longest time without an answer that this kill may have caused: it ends later, and no
-        later kill explains it.
-
-        Infinity if there was no answer any more.
-        """
-        times = [0.0, *sorted(op.end or 0.0 for op in self.answered)]
-        kills = [outage.start for outage in self.outages if outage.start > start]
-        end = min(kills, default=math.inf)
-        found = [b - a for a, b in pairwise(times) if b > start and (a <= start or b <= end)]
-        return max(found, default=math.inf)
-
-    def _waiting(self) -> list[str]:
-        """The p99 that a closed-loop client would have measured, if it is much lower."""
-        own: list[float] = []
-        free = 0.0
-        for op in self.answered:
-            if (op.time or 0.0) >= free:
-                own.append(latency(op))
-                free = op.end or 0.0
-        p99 = percentile(sorted(own), 0.99)
-        if not self.outages or self.percentile(0.99) < 1.5 * p99:
-            return []
-        return [
-            "A closed-loop client, which waits for each reply before its next request, would "
-            f"have measured a p99 of {brief(p99)}, because it sends only one request during an "
-            "outage (coordinated omission)."
+        """Summarize the latencies, the effect of each kill, and the verdict."""
+        sentences = [
+            self._describe_requests(),
+            *(self._describe_outage(outage) for outage in self.outages),
+            self._describe_coordinated_omission(),
+            self._describe_verdict(),
         ]
-
-    def _judged(self) -> list[str]:
-        verdict = self.verdict
-        if verdict is None or not self.answered:
-            return []
-        if verdict.outcome == "holds":
-            return [
-                "The clients' history is linearizable: a single server that never fails could "
-                "have produced it."
-            ]
-        if verdict.outcome == "violated":
-            return [
-                f"{SIGNS[verdict.outcome]} The clients' history is not linearizable. {verdict.why}"
-            ]
-        return [f"The checker could not decide whether the history is linearizable: {verdict.why}"]
+        return [sentence for sentence in sentences if sentence]
 
     def picture(self) -> str:
-        """Throughput and latencies over time, with the kills, as an HTML image."""
+        """Return the chart of throughput and latency over time, as an HTML image."""
         svg = draw(self.history, self.outages, self.rate, self.seconds)
-        return image(
-            svg, f"{self.service}: throughput and latency over time, while servers are killed"
+        description = f"{self.service}: throughput and latency over time, while servers are killed"
+        return image(svg, description)
+
+    def _describe_requests(self) -> str:
+        total = len(self.history)
+        if not self.answered:
+            return f"{total} requests, none of them answered."
+
+        unanswered = total - len(self.answered)
+        outcome = f"{unanswered} of them unanswered" if unanswered else "all of them answered"
+        p50 = brief(self.percentile(0.5))
+        p99 = brief(self.percentile(0.99))
+        maximum = brief(self.latencies[-1])
+        return f"{total} requests, {outcome}. Latency: p50 {p50}, p99 {p99}, maximum {maximum}."
+
+    def _describe_outage(self, outage: Outage) -> str:
+        is_numbered = outage.server[-1].isdecimal()  # "n2 was killed", but "The master was killed"
+        subject = outage.server if is_numbered else f"The {outage.server}"
+        if outage.was_leader:
+            subject += ", the leader,"
+        kill = f"{subject} was killed at {outage.start:.1f} s"
+        if math.isfinite(outage.end):
+            kill += f" and restarted at {outage.end:.1f} s"
+
+        gap = self._longest_gap_after(outage.start)
+        usual_gap = self._longest_gap_after(0.0)  # before the first kill
+        if math.isinf(gap):
+            return f"{kill}. No request was served after that."
+        if gap > max(NOTICEABLE_GAP, SIGNIFICANT_RATIO * usual_gap):
+            return f"{kill}. The service was unavailable for {gap:.2f} s."
+        return (
+            f"{kill}. The service stayed available: the longest gap between two replies was "
+            f"{brief(gap)}."
         )
+
+    def _longest_gap_after(self, time: float) -> float:
+        """Return the longest gap between replies that a kill at this time may have caused.
+
+        That is the gap which contains the time, or a later one that ends before the next kill. The
+        result is infinite if no reply came after that time.
+        """
+        reply_times = [0.0, *sorted(op.end or 0.0 for op in self.answered)]
+        later_kills = [outage.start for outage in self.outages if outage.start > time]
+        next_kill = min(later_kills, default=math.inf)
+
+        gaps = []
+        for start, end in pairwise(reply_times):
+            if start <= time < end or time < end <= next_kill:
+                gaps.append(end - start)
+        return max(gaps, default=math.inf)
+
+    def _describe_coordinated_omission(self) -> str | None:
+        """Report the p99 that a closed-loop client would have measured, if it is much lower."""
+        # Such a client would have sent only the requests that began after its previous reply.
+        latencies: list[float] = []
+        idle_since = 0.0
+        for op in self.answered:
+            if (op.time or 0.0) >= idle_since:
+                latencies.append(latency(op))
+                idle_since = op.end or 0.0
+
+        closed_loop_p99 = percentile(sorted(latencies), 0.99)
+        if not self.outages or self.percentile(0.99) < SIGNIFICANT_RATIO * closed_loop_p99:
+            return None
+        return (
+            "A closed-loop client, which waits for each reply before its next request, would "
+            f"have measured a p99 of {brief(closed_loop_p99)}, because it sends only one request "
+            "during an outage (coordinated omission)."
+        )
+
+    def _describe_verdict(self) -> str | None:
+        verdict = self.verdict
+        if verdict is None or not self.answered:
+            return None
+        if verdict.outcome == "holds":
+            return (
+                "The clients' history is linearizable: a single server that never fails could "
+                "have produced it."
+            )
+        if verdict.outcome == "violated":
+            sign = SIGNS[verdict.outcome]
+            return f"{sign} The clients' history is not linearizable. {verdict.why}"
+        return f"The checker could not decide whether the history is linearizable: {verdict.why}"
 
     def __repr__(self) -> str:
         return "\n".join(self.sentences())
@@ -168,5 +191,5 @@ class LoadResult(Displayable):
         return repr(self)
 
     def _as_html(self) -> str:
-        words = "".join(f"<li>{escape(sentence)}</li>" for sentence in self.sentences())
-        return f'<div class="labkit-verdict"><style>{STYLE}</style>{self.picture()}<ul>{words}</ul></div>'
+        html = markup(_RESULT_HTML, style=STYLE, picture=self.picture(), sentences=self.sentences())
+        return str(html)

@@ -4,29 +4,49 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from typing import Any
+from typing import NamedTuple
 
 from labkit.authoring.load import Event, GetEvents, StartLoad
 from labkit.check.history import History
 from labkit.course.load_testing.result import LoadResult
-from labkit.course.load_testing.service import LOAD, Service
+from labkit.course.load_testing.service import GENERATOR_ID, Service
 from labkit.errors import LabkitError, NodeDown
 
-# by default: how long, requests a second, and until a dead server is back
-SECONDS = 20.0
-RATE = 20.0
-BACK = 3.0
-LOOKS = 0.2  # seconds between two fetches of the clients' history
+SECONDS = 20.0  # the default duration
+RATE = 20.0  # the default number of requests per second
+BACK = 3.0  # the default number of seconds until a killed server restarts
+MAX_SECONDS = 3600
+MAX_RATE = 10_000
+
+# These are in seconds.
+FETCH_INTERVAL = 0.2  # between two fetches of the clients' history
+FETCH_TIMEOUT = 2.0
+ELECTION_TIMEOUT = 30.0  # for the first leader; it includes the start of the processes
+
+
+class Kill(NamedTuple):
+    """A planned kill of a server."""
+
+    victim: str  # a server's id, or "leader"
+    time: float  # seconds from the start
 
 
 class LoadTest:
-    """A context manager that runs a service under load.
+    """A context manager that runs a service under load. Call `step` until `over` is true.
 
-    Call `step` repeatedly until `over` is true.
+    Args:
+        service: The service and its load generator.
+        seconds: How long requests are sent.
+        rate: The number of requests per second.
+        planned_kills: Pairs of a server's id (or "leader") and the seconds from the start. By
+            default the lab's victims are killed at even intervals.
+        back: The seconds until a killed server restarts.
+        fsync: Whether servers wait for each write to reach the disk. Surviving `kill -9` does not
+            need that, and here all servers share one disk.
 
-    seconds, rate, back, planned_kills: as in `load_test`, which calls the last one `kill`. fsync:
-    whether servers wait for each write to reach the disk; surviving `kill -9` does not need that,
-    and all of them share one disk here.
+    Attributes:
+        asked: The clients' history, as far as it has been fetched.
+        over: Whether all requests have been answered or have timed out.
     """
 
     def __init__(
@@ -39,141 +59,163 @@ class LoadTest:
         back: float = BACK,
         fsync: bool = False,
     ):
-        if not (0 < rate <= 10_000 and 0 < seconds <= 3600 and back >= 0):
+        if not (0 < rate <= MAX_RATE and 0 < seconds <= MAX_SECONDS and back >= 0):
             raise LabkitError(
-                "a load test can run for at most 3600 seconds, at up to 10000 requests per second"
+                f"a load test can run for at most {MAX_SECONDS} seconds, at up to {MAX_RATE} "
+                "requests per second"
             )
         self.service = service
         self.seconds = seconds
         self.rate = rate
         self.back = back
         self.fsync = fsync
-        victims = service.load.victims
-        step = seconds / (len(victims) + 0.5)
-        planned = (
-            [(who, (place + 0.5) * step) for place, who in enumerate(victims)]
-            if planned_kills is None
-            else planned_kills
-        )
-        for who, _ in planned:
-            if who not in service.load.servers and not (who == "leader" and service.load.role):
-                able = [*service.load.servers, *(["leader"] if service.load.role else [])]
-                raise LabkitError(
-                    f"{who!r} cannot be killed in {service.name}: choose one of {', '.join(able)}"
-                )
-        self.planned_kills = sorted(planned, key=lambda strike: strike[1])
-        self.asked: list[Event] = []  # the history of the clients
-        self.struck: list[Event] = []  # and what was done to the servers
+        if planned_kills is None:
+            planned_kills = _default_kills(service, seconds)
+        self.planned_kills = _validated_kills(service, planned_kills)
+
+        self.asked: list[Event] = []
         self.over = False
-        self._dead: dict[str, float] = {}  # server: when it died
-        self._starting: set[str] = set()
-        self._looked = 0.0
+        self._fault_events: list[Event] = []
+        self._down_since: dict[str, float] = {}
+        self._restarting: set[str] = set()  # the servers that run again but do not listen yet
+        self._last_fetch = 0.0
 
     def __enter__(self) -> LoadTest:
         self.processes = self.service.processes(self.fsync)
         self.processes.__enter__()
         try:
-            self._load = self.processes.connect(LOAD)
+            self._generator = self.processes.connect(GENERATOR_ID)
             self._wait_for_leader()
-            self._load.send(StartLoad(self.rate, self.seconds))
-            self._zero = time.monotonic()
+            self._generator.send(StartLoad(self.rate, self.seconds))
+            self._started = time.monotonic()
         except BaseException:
             self.processes.close()
             raise
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._load.close()
+        self._generator.close()
         self.processes.close()
 
     @property
     def now(self) -> float:
-        """Seconds since the first request."""
-        return time.monotonic() - self._zero
+        """The seconds since the first request."""
+        return time.monotonic() - self._started
 
     @property
     def leader(self) -> str | None:
         """The first server that considers itself the leader, or None."""
-        return next(
-            (id for id in self.service.load.servers if self.processes.watched(id) == "leader"), None
-        )
+        for server in self.service.load.servers:
+            if self.processes.watched(server) == "leader":
+                return server
+        return None
 
-    def kill(self, who: str) -> None:
-        """Kill -9 a server, or the leader if there is one. It is started again later."""
-        server = self.leader if who == "leader" else who
+    def kill(self, victim: str) -> None:
+        """Send SIGKILL to a server, or to the current leader for "leader". It restarts later."""
+        server = self.leader if victim == "leader" else victim
         if server is not None and self.processes.runs(server):
-            leads = server == self.leader
+            was_leader = server == self.leader
             self.processes.kill(server)
-            self._note("kill", server, leads)
+            self._record_kill(server, was_leader)
 
     def step(self) -> None:
         """Carry out the kills and restarts that are due, and fetch the clients' new events."""
-        for id in self.service.load.servers:
-            if id not in self._dead and not self.processes.runs(id):
-                self._note("kill", id, False)  # somebody else did that
-            elif (
-                id in self._dead
-                and self.now >= self._dead[id] + self.back
-                and id not in self._starting
-            ):
-                self.processes.start(id)
-                self._starting.add(id)
-            elif id in self._starting and self.processes.listens(id):
-                self._note("start", id, False)
-        while (
-            self.planned_kills
-            and self.now >= self.planned_kills[0][1]
-            and (self.planned_kills[0][0] != "leader" or self.leader)
-        ):
-            self.kill(self.planned_kills.pop(0)[0])
-        if self.now >= self._looked + LOOKS:
-            self._looked = self.now
-            self._look()
+        for server in self.service.load.servers:
+            self._supervise(server)
+        while self.planned_kills and self._is_due(self.planned_kills[0]):
+            self.kill(self.planned_kills.pop(0).victim)
+        if self.now >= self._last_fetch + FETCH_INTERVAL:
+            self._last_fetch = self.now
+            self._fetch_events()
 
     def result(self) -> LoadResult:
-        """The result so far."""
-        # those of one time stay in order
-        events = sorted([*self.asked, *self.struck], key=lambda event: event["time"])
+        """Return the result so far."""
+        # The sort is stable, so a reply stays after its request even if their times are equal.
+        events = sorted([*self.asked, *self._fault_events], key=lambda event: event["time"])
         return LoadResult(
-            self.service.name,
-            History(events, independent=False),
-            self.rate,
-            self.seconds,
-            self.service.load.model,
+            service=self.service.name,
+            history=History(events, independent=False),
+            rate=self.rate,
+            seconds=self.seconds,
+            model=self.service.load.model,
         )
 
-    def _note(self, f: str, id: str, leads: bool) -> None:
-        if f == "kill":
-            self._dead[id] = self.now
-        else:
-            del self._dead[id]
-        self._starting.discard(id)
-        event: dict[str, Any] = {
+    def _is_due(self, kill: Kill) -> bool:
+        if self.now < kill.time:
+            return False
+        return kill.victim != "leader" or self.leader is not None
+
+    def _supervise(self, server: str) -> None:
+        """Notice that a server has died or is back, and restart it when its time has come."""
+        if server in self._restarting:
+            if self.processes.listens(server):
+                self._record_restart(server)
+        elif server in self._down_since:
+            if self.now >= self._down_since[server] + self.back:
+                self.processes.start(server)
+                self._restarting.add(server)
+        elif not self.processes.runs(server):
+            self._record_kill(server, was_leader=False)  # it has crashed, or was killed by hand
+
+    def _record_kill(self, server: str, was_leader: bool) -> None:
+        self._down_since[server] = self.now
+        self._restarting.discard(server)
+        event = self._fault_event("kill", server)
+        if was_leader:
+            event["role"] = "leader"
+        self._fault_events.append(event)
+
+    def _record_restart(self, server: str) -> None:
+        del self._down_since[server]
+        self._restarting.discard(server)
+        self._fault_events.append(self._fault_event("start", server))
+
+    def _fault_event(self, action: str, server: str) -> Event:
+        return {
             "process": "nemesis",
             "type": "info",
-            "f": f,
-            "value": id,
+            "f": action,
+            "value": server,
             "time": self.now,
         }
-        self.struck.append(event | ({"role": "leader"} if leads else {}))
 
-    def _look(self) -> None:
+    def _fetch_events(self) -> None:
         try:
-            seen = self._load.call(GetEvents(len(self.asked)), timeout=2.0)
+            reply = self._generator.call(GetEvents(since=len(self.asked)), timeout=FETCH_TIMEOUT)
         except TimeoutError:
-            return  # a busy computer; the next look gets it
+            return  # the computer is busy; the next fetch will get these events
         except NodeDown:
-            raise LabkitError(
-                f"the load generator has exited:\n{self.processes.said(LOAD)}"
-            ) from None
-        self.asked += seen.events
-        self.over = seen.over
+            output = self.processes.said(GENERATOR_ID)
+            raise LabkitError(f"the load generator has exited:\n{output}") from None
+        self.asked += reply.events
+        self.over = reply.over
 
     def _wait_for_leader(self) -> None:
-        end = time.monotonic() + 30.0
+        deadline = time.monotonic() + ELECTION_TIMEOUT
         while self.service.load.role and self.leader is None:
-            if time.monotonic() > end:
+            if time.monotonic() > deadline:
                 raise LabkitError(
-                    f"{self.service.name} has no leader after 30 s, so it cannot serve requests"
+                    f"{self.service.name} has no leader after {ELECTION_TIMEOUT:g} s, so it cannot "
+                    "serve requests"
                 )
             time.sleep(0.05)
+
+
+def _default_kills(service: Service, seconds: float) -> list[Kill]:
+    """Space the lab's kills evenly: half an interval before the first, a whole one after each."""
+    victims = service.load.victims
+    interval = seconds / (len(victims) + 0.5)
+    return [Kill(victim, (index + 0.5) * interval) for index, victim in enumerate(victims)]
+
+
+def _validated_kills(service: Service, kills: Sequence[tuple[str, float]]) -> list[Kill]:
+    """Return the kills in order of time, or raise `LabkitError` if a victim cannot be killed."""
+    allowed = list(service.load.servers)
+    if service.load.role:
+        allowed.append("leader")
+    for victim, _ in kills:
+        if victim not in allowed:
+            raise LabkitError(
+                f"{victim!r} cannot be killed in {service.name}: choose one of {', '.join(allowed)}"
+            )
+    return sorted((Kill(*pair) for pair in kills), key=lambda kill: kill.time)

@@ -1,6 +1,4 @@
-"""The service that a lab's `load.py` describes, built from the reference answer or from the
-learner's classes.
-"""
+"""The service that a lab's `load.py` describes, built from the reference or the learner's code."""
 
 from __future__ import annotations
 
@@ -12,89 +10,98 @@ from typing import Any
 
 from labkit.authoring.load import Load
 from labkit.catalog import CourseError, current_course, import_file
+from labkit.course.kernel import INPUT_HISTORY
 from labkit.course.prerequisites import as_module
-from labkit.course.processes import MODULE
+from labkit.course.processes import PROGRAM_FILE
 from labkit.errors import LabkitError
 from labkit.transport.processes import NodeProcesses
 
-LOAD = "load"  # the id of the node that asks
+GENERATOR_ID = "load"  # the node id of the load generator
 
 
 @dataclass(frozen=True)
 class Service:
     """A lab's service and its load generator.
 
-    files: the source of the learner's classes, by file name.
+    Attributes:
+        name: The lab's name.
+        load: The class of the load generator, which also lists the service's nodes.
+        files: The source of the learner's classes, by file name. If it is empty, the reference
+            answer runs.
     """
 
     name: str
     load: type[Load]
     files: Mapping[str, str] = field(default_factory=dict)
 
+    @property
+    def class_names(self) -> list[str]:
+        """The names of the classes that the service's nodes run."""
+        return sorted(set(self.load.nodes.values()))
+
     def processes(self, fsync: bool) -> NodeProcesses:
-        """The processes, not yet started: one for each node and one for the load generator."""
+        """Prepare a process for each node and one for the load generator, without starting them."""
         lab = current_course().lab(self.name)
         if not (self.files or lab.solved.is_file()):
             raise CourseError(
                 f"the solution to {lab.name} has not been released: pass your own classes or your "
                 "notebook"
             )
-        module = MODULE if self.files else f"{lab.package}.reference"
-        programs = {id: f"{module}:{program}" for id, program in self.load.nodes.items()}
-        programs[LOAD] = f"{self.load.__module__}:{self.load.__name__}"
+        module = PROGRAM_FILE if self.files else f"{lab.package}.reference"
+        programs = {node: f"{module}:{class_name}" for node, class_name in self.load.nodes.items()}
+        programs[GENERATOR_ID] = f"{self.load.__module__}:{self.load.__name__}"
         return NodeProcesses(
-            programs, files=self.files, clients=[LOAD], watch=self.load.role, fsync=fsync
+            programs, files=self.files, clients=[GENERATOR_ID], watch=self.load.role, fsync=fsync
         )
 
 
 def names() -> list[str]:
-    """The names of the labs that have a load test."""
+    """Return the names of the labs that have a load test."""
     return [lab.name for lab in current_course().labs if (lab.folder / "load.py").is_file()]
 
 
 def find(name: str) -> Service:
-    """The service of this name. Raises LabkitError if there is none."""
+    """Return a lab's service with the reference answer, or raise `LabkitError` if it has none."""
     if name not in names():
         raise LabkitError(f"unknown service {name!r}; the services are {', '.join(names())}")
     return Service(name, import_file(current_course().lab(name), "load").Workload)
 
 
-def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str] | None = None) -> Service:
-    """The service built from a notebook's classes, named in `own` if known.
+def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str]) -> Service:
+    """Return a lab's service with the classes named in `own`, from a running notebook.
 
-    Raises `LabkitError` if one is missing.
+    Raises:
+        LabkitError: A class that the service needs is missing.
     """
-    service = find(name)
-    needed = sorted(set(service.load.nodes.values()))
-    text = as_module(needed if own is None else own, notebook)
-    return _with(service, text, "this notebook")
+    return _with_source(find(name), as_module(own, notebook), origin="this notebook")
 
 
 def of_file(name: str, path: str | Path) -> Service:
-    """The service built from a notebook or Python file.
+    """Return a lab's service with the classes in a saved notebook or a Python file.
 
-    Raises `LabkitError` if it is unreadable or lacks a class.
+    Raises:
+        LabkitError: The file is unreadable, or lacks a class that the service needs.
     """
     service = find(name)
     path = Path(path)
     try:
+        source = path.read_text("utf-8")
         if path.suffix == ".ipynb":
-            cells = json.loads(path.read_text("utf-8"))["cells"]
-            cells = ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
-            text = as_module(sorted(set(service.load.nodes.values())), {"_ih": cells})
-        else:
-            text = path.read_text("utf-8")
+            cells = json.loads(source)["cells"]
+            code = ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
+            # Treat the cells as if a notebook had executed them in order.
+            source = as_module(service.class_names, {INPUT_HISTORY: code})
     except OSError as error:
         raise LabkitError(f"{path} cannot be read: {error.strerror}") from None
     except Exception as error:
         raise LabkitError(
             f"{path} does not run on its own: {type(error).__name__}: {error}"
         ) from None
-    return _with(service, text, str(path))
+    return _with_source(service, source, origin=str(path))
 
 
-def _with(service: Service, text: str, where: str) -> Service:
-    for program in sorted(set(service.load.nodes.values())):
-        if f"class {program}(" not in text and f"class {program}:" not in text:
-            raise LabkitError(f"{where} has no class {program}, which {service.name} needs")
-    return Service(service.name, service.load, {MODULE: text})
+def _with_source(service: Service, source: str, origin: str) -> Service:
+    for class_name in service.class_names:
+        if f"class {class_name}(" not in source and f"class {class_name}:" not in source:
+            raise LabkitError(f"{origin} has no class {class_name}, which {service.name} needs")
+    return Service(service.name, service.load, files={PROGRAM_FILE: source})

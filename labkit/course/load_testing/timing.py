@@ -10,29 +10,41 @@ from labkit.check.operation import Op
 
 
 class Outage(NamedTuple):
-    """The interval in which a server was down, in seconds from the start.
+    """The interval in which a server was down.
 
-    led: whether it was the leader.
+    Attributes:
+        server: The server's id.
+        was_leader: Whether it was the leader when it was killed.
+        start: When it was killed, in seconds from the start of the test.
+        end: When it was back, or infinity if it did not restart.
     """
 
     server: str
-    led: bool
+    was_leader: bool
     start: float
-    end: float  # infinity if it did not restart
+    end: float
 
 
 def latency(op: Op) -> float:
-    """The seconds from a request's invocation to its reply."""
+    """Return the seconds from a request's invocation to its reply."""
     return (op.end or 0.0) - (op.time or 0.0)
 
 
 def percentile(ordered: Sequence[float], share: float) -> float:
-    """The nearest-rank percentile of sorted values, for a `share` from 0 to 1; NaN if there are
-    none.
+    """Return a nearest-rank percentile of sorted values, or NaN if there are none.
+
+    Args:
+        ordered: The values, in ascending order.
+        share: Which percentile, from 0 to 1.
     """
-    return ordered[max(0, math.ceil(share * len(ordered)) - 1)] if ordered else math.nan
+    if not ordered:
+        return math.nan
+    rank = max(1, math.ceil(share * len(ordered)))
+    return ordered[rank - 1]
 
 
 def brief(seconds: float) -> str:
     """Format a duration in milliseconds or seconds."""
-    return f"{seconds * 1000:.0f} ms" if seconds < 0.9995 else f"{seconds:.2f} s"
+    if seconds < 0.9995:  # anything longer would be rounded to "1000 ms"
+        return f"{seconds * 1000:.0f} ms"
+    return f"{seconds:.2f} s"

@@ -19,13 +19,13 @@ from labkit.authoring import (
     shows_attributes,
 )
 
-SETTLE = 1.0  # virtual seconds that replicas have to agree
+SETTLE_TIME = 1.0  # virtual seconds within which the replicas must agree
 
 MODEL = SystemModel(
     clusters=(3, 4, 5),
     faults=(Crashes(), Partitions(), MessageLoss(), Duplicates()),
     asynchronous=True,
-    assumptions=(f"When the faults end, the replicas must agree within {SETTLE:g} s.",),
+    assumptions=(f"When the faults end, the replicas must agree within {SETTLE_TIME:g} s.",),
 )
 
 keeps_the_largest = Rule(
@@ -35,53 +35,54 @@ keeps_the_largest = Rule(
 
 @keeps_the_largest.on_change("largest")
 @keeps_the_largest.on_receive("Add")
-def _wrong_number(past: Past, step: Step) -> Finding | None:
-    if step.interrupted:  # it crashed in the middle of this step, before it could show its state
+def _check_number(past: Past, step: Step) -> Finding | None:
+    if step.interrupted:  # the node crashed in mid-step, before it could show its state
         return None
     node = step.node
     largest = step.after["largest"]
-    known = max(step.before["largest"] or 0, (step.message and step.message["number"]) or 0)
-    if largest < known and step.cause == "boot":
+    expected = step.before["largest"] or 0  # a missing attribute or field reads as None
+    if step.message is not None:
+        expected = max(expected, step.message["number"] or 0)
+
+    if largest < expected and step.cause == "boot":
+        text = f"{node} held {expected} before a restart, and now holds {largest}"
         hint = "A restart erases everything except self.disk"
-        return Finding(
-            f"{node} held {known} before a restart, and now holds {largest}",
-            [node],
-            hint,
-            "not-durable",
-        )
-    if largest < known:
-        return Finding(
-            f"{node} has received {known}, but holds {largest}", [node], diagnosis="ignored"
-        )
-    if largest and largest not in (call.request["number"] for call in past.calls):
-        return Finding(
-            f"{node} holds {largest}, which no client has sent", [node], diagnosis="invented"
-        )
+        return Finding(text, [node], hint, diagnosis="not-durable")
+    if largest < expected:
+        text = f"{node} has received {expected}, but holds {largest}"
+        return Finding(text, [node], diagnosis="ignored")
+    if largest and not any(call.request["number"] == largest for call in past.calls):
+        text = f"{node} holds {largest}, which no client has sent"
+        return Finding(text, [node], diagnosis="invented")
     return None
 
 
 replicas_agree = Rule(
-    "Replicas agree", f"Without faults, all replicas agree within {SETTLE:g} s.", "liveness"
+    "Replicas agree",
+    f"Without faults, all replicas agree within {SETTLE_TIME:g} s.",
+    kind="liveness",
 )
 
 
 @replicas_agree.on_change("largest")
-def _spreads(past: Past, step: Step) -> None:
-    def behind() -> Finding | None:
-        for other in past.nodes if past.connected(*past.nodes) else ():
-            if (held := past.state[other]["largest"]) < step.after["largest"]:
+def _expect_agreement(past: Past, step: Step) -> None:
+    number = step.after["largest"]
+
+    def find_lagging_replica() -> Finding | None:
+        if not past.connected(*past.nodes):
+            return None
+        for other in past.nodes:
+            other_number = past.state[other]["largest"]
+            if other_number < number:
                 text = (
-                    f"{step.node} has held {step.after['largest']} since {step.time:.2f} s, but "
-                    f"{other} holds {held}"
+                    f"{step.node} has held {number} since {step.time:.2f} s, but {other} holds "
+                    f"{other_number}"
                 )
-                return Finding(
-                    text,
-                    [step.node, other],
-                    "If a message is lost, which replica sends the number again?",
-                )
+                hint = "If a message is lost, which replica sends the number again?"
+                return Finding(text, [step.node, other], hint)
         return None
 
-    past.when_stable(SETTLE, behind)
+    past.when_stable(SETTLE_TIME, find_lagging_replica)
 
 
 RULES = (shows_attributes({"largest": int}), keeps_the_largest, replicas_agree)
@@ -93,7 +94,7 @@ def quiet(s: Scenario) -> None:
     for replica in s.nodes():
         s.invoke(s.idle_client(), replica, "Add", number=s.random.randint(1, 1000))
         s.wait(0.1)
-    s.wait(SETTLE + 0.1)
+    s.wait(SETTLE_TIME + 0.1)
 
 
 @scenario
@@ -102,25 +103,26 @@ def restarts(s: Scenario) -> None:
     s.invoke("c1", "n1", "Add", number=s.random.randint(1, 1000))
     s.wait(0.2)
     s.restart(*s.nodes())
-    s.wait(SETTLE + 0.1)
+    s.wait(SETTLE_TIME + 0.1)
 
 
 def client(s: Scenario) -> Process:
+    """Send ever larger numbers to random replicas."""
     rng = s.rng("client")
     number = 0
     while True:
         number += rng.randint(0, 9)
-        yield s.invoke(
-            "c1", rng.choice(s.nodes()), "Add", timeout=rng.uniform(0.05, 0.5), number=number
-        )
+        replica = rng.choice(s.nodes())
+        yield s.invoke("c1", replica, "Add", timeout=rng.uniform(0.05, 0.5), number=number)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
+    """A client keeps adding numbers while random faults occur. Then the replicas can settle."""
     clients = s.spawn(client(s))
     s.attack(MODEL, 2.0)
     s.stop(clients)
-    s.wait(SETTLE + 0.1)
+    s.wait(SETTLE_TIME + 0.1)
 
 
 exercise = Exercise(

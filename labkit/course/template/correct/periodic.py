@@ -8,8 +8,10 @@ class Replica(Node):
 
     def tell(self):
         self._turn += 1
-        self.send(self.peers[self._turn % len(self.peers)], Largest(number=self.largest))
+        peer = self.peers[self._turn % len(self.peers)]
+        self.send(peer, Largest(number=self.largest))
 
     @on(Add, Largest)
     def learn(self, msg, sender):
-        self.largest = self.disk["largest"] = max(self.largest, msg.number)
+        self.largest = max(self.largest, msg.number)
+        self.disk["largest"] = self.largest
