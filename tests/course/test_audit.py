@@ -1,4 +1,4 @@
-"""`labkit audit` on the course's own exercise, and on answers that are not as they should be."""
+"""`labkit audit` on a sound lab, and on labs and programs with deliberate defects."""
 
 from dataclasses import replace
 from typing import Any
@@ -16,25 +16,32 @@ from labkit.cli import main
 from labkit.errors import LabkitError
 from tests.harness.suites import lab_suite
 
-VOTE = "and self.voted_for in (None, msg.candidate)"
+VOTE_CONDITION = "and self.voted_for in (None, msg.candidate)"
 RAFT = lab_suite("raft-election")
-TWICE = Mutant(
-    "votes twice", RAFT.solution.replace(VOTE, ""), {"memory": ("One vote per term", "votes-again")}
+VOTES_TWICE = Mutant(
+    "votes twice",
+    RAFT.solution.replace(VOTE_CONDITION, ""),
+    {"memory": ("One vote per term", "votes-again")},
 )
 SILENT = "class Raft(Node):\n    def start(self):\n        pass"
 
 
-def audited(*mutants: Mutant, solution: str = RAFT.solution, **more: Any) -> Audit:
+def audited(*mutants: Mutant, solution: str = RAFT.solution, **options: Any) -> Audit:
     suite = MutationSuite(
-        RAFT.only(["quiet", "memory"]), RAFT.given, solution, mutants=mutants, stub=SILENT, **more
+        RAFT.only(["quiet", "memory"]),
+        RAFT.given,
+        solution,
+        mutants=mutants,
+        stub=SILENT,
+        **options,
     )
     return audit(suite, range(4))
 
 
-def test_a_sound_lab_has_no_problems() -> None:
-    found = audited(TWICE)
-    assert not found.problems
-    assert found.row()[3:-1] == ("0 of 8", "1 of 1", "1 of 1", "0 of 0", "0")
+def test_audit_of_a_sound_lab_reports_no_problems() -> None:
+    report = audited(VOTES_TWICE)
+    assert not report.problems
+    assert report.row()[3:-1] == ("0 of 8", "1 of 1", "1 of 1", "0 of 0", "0")
 
 
 @pytest.mark.parametrize(
@@ -49,24 +56,26 @@ def test_a_sound_lab_has_no_problems() -> None:
         ({"program": "class Raft(Nod): pass"}, "does not run: NameError"),
     ],
 )
-def test_a_mutant_that_is_not_caught_as_expected_is_named(
+def test_audit_reports_a_mutant_that_is_not_caught_as_expected(
     changes: dict[str, Any], problem: str
 ) -> None:
     assert (
-        audited(replace(TWICE, **changes)).problems[0].startswith(f"mutant “votes twice” {problem}")
+        audited(replace(VOTES_TWICE, **changes))
+        .problems[0]
+        .startswith(f"mutant “votes twice” {problem}")
     )
 
 
-def test_a_correct_program_that_loses_is_named_with_the_seed() -> None:
+def test_audit_reports_a_failing_correct_program_with_its_seed() -> None:
     assert (
         "correct solution “silent” fails quiet with seed 0: "
         in audited(correct={"silent": SILENT}).problems[0]
     )
 
 
-def test_the_runs_that_the_reference_fails_are_counted() -> None:
-    found = audited(solution=SILENT)
-    assert found.row()[3] == "8 of 8" and "“reference” fails quiet" in found.problems[0]
+def test_audit_counts_the_failing_runs_of_the_reference() -> None:
+    report = audited(solution=SILENT)
+    assert report.row()[3] == "8 of 8" and "“reference” fails quiet" in report.problems[0]
 
 
 def test_a_counterexample_that_the_reference_fails_too_is_reported(
@@ -75,15 +84,15 @@ def test_a_counterexample_that_the_reference_fails_too_is_reported(
     unfair = Rule("Silence", "No server asks for votes.")
     unfair.on_send("RequestVote")(lambda past, request: Finding(f"{request.sender} asks for votes"))
     quiet = replace(RAFT.part("quiet"), properties=(unfair,))
-    deaf = replace(TWICE, loses={"quiet": "Silence"})
+    mutant = replace(VOTES_TWICE, loses={"quiet": "Silence"})
     suite = MutationSuite(
         replace(RAFT.exercise, parts=(quiet,)),
         RAFT.given,
         RAFT.solution,
-        mutants=[deaf],
+        mutants=[mutant],
         stub=SILENT,
     )
-    # the exported test loads the lab
+    # The test that reproduces a counterexample loads the lab by name.
     monkeypatch.setattr("labkit.course.load", lambda name: suite.exercise)
     assert any(
         "that the reference also fails" in problem for problem in audit(suite, range(1)).problems
@@ -98,22 +107,20 @@ def test_a_scenario_with_a_fault_outside_the_system_model_is_reported() -> None:
 
 def test_a_mutant_that_names_an_unknown_part_is_refused() -> None:
     with pytest.raises(LabkitError, match="mutant 'votes twice': `loses` names no part 'memories'"):
-        audited(replace(TWICE, loses={"memories": ""}))
+        audited(replace(VOTES_TWICE, loses={"memories": ""}))
 
 
-def test_the_long_search_finds_the_grades_that_one_unlucky_run_spoils() -> None:
-    luck = Measure(
+def test_soak_test_reports_each_window_that_an_unlucky_run_lowers() -> None:
+    measure = Measure(
         "cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, reference=1.0, full=1.5
     )
-    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=luck, runs=2),))
+    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=measure, runs=2),))
     (outcome,) = outcomes(MutationSuite(exercise, RAFT.given, RAFT.solution), REFERENCE, range(10))
     assert set(outcome.failures) == {4, 5}
     assert "at worst 2.00 times" in outcome.margin
 
 
-def test_the_long_search_names_the_seed_under_which_a_scenario_raises_an_error_and_goes_on() -> (
-    None
-):
+def test_soak_test_records_a_scenario_error_by_seed_and_continues() -> None:
     broken = replace(
         RAFT.part("quiet"), drive=lambda cluster: [1, 3].index(cluster.seed), properties=()
     )
@@ -123,21 +130,25 @@ def test_the_long_search_names_the_seed_under_which_a_scenario_raises_an_error_a
     assert "the scenario or a rule raises ValueError" in outcome.failures[2]
 
 
-def test_a_cheat_cannot_take_the_name_of_a_mistake() -> None:
+def test_a_cheat_cannot_have_the_same_name_as_a_mutant() -> None:
     with pytest.raises(LabkitError, match="has the same name"):
         MutationSuite(
-            RAFT.exercise, RAFT.given, RAFT.solution, mutants=[TWICE], cheats=[replace(TWICE)]
+            RAFT.exercise,
+            RAFT.given,
+            RAFT.solution,
+            mutants=[VOTES_TWICE],
+            cheats=[replace(VOTES_TWICE)],
         )
 
 
-def test_a_mistake_that_only_the_notebooks_seeds_catch_is_reported() -> None:
-    luck = Measure("cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, reference=1.0)
-    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=luck),))
-    trial = MutationSuite(
+def test_a_mutant_that_only_the_default_seeds_catch_is_reported() -> None:
+    measure = Measure("cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, reference=1.0)
+    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=measure),))
+    suite = MutationSuite(
         exercise, RAFT.given, RAFT.solution, mutants=[Mutant("lucky", RAFT.solution, {"quiet": ""})]
     )
-    assert trial.judge(trial.wrong("lucky")).score == 0
-    assert list(false_negatives(trial, range(2))) == [
+    assert suite.judge(suite.wrong("lucky")).score == 0
+    assert list(false_negatives(suite, range(2))) == [
         ("raft-election: “lucky” gets full marks with the seeds of 2 of 2 classes", False),
         ("raft-election: 2 of 2 incorrect submissions get full marks", False),
     ]
@@ -145,11 +156,23 @@ def test_a_mistake_that_only_the_notebooks_seeds_catch_is_reported() -> None:
 
 def test_mutations_change_one_place_each_and_still_compile() -> None:
     source = "def f(é, b):\n    if é < b + 1 and b:\n        é.x = 'ü'; g(b)\n        return\n"
-    found = mutate.mutations(source)
-    news = ["b", "b", "not (é < b + 1 and b)", "pass", "pass", "pass", "é < b + 1", "é <= b + 1"]
-    assert sorted(one.new for one in found) == news
-    assert all(compile(one.source, "mutant", "exec") and one.source != source for one in found)
-    assert any("é.x = 'ü'; pass" in one.source for one in found)
+    mutations = mutate.mutations(source)
+    replacements = [
+        "b",
+        "b",
+        "not (é < b + 1 and b)",
+        "pass",
+        "pass",
+        "pass",
+        "é < b + 1",
+        "é <= b + 1",
+    ]
+    assert sorted(mutation.new for mutation in mutations) == replacements
+    assert all(
+        compile(mutation.source, "mutant", "exec") and mutation.source != source
+        for mutation in mutations
+    )
+    assert any("é.x = 'ü'; pass" in mutation.source for mutation in mutations)
 
 
 def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
@@ -164,7 +187,7 @@ def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
 
 
 @pytest.mark.slow
-def test_the_command_grades_wrong_answers_under_secret_seeds() -> None:
+def test_audit_wrong_judges_incorrect_programs_with_other_seeds() -> None:
     result = CliRunner().invoke(main, ["audit", "--wrong", "1", "raft-election"])
     assert " incorrect submissions get full marks" in result.output
     assert CliRunner().invoke(main, ["audit", "--wrong", "1", "--right"]).exit_code == 3

@@ -1,4 +1,4 @@
-"""A lab's notebook for students, made from the solved one."""
+"""Making the students' version of a lab's notebook from the solved one."""
 
 from pathlib import Path
 from typing import Any
@@ -15,7 +15,7 @@ def stub(text: str) -> str:
     return cells.without_solution(text.strip("\n"))
 
 
-def test_a_function_is_left_with_a_statement_that_says_so() -> None:
+def test_a_solution_in_a_function_becomes_raise_not_implemented() -> None:
     text = (
         "def f(x):\n    '''Twice x.'''\n    # BEGIN SOLUTION\n    return 2 * x\n    # END "
         "SOLUTION\n"
@@ -26,14 +26,14 @@ def test_a_function_is_left_with_a_statement_that_says_so() -> None:
     )
 
 
-def test_what_stands_around_a_solution_stays() -> None:
+def test_code_around_a_solution_is_kept() -> None:
     text = (
         "def f(x):\n    y = x\n    # BEGIN SOLUTION\n    y += 1\n    # END SOLUTION\n    return y"
     )
     assert stub(text).splitlines()[1::3] == ["    y = x", "    return y"]
 
 
-def test_between_methods_and_cells_a_comment_is_enough() -> None:
+def test_a_solution_outside_a_function_becomes_only_a_comment() -> None:
     methods = (
         "class A:\n    n = 1\n\n    # BEGIN SOLUTION\n    def f(self):\n        return 1\n    # "
         "END SOLUTION"
@@ -42,14 +42,14 @@ def test_between_methods_and_cells_a_comment_is_enough() -> None:
     assert stub("# BEGIN SOLUTION\nx = 1\n# END SOLUTION\ny = 2") == "# YOUR CODE HERE\ny = 2"
 
 
-def test_a_block_that_would_be_empty_is_not() -> None:
+def test_a_block_that_would_be_empty_gets_a_raise() -> None:
     text = "class A:\n    # BEGIN SOLUTION\n    n = 1\n    # END SOLUTION"
     assert stub(text) == "class A:\n    # YOUR CODE HERE\n    raise NotImplementedError"
     text = "if True:\n    # BEGIN SOLUTION\n    n = 1\n    # END SOLUTION\nelse:\n    n = 2"
     assert "raise NotImplementedError" in stub(text)
 
 
-def test_a_method_inside_a_function_inside_a_class_counts_as_a_function() -> None:
+def test_a_solution_in_a_nested_block_of_a_method_gets_a_raise() -> None:
     text = (
         "class A:\n    async def f(self):\n        for _ in range(3):\n            # BEGIN "
         "SOLUTION\n            pass\n            # END SOLUTION\n        return 1"
@@ -57,7 +57,7 @@ def test_a_method_inside_a_function_inside_a_class_counts_as_a_function() -> Non
     assert "            raise NotImplementedError" in stub(text)
 
 
-def test_commands_of_the_notebook_do_not_disturb() -> None:
+def test_magics_and_shell_commands_are_kept_in_the_stub() -> None:
     text = "%matplotlib inline\n# BEGIN SOLUTION\nx = 1\n# END SOLUTION\n!ls"
     assert stub(text) == "%matplotlib inline\n# YOUR CODE HERE\n!ls"
 
@@ -71,7 +71,7 @@ def test_commands_of_the_notebook_do_not_disturb() -> None:
         ("# BEGIN SOLUTION\nx = (\n# END SOLUTION\n1)", "not Python"),
     ],
 )
-def test_marks_that_do_not_fit_are_refused(text: str, why: str) -> None:
+def test_misplaced_solution_markers_are_refused(text: str, why: str) -> None:
     with pytest.raises(cells.CellError, match=why.replace("(", "\\(")):
         stub(text)
 
@@ -83,7 +83,7 @@ def test_marks_that_do_not_fit_are_refused(text: str, why: str) -> None:
         ({"grade": False, "solution": False, "locked": True}, "b870a1d688d10ef13a7383a917a74208"),
     ],
 )
-def test_checksums_are_those_of_nbgrader(marks: dict[str, Any], expected: str) -> None:
+def test_checksums_match_nbgrader(marks: dict[str, Any], expected: str) -> None:
     cell = {
         "source": "x = 1",
         "cell_type": "code",
@@ -92,7 +92,7 @@ def test_checksums_are_those_of_nbgrader(marks: dict[str, Any], expected: str) -
     assert cells.checksum(cell) == expected
 
 
-def test_a_released_notebook_is_valid_clean_and_marked() -> None:
+def test_a_released_notebook_has_roles_but_no_outputs_or_solutions() -> None:
     notebook = cells.for_students(solved(), Path(f"{EXERCISE}.ipynb"))
     nbformat.validate(notebook)
     assert notebook.metadata.labkit.exercise == EXERCISE

@@ -1,4 +1,4 @@
-"""A course is a folder: how it is found, read, started and extended, and what bad input is told."""
+"""Finding, reading, creating and extending a course's folder, and the errors for bad input."""
 
 import re
 from pathlib import Path
@@ -57,7 +57,7 @@ def test_the_course_is_found_from_the_working_directory_or_the_notebook(
     assert current_course() == course
 
 
-def test_an_unknown_lab_is_answered_with_the_nearest_name(course: Course) -> None:
+def test_the_error_for_an_unknown_lab_suggests_a_similar_name(course: Course) -> None:
     with pytest.raises(CourseError, match=r"has no lab 'frist'\. Did you mean 'first'"):
         load("frist")
 
@@ -72,7 +72,7 @@ def test_an_unknown_lab_is_answered_with_the_nearest_name(course: Course) -> Non
         ("exercises = 1", r"checks\.py does not define `exercise`"),
     ],
 )
-def test_a_lab_that_fails_to_import_is_named_and_does_not_break_the_others(
+def test_a_lab_that_fails_to_import_is_reported_and_does_not_break_others(
     text, problem, course: Course
 ) -> None:
     broken = course.lab("first").folder.with_name("02-broken")
@@ -99,7 +99,7 @@ def test_the_audit_names_the_line_at_which_a_scenario_raises(
     )
 
 
-def test_two_courses_with_a_lab_of_the_same_name_do_not_mix(course: Course, tmp_path: Path) -> None:
+def test_switching_courses_reimports_a_lab_of_the_same_name(course: Course, tmp_path: Path) -> None:
     assert labkit("course", "new", tmp_path / "copy", "--from", course.root).exit_code == 0
     use_course(course.root)
     assert load("first").title == "The largest number"
@@ -122,7 +122,7 @@ def test_the_points_in_the_course_file_scale_the_parts(course: Course) -> None:
         assert session.run("check('first')").score == 33.33
 
 
-def test_a_lab_has_another_version_when_any_of_its_files_changes(course: Course) -> None:
+def test_the_version_of_a_lab_changes_with_any_of_its_files(course: Course) -> None:
     before = version("first")
     (course.lab("first").folder / "helper.py").write_text("LIMIT = 1")
     assert version("first") != before
@@ -153,12 +153,12 @@ def test_new_courses_and_labs_never_overwrite_a_file(course: Course) -> None:
     assert snapshot(course.root) == before
 
 
-def test_a_hunk_applies_where_its_lines_have_moved_to() -> None:
+def test_a_hunk_applies_at_the_match_nearest_to_its_stated_line() -> None:
     diff = "--- a\n+++ b\n@@ -3,2 +3,2 @@\n x\n-y\n+z\n"
     assert patched("x\ny\nnew\nx\ny\n", diff) == "x\ny\nnew\nx\nz\n"
 
 
-def test_a_diff_that_no_longer_matches_is_named(course: Course) -> None:
+def test_a_diff_that_no_longer_matches_is_reported(course: Course) -> None:
     replace_in(
         course.lab("first").solved, "self.largest = msg.number", "self.largest = int(msg.number)"
     )

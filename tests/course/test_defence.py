@@ -1,4 +1,4 @@
-"""The defence: questions about the learner's own program, and the lines that explain their answers."""
+"""The defence: questions about the learner's program, and the lines that explain the answers."""
 
 import html
 import itertools
@@ -28,7 +28,7 @@ class Reply(Message):
 
 
 class Oracle(Node):
-    """Nearly always says no."""
+    """A node whose reply is `lucky=False` for most numbers, so the other outcomes are rare."""
 
     def start(self):
         self.asked = 0
@@ -40,10 +40,10 @@ class Oracle(Node):
 
 
 def ask_often(cluster: Cluster) -> None:
-    draw = random.Random(cluster.seed)
+    rng = random.Random(cluster.seed)
     for number in range(30):
         cluster.client("c1").invoke(
-            "n1", request(cluster, "Ask", number=draw.randrange(100)), timeout=0.05
+            "n1", request(cluster, "Ask", number=rng.randrange(100)), timeout=0.05
         )
         cluster.run(0.1)
         if number == 20:
@@ -56,11 +56,11 @@ EXERCISE = Exercise(
 
 
 def asked(node: type[Node], count: int = 12, kind: str = "") -> list[DefenceQuestion]:
-    """The first questions about a class that a notebook calls Oracle, whatever its own name is."""
-    found = itertools.islice(
+    """Return the first questions about a node class, optionally only those of one kind."""
+    generated = itertools.islice(
         questions(EXERCISE, builder({"Oracle": node}.__getitem__, "Oracle"), "monday"), count
     )
-    chosen = [one for one in found if kind in ("", one.kind)]
+    chosen = [question for question in generated if kind in ("", question.kind)]
     assert chosen
     return chosen
 
@@ -78,18 +78,16 @@ def explained(question: DefenceQuestion) -> str:
     return text_of(revealed(question, question.answer).html)
 
 
-def test_the_answer_is_what_the_program_does_and_a_rare_outcome_is_right_as_often_as_a_common_one() -> (
-    None
-):
-    right: Counter[str] = Counter()
+def test_answers_match_the_program_and_rare_outcomes_are_asked_as_often() -> None:
+    answer_counts: Counter[str] = Counter()
     for question in asked(Oracle, 90, "effects"):
         sent = {1: "nothing", 2: "Reply(lucky=True)"}.get(
             number_in(question) % 10, "Reply(lucky=False)"
         )
         assert question.answer == f"sends {sent}; changes asked"
-        right[question.answer] += 1
-    assert len(right) == 3
-    assert min(right.values()) > 6
+        answer_counts[question.answer] += 1
+    assert len(answer_counts) == 3
+    assert min(answer_counts.values()) > 6
 
 
 class Recorder(Node):
@@ -107,10 +105,12 @@ class Recorder(Node):
         return Reply(lucky=higher)
 
 
-def test_a_value_question_has_the_value_that_the_step_computes_among_distinct_options() -> None:
-    found = [one for one in asked(Recorder, 30, "value") if "`highest`" in one.text]
-    assert found
-    for question in found:
+def test_a_value_question_offers_the_computed_value_among_distinct_options() -> None:
+    generated = [
+        question for question in asked(Recorder, 30, "value") if "`highest`" in question.text
+    ]
+    assert generated
+    for question in generated:
         assert question.answer == str(
             max(number_in(question), question.case.step.before["highest"])
         )
@@ -119,8 +119,8 @@ def test_a_value_question_has_the_value_that_the_step_computes_among_distinct_op
 
 
 def test_an_explanation_shows_the_branch_that_was_taken_and_the_line_with_each_effect() -> None:
-    found = {one.answer: one for one in asked(Recorder, kind="effects")}
-    question = found["sends Reply(lucky=True); changes highest"]
+    generated = {question.answer: question for question in asked(Recorder, kind="effects")}
+    question = generated["sends Reply(lucky=True); changes highest"]
     text = explained(question)
     first = Recorder.ask.__code__.co_firstlineno
     values = (
@@ -131,7 +131,7 @@ def test_an_explanation_shows_the_branch_that_was_taken_and_the_line_with_each_e
     assert 'self.disk["highest"] = msg.number Changes highest.' in text
     assert "return Reply(lucky=higher) Sends Reply." in text
     assert "self.refused" not in text
-    text = explained(found["sends Reply(lucky=False); changes refused"])
+    text = explained(generated["sends Reply(lucky=False); changes refused"])
     assert "if higher: The condition is false." in text
     assert "self.refused + 1 Changes refused." in text
 
@@ -143,7 +143,9 @@ def test_an_assignment_that_leaves_the_value_unchanged_is_shown_too() -> None:
             if sender:
                 self.highest = max(self.highest, msg.number)
 
-    question = next(one for one in asked(Maximum, 30, "value") if not one.case.step.changed)
+    question = next(
+        question for question in asked(Maximum, 30, "value") if not question.case.step.changed
+    )
     assert "self.highest = max(self.highest, msg.number)" in explained(question)
     assert "No line that runs in this step changes highest." in explained(question)
 
@@ -175,7 +177,7 @@ def test_a_question_shows_private_attributes_and_the_variables_of_a_suspended_co
         )
 
 
-def test_a_branch_on_one_line_is_not_said_to_be_true_or_false() -> None:
+def test_the_outcome_of_a_one_line_if_is_not_guessed() -> None:
     for question in asked(Doorman, 4):
         assert "The condition is tested." in explained(question)
         assert not re.search("is true|is false", explained(question))
@@ -233,13 +235,13 @@ class Impatient(Node):
             return await self.call(self.id, msg, timeout=0.045)
 
 
-def test_no_question_is_about_a_reply_to_a_call_that_is_over() -> None:
-    replies = [one for one in asked(Impatient, 20) if "receives `Reply" in one.text]
+def test_no_question_is_about_a_reply_to_a_timed_out_call() -> None:
+    replies = [question for question in asked(Impatient, 20) if "receives `Reply" in question.text]
     assert replies
-    assert all(one.case.step.sent for one in replies)
+    assert all(question.case.step.sent for question in replies)
 
 
-def test_a_program_that_is_not_deterministic_is_told_so() -> None:
+def test_a_nondeterministic_program_gets_a_warning() -> None:
     counter = itertools.count()
 
     class Restless(Recorder):
@@ -252,7 +254,7 @@ def test_a_program_that_is_not_deterministic_is_told_so() -> None:
     assert "not deterministic" in explained(question)
 
 
-def test_a_program_that_is_not_written_yet_has_nothing_to_defend() -> None:
+def test_an_unwritten_program_yields_no_questions() -> None:
     class Unwritten(Oracle):
         @on(Ask)
         def ask(self, msg, sender):
@@ -267,8 +269,8 @@ def test_a_program_that_is_not_written_yet_has_nothing_to_defend() -> None:
 )
 def test_the_five_questions_of_a_lab_are_about_different_handlers(lab: str, handlers: int) -> None:
     suite = lab_suite(lab)
-    found = list(
+    generated = list(
         itertools.islice(questions(suite.exercise, suite.build(suite.solution), "monday"), 5)
     )
-    assert len({one.text for one in found}) == 5
-    assert len({one.about for one in found}) >= handlers
+    assert len({question.text for question in generated}) == 5
+    assert len({question.about for question in generated}) >= handlers

@@ -1,6 +1,4 @@
-"""A new instructor, with only the wheel and docs/write-a-course.md, goes from an empty folder to
-grades.
-"""
+"""The built wheel: its contents, and that it suffices to write, release and grade a course."""
 
 import json
 import os
@@ -42,7 +40,7 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
     return zipfile.ZipFile(built)
 
 
-def test_the_wheel_is_typed_and_names_no_lab(wheel: zipfile.ZipFile) -> None:
+def test_the_wheel_has_py_typed_and_its_library_mentions_no_lab(wheel: zipfile.ZipFile) -> None:
     assert "labkit/py.typed" in wheel.namelist()
     # Some labs are called after their topic, which the library must be free to name.
     names = set(LABS) - {
@@ -74,15 +72,14 @@ def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(
     ]
 
 
-def test_the_tutorial_builds_the_checks_of_a_new_lab() -> None:
+def test_the_code_in_the_tutorial_matches_the_template() -> None:
     tutorial = (REPOSITORY / "docs" / "write-a-lab.md").read_text("utf-8")
     blocks = re.findall(r"^```python\n(.*?)^```", tutorial, re.DOTALL | re.MULTILINE)
     assert "".join(blocks).split() == (TEMPLATE / "checks.py").read_text("utf-8").split()
 
 
 def install(wheel: zipfile.ZipFile, folder: Path) -> tuple[Path, Path]:
-    """Make an environment with the wheel and this one's dependencies, but without its link to the
-    repository.
+    """Make an environment with the wheel and our dependencies, but no link to the repository.
 
     Returns its interpreter and its site-packages.
     """
@@ -100,12 +97,14 @@ def test_every_sandbox_works_from_the_wheel(
 ) -> None:
     python, site = install(wheel, tmp_path / "env")
     code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({where!r}).name)"
-    done = subprocess.run([python, "-I", "-c", code], capture_output=True, text=True, check=False)
-    assert done.stdout.split() == [str(site / "labkit"), where], done.stderr
+    process = subprocess.run(
+        [python, "-I", "-c", code], capture_output=True, text=True, check=False
+    )
+    assert process.stdout.split() == [str(site / "labkit"), where], process.stderr
 
 
 @pytest.mark.slow
-def test_the_wheel_starts_a_learner_and_an_instructor_and_hides_its_answers_from_submissions(
+def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
     wheel: zipfile.ZipFile, tmp_path: Path
 ) -> None:
     python, site = install(wheel, tmp_path / "env")
@@ -116,11 +115,11 @@ def test_the_wheel_starts_a_learner_and_an_instructor_and_hides_its_answers_from
     }
 
     def run(*arguments: str, folder: str = ".") -> str:
-        done = subprocess.run(
+        process = subprocess.run(
             [python, *arguments], cwd=tmp_path / folder, env=environment, capture_output=True
         )
-        assert done.returncode == 0, done.stderr.decode()
-        return done.stdout.decode()
+        assert process.returncode == 0, process.stderr.decode()
+        return process.stdout.decode()
 
     run("-m", "labkit.cli", "start", "--no-lab")
     run(
@@ -152,10 +151,10 @@ def test_an_instructor_writes_releases_and_grades_a_lab(
     environment["PATH"] = f"{python.parent}{os.pathsep}{environment['PATH']}"
 
     def shell(commands: str, folder: Path) -> None:
-        done = subprocess.run(
+        process = subprocess.run(
             ["sh", "-ec", commands], cwd=folder, env=environment, capture_output=True, text=True
         )
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert process.returncode == 0, process.stdout + process.stderr
 
     start, audit, release, grade = re.findall(r"^```sh\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)
     course = tmp_path / "my-course"
@@ -184,5 +183,5 @@ def test_an_instructor_writes_releases_and_grades_a_lab(
     )
     shell(grade, course)
     grades = json.loads((course / "grades" / "grades.json").read_text())["grades"]
-    assert {one["student"]: one["score"] for one in grades} == {"ann": 12, "bob": 6.5}
+    assert {grade["student"]: grade["score"] for grade in grades} == {"ann": 12, "bob": 6.5}
     assert "Largest number" in (course / "grades" / "feedback" / "largest" / "bob.html").read_text()

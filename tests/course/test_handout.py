@@ -54,7 +54,7 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
         ('"cells"', '"cells', "cannot be read as a notebook"),
     ],
 )
-def test_a_solved_notebook_that_cannot_be_released_is_named(
+def test_release_reports_the_problem_in_an_invalid_solved_notebook(
     old, new, problem, course: Course
 ) -> None:
     replace_in(course.lab("first").solved, old, new)
@@ -62,7 +62,7 @@ def test_a_solved_notebook_that_cannot_be_released_is_named(
     assert result.exit_code == 2 and "first.ipynb" in result.output and problem in result.output
 
 
-def test_a_handout_grows_by_week_and_follows_what_is_released(
+def test_a_handout_contains_only_due_labs_and_released_answers(
     course: Course, tmp_path: Path
 ) -> None:
     labkit("lab", "new", "second")
@@ -145,8 +145,9 @@ def stock(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def definitions(source: str) -> set[str]:
-    """The functions of three statements or more and the long assignments in Python source, without
-    their layout.
+    """Return the code that is distinctive enough to reveal an answer, in a normalized layout.
+
+    That is the functions of three statements or more, and the long assignments.
     """
     return {
         ast.unparse(node)

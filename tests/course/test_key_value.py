@@ -44,8 +44,9 @@ class Store(Node):
 
 
 def verdict(*history: tuple[Message, str | None], **options: Any) -> Any:
-    """The violation in a run in which one client makes these requests, and gets these answers
-    (None: `Sorry`).
+    """Check a run in which one client makes these requests and gets these answers.
+
+    An answer of None stands for the reply `Sorry`. Returns the violation, or None.
     """
     answers = iter(answer for _, answer in history)
 
@@ -90,7 +91,9 @@ def test_a_sequential_history_is_linearizable() -> None:
         ("reordered", [(A, "a "), (B, "a b "), (GET, "b a ")]),
     ],
 )
-def test_an_anomaly_is_named_and_its_hint_is_a_question(diagnosis: str, history: list[Any]) -> None:
+def test_each_anomaly_gets_its_diagnosis_and_a_question_as_hint(
+    diagnosis: str, history: list[Any]
+) -> None:
     violation = verdict(*history)
     assert violation.cause == ("Linearizability", diagnosis) and violation.hint.endswith("?")
 

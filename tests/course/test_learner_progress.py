@@ -1,4 +1,4 @@
-"""The learner's progress: what is recorded, how it is stored, and how the start notebook shows it."""
+"""The learner's progress: what is recorded, how it is stored, and how `overview` shows it."""
 
 import asyncio
 import os
@@ -89,14 +89,14 @@ def test_concurrent_writers_lose_no_record() -> None:
 def test_a_folder_that_cannot_be_written_is_reported_once(
     course: Course, monkeypatch, capsys
 ) -> None:
-    # permissions would not stop root
+    # A path below a file cannot be written even by root, whom permissions would not stop.
     monkeypatch.setenv("LABKIT_PROGRESS", str(course.file / "progress"))
     check_solution(course, "check('first', part='quiet')", "check('first', part='quiet')")
     assert capsys.readouterr().out.count("Your progress is not being saved") == 1
     assert "4.5 of 10 points" in overview().text
 
 
-def test_the_next_entry_follows_the_latest_work() -> None:
+def test_overview_suggests_the_first_incomplete_entry_from_the_latest_work_on() -> None:
     assert overview().text.startswith("Start here → Unit 1:")
     progress.save(PassedStep(name="retry"))
     assert overview().text.startswith("Continue → Unit 2:")
@@ -108,13 +108,13 @@ def test_the_next_entry_follows_the_latest_work() -> None:
     assert not progress.load_all(PassedStep) and progress.load_all(PartScore)
 
 
-def test_the_map_links_to_every_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_overview_links_to_every_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(COURSE.root / "notebooks")
     links = {Path(link).resolve() for link in re.findall(r'href="(.*?)"', overview().html)}
     assert links == {entry.notebook for entry in COURSE.entries}
 
 
-def test_the_map_of_a_handout_shows_only_what_it_contains(course: Course, tmp_path: Path) -> None:
+def test_overview_of_a_handout_shows_only_what_it_contains(course: Course, tmp_path: Path) -> None:
     labkit("lab", "new", "second")
     course.file.write_text(course.file.read_text() + "week = 2\n")
     labkit("release", "--handout", tmp_path / "out", "--week", 1)

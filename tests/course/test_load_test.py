@@ -17,8 +17,8 @@ from labkit.course.load_testing.result import LoadResult
 from tests.harness.suites import COURSE
 
 
-def told(requests, *kills, model=None):
-    """The result of requests that were due and answered at these times, and of kills and restarts."""
+def load_result(requests, *kills, model=None):
+    """Make a result from pairs of request and reply times, and from kills and restarts."""
     events = [
         {"process": number, "f": "put", "key": "x", "value": "v", "type": kind, "time": when}
         for number, times in enumerate(requests)
@@ -33,9 +33,9 @@ def told(requests, *kills, model=None):
     )
 
 
-def test_a_latency_counts_from_when_a_request_was_due():
+def test_latency_is_measured_from_when_a_request_was_due():
     outage = [(n / 20, max(n / 20 + 0.01, 7.0 if n > 100 else 0)) for n in range(200)]
-    result = told(outage, ("kill", "n2", 5.03), ("start", "n2", 6.9))
+    result = load_result(outage, ("kill", "n2", 5.03), ("start", "n2", 6.9))
     assert result.percentile(0.5) == pytest.approx(0.01) and result.percentile(
         0.99
     ) == pytest.approx(1.85)
@@ -48,13 +48,13 @@ def test_a_latency_counts_from_when_a_request_was_due():
         kill
         == "n2 was killed at 5.0 s and restarted at 6.9 s. The service was unavailable for 1.99 s."
     )
-    # one slow answer in 161: they asked once in the outage
+    # A closed-loop client sends only one of its 161 requests during the outage.
     assert "would have measured a p99 of 10 ms" in waiting
 
 
-def test_a_kill_that_nobody_notices_gets_no_blame():
+def test_a_kill_without_a_gap_in_replies_is_not_reported_as_downtime():
     steady = [(n / 10, n / 10 + 0.01) for n in range(100)]
-    result = told([*steady, (9.95,)], ("kill", "n2", 5.05), ("kill", "n3", 9.97))
+    result = load_result([*steady, (9.95,)], ("kill", "n2", 5.05), ("kill", "n3", 9.97))
     first, quiet, last = result.sentences()
     assert "1 of them unanswered" in first
     assert quiet == (
@@ -65,24 +65,22 @@ def test_a_kill_that_nobody_notices_gets_no_blame():
 
 
 @pytest.mark.slow
-def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
-    """The learner's own classes, as processes: this server answers before it writes, so kill -9
-    loses its store.
-    """
+def test_a_server_that_loses_writes_when_killed_fails_linearizability(tmp_path):
+    """The learner's own server replies without writing to its disk, so `kill -9` loses data."""
     text = inspect.getsource(solution)
     own = tmp_path / "mine.py"
     own.write_text(text.replace('self.disk["store"] = vars(self.store)', "pass"))
     page = tmp_path / "page.html"
     history = tmp_path / "history.jsonl"
     options = ["--seconds", "4", "--rate", "30", "--kill", "server@1.5", "--back", "0.2"]
-    ran = CliRunner().invoke(
+    invocation = CliRunner().invoke(
         main,
         ["load-test", "rpc", str(own), *options, "--out", str(page), "--history", str(history)],
     )
-    assert ran.exit_code == 0, ran.output
+    assert invocation.exit_code == 0, invocation.output
     assert (
-        "The server was killed at 1." in ran.output
-        and "✗ The clients' history is not" in ran.output
+        "The server was killed at 1." in invocation.output
+        and "✗ The clients' history is not" in invocation.output
     )
     assert "data:image/svg+xml" in page.read_text("utf-8")
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "violated"
@@ -92,7 +90,7 @@ def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
 @pytest.mark.parametrize(
     ("service", "victim"), [("sharded-store", "leader"), ("file-system", "master")]
 )
-def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, service, victim):
+def test_a_service_recovers_from_a_kill_and_stays_linearizable(tmp_path, service, victim):
     history = tmp_path / "history.jsonl"
     options = [
         "--seconds",
@@ -106,17 +104,20 @@ def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, serv
         "--history",
         str(history),
     ]
-    ran = CliRunner().invoke(
+    invocation = CliRunner().invoke(
         main, ["load-test", service, *options, "--out", str(tmp_path / "page.html")]
     )
-    assert ran.exit_code == 0, ran.output
-    assert "was killed at" in ran.output and "No request was served after that" not in ran.output
+    assert invocation.exit_code == 0, invocation.output
+    assert (
+        "was killed at" in invocation.output
+        and "No request was served after that" not in invocation.output
+    )
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "holds"
 
 
 @pytest.mark.slow
-def test_no_process_outlives_whoever_started_it():
-    """Whoever runs the test is killed themselves, as a kernel may be."""
+def test_node_processes_end_when_their_parent_is_killed():
+    """The parent gets no chance to clean up, as when a kernel is killed."""
     code = """if True:
         import time
         from labkit.course import load_test
@@ -161,6 +162,8 @@ def alive(pid):
         ),
     ],
 )
-def test_what_cannot_be_tested_is_said_in_a_sentence(arguments, why):
-    ran = CliRunner().invoke(main, ["load-test", *arguments])
-    assert ran.exit_code and why in ran.output and "Traceback" not in ran.output
+def test_invalid_arguments_get_an_error_message_without_a_traceback(arguments, why):
+    invocation = CliRunner().invoke(main, ["load-test", *arguments])
+    assert (
+        invocation.exit_code and why in invocation.output and "Traceback" not in invocation.output
+    )

@@ -12,19 +12,19 @@ from labkit.errors import LabkitError
 
 
 def notebook(*sources: str):
-    made = []
+    notebook_cells = []
     for number, source in enumerate(sources):
         kind = (
             nbformat.v4.new_markdown_cell
             if source.startswith(("#", "<"))
             else nbformat.v4.new_code_cell
         )
-        made.append(kind(source, id=f"cell-{number}"))
-    return nbformat.v4.new_notebook(cells=made)
+        notebook_cells.append(kind(source, id=f"cell-{number}"))
+    return nbformat.v4.new_notebook(cells=notebook_cells)
 
 
 @pytest.mark.parametrize(
-    ("options", "truth", "given", "said"),
+    ("options", "truth", "given", "expected"),
     [
         ((100, 80, 65, 50), 66, "80", "You predicted 80. The answer is 66."),
         (
@@ -41,11 +41,11 @@ def notebook(*sources: str):
         (("yes", "no"), "no", "yes", "You predicted “yes”. The answer is “no”."),
     ],
 )
-def test_the_learners_answer_stands_next_to_the_truth(options, truth, given, said):
-    assert Prediction("How many?", options, truth, None).verdict(given) == said
+def test_the_verdict_compares_the_prediction_with_the_answer(options, truth, given, expected):
+    assert Prediction("How many?", options, truth, None).verdict(given) == expected
 
 
-def test_text_and_figures_stand_below_the_answer_and_nowhere_else(capsys):
+def test_text_and_figures_appear_only_after_the_answer(capsys):
     from matplotlib import pyplot
 
     shown = ("**Count** them.", pyplot.figure())
@@ -57,7 +57,7 @@ def test_text_and_figures_stand_below_the_answer_and_nowhere_else(capsys):
     assert '<img class="figure"' in answered
 
 
-def test_an_answer_that_cannot_be_chosen_is_an_error():
+def test_an_answer_that_is_not_among_the_options_is_an_error():
     with pytest.raises(LabkitError, match="not among its options"):
         Prediction("Who?", ("n1", "n2"), "n3", None)
 
@@ -70,9 +70,9 @@ def test_the_learners_copy_has_neither_explanations_nor_hints_nor_code():
         "<!-- hint -->\nMultiply.",
         'step("double")',
     )
-    held_back = json.loads(for_learners(solved))
-    assert held_back["answers"] == {"How many?": "Two, because there are two."}
-    assert held_back["steps"] == {
+    sealed = json.loads(for_learners(solved))
+    assert sealed["answers"] == {"How many?": "Two, because there are two."}
+    assert sealed["steps"] == {
         "double": {"hints": ["Multiply."], "code": "def double(x):\n    return 2 * x"}
     }
     assert [cell.id for cell in solved.cells] == ["cell-0", "cell-2", "cell-4"]
@@ -89,6 +89,6 @@ def test_the_learners_copy_has_neither_explanations_nor_hints_nor_code():
         ["<!-- hint -->\nThink."],
     ],
 )
-def test_what_belongs_to_nothing_is_an_error(sources):
+def test_an_unmatched_answer_hint_or_step_is_an_error(sources):
     with pytest.raises(cells.CellError):
         for_learners(notebook(*sources))

@@ -1,6 +1,4 @@
-"""Labs that build on earlier ones use the learner's own work, then an available answer, and nothing
-else.
-"""
+"""Labs that build on earlier ones use the learner's own answer, or else an available reference."""
 
 import shutil
 from collections.abc import Iterator
@@ -45,7 +43,7 @@ def hand_out(source: Course, *options: str) -> Course:
 def pass_first(source: Course) -> str:
     """Pass the first lab, with cells that ran out of order.
 
-    Returns what the learner is told about their code.
+    Returns the note on where the learner's code was saved.
     """
     answer = cells.read_sources(source.lab("first").solved)[1].replace(
         "class Replica", "class Base"
@@ -76,14 +74,14 @@ def test_a_lab_builds_on_the_courses_answer_until_the_learners_own_has_passed(
         session.run("earlier('first', 'Shop')")
 
 
-def test_the_audit_never_builds_on_what_a_learner_has_kept(source: Course) -> None:
+def test_the_audit_never_builds_on_a_learners_saved_answer(source: Course) -> None:
     pass_first(source)
     names = {"__name__": "__main__"}
     exec(f"{IMPORTS}\nReplica = earlier('first', 'Replica')", names)
     assert not hasattr(names["Replica"], "mine")
 
 
-def test_a_later_lab_continues_the_learners_own_text(source: Course, session: Notebook) -> None:
+def test_continue_from_pastes_the_learners_own_source(source: Course, session: Notebook) -> None:
     hand_out(source)
     pass_first(source)
     session.run(CONTINUE)
@@ -126,7 +124,7 @@ def test_a_released_answer_is_used_in_a_handout(source: Course, session: Noteboo
     assert session.run("check('second')").score == 10
 
 
-def test_check_still_gives_the_score_when_the_code_cannot_be_kept(source: Course) -> None:
+def test_check_reports_when_the_passing_code_cannot_be_saved(source: Course) -> None:
     (source.root / "exercises" / "passed").write_text("a file is in the way")
     assert "cannot be saved" in pass_first(source)
 
@@ -170,7 +168,7 @@ def test_grading_needs_earlier_answers_but_not_the_labs_own(source: Course, tmp_
     )
 
 
-def test_a_defence_in_class_builds_on_the_courses_answer_as_marking_does(source, session) -> None:
+def test_a_graded_defence_builds_on_the_reference_answer(source, session) -> None:
     pass_first(source)
     session.run("Earlier = earlier('first', 'Replica')")
     session.run("class Replica(Earlier): pass")

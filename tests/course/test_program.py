@@ -1,6 +1,4 @@
-"""From a notebook to a program: the answer is found however the cells are arranged, and nothing
-else runs.
-"""
+"""Assembling a program: the answer is found in any arrangement of cells, and nothing else runs."""
 
 import json
 from typing import Any
@@ -18,11 +16,11 @@ STUB = (
     "NotImplementedError\n"
 )
 TRIAL = "cluster = Cluster(Bully, size=3)\ncluster.view()\n"
-BOOM = "1 / 0\n"
+RAISES = "1 / 0\n"
 
 
 def uses(expression: str) -> str:
-    """An answer that computes its value when it is asked for."""
+    """Return an answer whose method `value` evaluates this expression when it is called."""
     return (
         "class Bully(Elector):\n    @classmethod\n    def value(cls):\n        return "
         f"{expression}\n"
@@ -31,7 +29,8 @@ def uses(expression: str) -> str:
 
 def program(*sources: str | dict[str, Any]) -> Program:
     cells = [
-        {"cell_type": "code", "source": one} if isinstance(one, str) else one for one in sources
+        {"cell_type": "code", "source": source} if isinstance(source, str) else source
+        for source in sources
     ]
     return saved_program(current_course().lab("bully"), ["Bully"], {"cells": cells})
 
@@ -55,7 +54,7 @@ ARRANGEMENTS = {
     "with a string that looks like a magic": [uses('len("""\n!""") - 1')],
     "indented as a whole": ["".join(f"    {line}\n" for line in GOOD.splitlines())],
     "with Windows line ends": [GOOD.replace("\n", "\r\n")],
-    "with a form feed": ["# a\x0cb\n" + BOOM + GOOD + BOOM],
+    "with a form feed": ["# a\x0cb\n" + RAISES + GOOD + RAISES],
     "beside cells that do not compile": [
         "def (:",
         GOOD,
@@ -66,7 +65,7 @@ ARRANGEMENTS = {
     ],
     "beside a shell cell": ["%%bash\nclass Bully", GOOD, "%%writefile x.py\nclass Bully: pass"],
     "with an import that is not needed": ["import no_such_module\n" + GOOD],
-    "with a helper above": ["def one():\n    return 1\n" + BOOM, uses("one()")],
+    "with a helper above": ["def one():\n    return 1\n" + RAISES, uses("one()")],
     "with a helper below": [uses("one()"), "def one():\n    return 2", "def one():\n    return 1"],
     "with a base class below": [
         "class Bully(Base):\n    pass",
@@ -142,23 +141,25 @@ ARRANGEMENTS = {
 
 
 @pytest.mark.parametrize("case", ARRANGEMENTS)
-def test_the_answer_is_found(case: str) -> None:
+def test_the_answer_is_found_in_any_arrangement_of_cells(case: str) -> None:
     value = run_program(program(*ARRANGEMENTS[case]))("Bully").value
     assert (value() if callable(value) else value) == 1
 
 
-def test_lines_keep_their_numbers() -> None:
+def test_the_assembled_program_keeps_the_line_numbers_of_its_cells() -> None:
     (source,) = program("\n\n%%time\nprint(1)\n!ls\n" + GOOD).own
     assert source.split("\n").index("class Bully(Elector):") == 5
 
 
 def test_changes_to_given_code_are_noted_and_not_used() -> None:
-    made = program("T = 5.0", uses("T"))
-    assert run_program(made)("Bully").value() < 1 and "the lab provides T" in made.notes[0]
+    assembled = program("T = 5.0", uses("T"))
+    assert (
+        run_program(assembled)("Bully").value() < 1 and "the lab provides T" in assembled.notes[0]
+    )
     assert program("T = 0.06  # another comment", GOOD).notes == []
 
 
-def test_an_edit_of_a_given_message_that_was_undone_is_forgotten() -> None:
+def test_an_undone_edit_of_a_given_message_is_ignored() -> None:
     texts = ["class Ping(Message):\n    n: int", "class Ping(Message):\n    pass", uses("Ping")]
     executed = [Cell.parse(f"In [{number}]", text) for number, text in enumerate(texts)]
     assert assemble(current_course().lab("bully"), ["Bully"], executed, saved=False)[0].own == [
@@ -171,13 +172,16 @@ def test_an_edit_of_a_given_message_that_was_undone_is_forgotten() -> None:
     [(GOOD.replace("1", "2"), "more than once"), ("class Bully(:", "cell 1 does not compile")],
 )
 def test_another_version_of_the_answer_is_noted(other: str, note: str) -> None:
-    made = program(other, GOOD)
-    assert made.ambiguous and note in made.notes[0]
+    assembled = program(other, GOOD)
+    assert assembled.ambiguous and note in assembled.notes[0]
 
 
 def test_a_constant_that_an_experiment_overrides_is_noted() -> None:
-    made = program("N = 1", uses("N"), "N = 100\n" + TRIAL)
-    assert made.ambiguous and "N is defined more than once; the one in cell 1" in made.notes[0]
+    assembled = program("N = 1", uses("N"), "N = 100\n" + TRIAL)
+    assert (
+        assembled.ambiguous
+        and "N is defined more than once; the one in cell 1" in assembled.notes[0]
+    )
 
 
 def test_an_import_of_a_file_beside_the_notebook_is_refused() -> None:
@@ -195,6 +199,6 @@ def test_a_notebook_is_read_in_any_usual_encoding(encoding: str) -> None:
     "data",
     [b"", b"hello", b"[]", b'{"cells": 1}', b'{"cells": [', b"[" * 100_000, b"<html>", b"\xff"],
 )
-def test_what_is_not_a_notebook_is_refused(data: bytes) -> None:
+def test_data_that_is_not_a_notebook_is_refused(data: bytes) -> None:
     with pytest.raises(CourseError, match="the file is"):
         read_notebook(data)

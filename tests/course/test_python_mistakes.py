@@ -1,6 +1,4 @@
-"""Common Python mistakes get one sentence with the learner's line, and never break the cells that
-follow.
-"""
+"""Common Python mistakes are reported in one sentence that cites the learner's line."""
 
 import ast
 import re
@@ -26,7 +24,7 @@ def node(body: str, head: str = "", top: str = "") -> str:
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "expected"),
     [
         (node("self.sleep(1)"), "Line 6 of A (`self.sleep(1)`) is missing an `await`"),
         (node("asyncio.sleep(1)"), "is missing an `await`"),
@@ -54,8 +52,8 @@ def node(body: str, head: str = "", top: str = "") -> str:
         (node("global n; n += 1; return n", top="n = 0"), "keeps state in a global"),
     ],
 )
-def test_a_mistake_is_found(text: str, said: str) -> None:
-    assert said in find_mistake([text], "")
+def test_each_common_mistake_is_reported(text: str, expected: str) -> None:
+    assert expected in find_mistake([text], "")
 
 
 @pytest.mark.parametrize(
@@ -71,18 +69,18 @@ def test_a_mistake_is_found(text: str, said: str) -> None:
         node("seen = []; seen.append(len(seen))", top="seen = []"),
     ],
 )
-def test_correct_code_is_not_blamed(text: str) -> None:
+def test_similar_but_correct_code_is_not_reported(text: str) -> None:
     assert find_mistake([text], "") == ""
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("lab", LABS)
-def test_no_correct_answer_is_blamed(lab: str) -> None:
+def test_no_mistake_is_reported_in_any_correct_answer(lab: str) -> None:
     suite = lab_suite(lab)
     assert {
-        name: said
+        name: mistake
         for name, text in suite.correct.items()
-        if (said := find_mistake([str(text)], ""))
+        if (mistake := find_mistake([str(text)], ""))
     } == {}
 
 
@@ -108,7 +106,7 @@ def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
     Yields the name and the stub of each task in place of running them. Only the cells that define
     something run, because the others take time.
     """
-    steps = {one.name: one for one in import_file(unit, "steps").STEPS}
+    steps = {check.name: check for check in import_file(unit, "steps").STEPS}
     code = [cell.source for cell in cells.read(unit.notebook).cells if cell.cell_type == "code"]
     for number, source in enumerate(code):
         if called := re.search(r'^step\("([^"]+)"\)', source, re.MULTILINE):
@@ -186,7 +184,7 @@ def test_tasks_explain_each_mistake_and_then_accept_a_correct_answer(
     number: int, tried: int, session: Notebook
 ) -> None:
     unit = next(unit for unit in UNITS if unit.number == number)
-    writes = {one.name: one.writes[0] for one in import_file(unit, "steps").STEPS}
+    writes = {check.name: check.writes[0] for check in import_file(unit, "steps").STEPS}
     for (name, _), _ in zip(tasks(session, unit), range(tried), strict=False):
         code = sealed.step(name).code
         call = f"step({name!r})"
@@ -221,7 +219,7 @@ def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(
     assert session.run(call).parts[0].passed
 
 
-def test_a_task_whose_earlier_cells_never_ran_says_so(session: Notebook) -> None:
+def test_a_task_asks_to_run_the_cells_above_if_they_never_ran(session: Notebook) -> None:
     assert "Your turn" in session.run("from labkit.course import step\nstep('once')").text
     session.run("from labkit import Node\nclass Careful(Node): pass")
     assert "Run the cells above" in session.run("step('once')").text

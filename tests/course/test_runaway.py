@@ -1,4 +1,4 @@
-"""Programs that never come to rest are stopped soon, and told why, on which line."""
+"""Programs that exceed their budget are stopped early, and the cause is reported with its line."""
 
 import pytest
 
@@ -29,11 +29,11 @@ PROGRAMS = {
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_what_runs_on_and_on_is_named(name: str) -> None:
-    line, becomes, words = PROGRAMS[name]
-    text = RAFT.solution.replace(line, becomes, 1)
+def test_a_runaway_program_is_stopped_and_its_cause_is_reported(name: str) -> None:
+    line, replacement, expected = PROGRAMS[name]
+    text = RAFT.solution.replace(line, replacement, 1)
     result = RAFT.only(["quiet"]).evaluate(RAFT.build(text), range(20), texts=[text])
     (part,) = result.parts
-    assert not part.passed and words in result_text(result)
+    assert not part.passed and expected in result_text(result)
     assert part.runs == 1, "the next runs would be as endless"
     assert part.failure is not None and len(part.failure.document["events"]["time"]) < 1000

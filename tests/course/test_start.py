@@ -33,7 +33,7 @@ def contents(folder: Path) -> dict[Path, bytes]:
 @pytest.fixture
 def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The working directory: the source of a course whose second lab builds on its first."""
-    monkeypatch.setenv("LABKIT_COURSE", "")  # so that it is restored
+    monkeypatch.setenv("LABKIT_COURSE", "")  # so that monkeypatch restores it afterwards
     folder = scaffold.new_course(tmp_path / "课程 1").root
     for name in ("first", "second"):
         scaffold.new_lab(read_course(folder), name)
@@ -43,7 +43,7 @@ def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_a_copy_hides_the_answers_that_later_labs_need_and_has_no_others(source: Path) -> None:
+def test_a_copy_has_only_prerequisite_answers_and_hides_them(source: Path) -> None:
     assert "Copied the course" in start().output
     copy = read_course(source / "labkit-work")
     assert [path for path, text in contents(copy.root).items() if b"BEGIN SOLUTION" in text] == [
@@ -63,8 +63,8 @@ def test_a_second_start_updates_all_but_the_learners_work(
     for lab in read_course(source).labs:
         lab.solved.write_text(lab.solved.read_text().replace("largest number", "greatest number"))
     monkeypatch.chdir(copy / "exercises")
-    said = start()
-    assert said.exit_code == 0 and NOTEBOOK in said.output and "rename yours" in said.output
+    result = start()
+    assert result.exit_code == 0 and NOTEBOOK in result.output and "rename yours" in result.output
     assert [(copy / name).read_text() for name in (NOTEBOOK, "notes.txt")] == [
         "my work",
         "my notes",
@@ -95,8 +95,8 @@ def test_a_copy_still_opens_after_its_source_has_gone(source: Path) -> None:
 def test_a_folder_with_other_files_is_refused(source: Path) -> None:
     (source / "thesis").mkdir()
     (source / "thesis" / "draft.tex").touch()
-    said = start("thesis")
-    assert said.exit_code == 2 and "Choose a new or empty folder" in said.output
+    result = start("thesis")
+    assert result.exit_code == 2 and "Choose a new or empty folder" in result.output
     assert os.listdir(source / "thesis") == ["draft.tex"]
 
 

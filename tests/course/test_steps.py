@@ -1,4 +1,4 @@
-"""Steps of a walk-through: judged at once, explained, and never in the way of the next cell."""
+"""The steps of a unit: their verdicts and hints, and the reference code that stands in."""
 
 import pytest
 
@@ -23,7 +23,7 @@ class Echo(Node):
         return Ping()
 
 
-RIGHT = """
+CORRECT = """
 class Asker(Node):
     def start(self):
         self.heard = 0
@@ -59,8 +59,8 @@ ASK = StepCheck("ask", ("Asker",), PART, lambda trace: "It heard the echo.")
 
 @pytest.fixture
 def notebook(monkeypatch):
-    """The names of a notebook, and a way to run a cell in it."""
-    monkeypatch.setattr(sealed, "step", lambda name: sealed.SealedStep(("Look at Echo.",), RIGHT))
+    """The globals of a notebook, and a function that runs a cell in it."""
+    monkeypatch.setattr(sealed, "step", lambda name: sealed.SealedStep(("Look at Echo.",), CORRECT))
     names = {
         "Node": Node,
         "Message": Message,
@@ -78,9 +78,9 @@ def notebook(monkeypatch):
     return names, cell
 
 
-def test_code_that_works_is_told_what_happened(notebook):
+def test_correct_code_passes_and_is_not_replaced(notebook):
     names, cell = notebook
-    cell(RIGHT)
+    cell(CORRECT)
     mine = names["Asker"]
     card = check_step(ASK, names)
     assert card.text == "It heard the echo."
@@ -88,7 +88,7 @@ def test_code_that_works_is_told_what_happened(notebook):
     assert names["Asker"] is mine
 
 
-def test_a_failure_is_one_fact_then_hints_then_the_code(notebook):
+def test_a_failure_shows_the_violation_then_hints_then_the_reference_code(notebook):
     names, cell = notebook
     cell(SILENT)
     card = check_step(ASK, names)
@@ -101,7 +101,7 @@ def test_a_failure_is_one_fact_then_hints_then_the_code(notebook):
 
 
 @pytest.mark.parametrize("source", [STUB, SILENT])
-def test_the_cells_below_work_whatever_the_learner_did(notebook, source):
+def test_the_reference_code_stands_in_until_the_step_passes(notebook, source):
     names, cell = notebook
     cell(source)
     first = check_step(ASK, names)
@@ -111,11 +111,11 @@ def test_the_cells_below_work_whatever_the_learner_did(notebook, source):
     assert check_step(ASK, names).text == first.text, (
         "the learner is not praised for the course's code"
     )
-    cell(RIGHT)
+    cell(CORRECT)
     assert check_step(ASK, names).text == "It heard the echo."
 
 
-def test_a_stub_is_an_invitation_not_a_failure(notebook):
+def test_an_untouched_stub_is_not_shown_as_a_failure(notebook):
     names, cell = notebook
     cell(STUB)
     card = check_step(ASK, names)
@@ -138,13 +138,13 @@ def test_code_without_a_cluster_is_judged_by_a_function(notebook):
     assert check_step(step, names).text == "It doubles."
 
 
-def test_an_unknown_step_names_those_that_there_are():
+def test_an_unknown_step_is_an_error():
     with pytest.raises(LabkitError, match="has no step 'nonsense'"):
         find_step("nonsense")
 
 
-def test_every_unit_has_two_steps_or_more_and_each_has_a_name_of_its_own():
+def test_every_unit_has_at_least_two_steps_and_all_names_are_unique():
     steps = {unit.name: import_file(unit, "steps").STEPS for unit in current_course().units}
-    assert not [name for name, its in steps.items() if len(its) < 2]
-    names = [step.name for its in steps.values() for step in its]
+    assert not [name for name, unit_steps in steps.items() if len(unit_steps) < 2]
+    names = [step.name for unit_steps in steps.values() for step in unit_steps]
     assert sorted(names) == sorted(set(names))

@@ -23,7 +23,7 @@ def answer(course: Course) -> str:
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "said"),
+    ("before", "after", "expected"),
     [
         ("", "\n    def (:", "does not compile"),
         (
@@ -35,16 +35,16 @@ def answer(course: Course) -> str:
         ("", "\n    x = nothing", "raised an error"),
     ],
 )
-def test_check_refuses_after_the_latest_version_has_failed(
-    course: Course, session: Notebook, before, after, said
+def test_check_refuses_if_the_latest_run_of_the_answer_cell_failed(
+    course: Course, session: Notebook, before, after, expected
 ) -> None:
     assert session.run("check('first', seeds=1)").score == 10
     session.shell.run_cell(before + answer(course) + after, store_history=True)
-    with pytest.raises(CourseError, match=said):
+    with pytest.raises(CourseError, match=expected):
         session.run("check('first', seeds=1)")
 
 
-def test_a_trial_that_fails_below_the_answer_does_not_matter(
+def test_check_ignores_an_error_after_the_answer_in_the_same_cell(
     course: Course, session: Notebook
 ) -> None:
     session.shell.run_cell(answer(course) + "\n    def new(self): pass\n1 / 0", store_history=True)

@@ -1,4 +1,4 @@
-"""What a learner reads under "Step by step"."""
+"""The steps that are listed for a counterexample."""
 
 from labkit import Cluster, Message, Node, on
 from labkit.authoring.parts import Judge, Part
@@ -23,7 +23,7 @@ class Chatterbox(Node):
         self.heard += 1
 
 
-def trouble(cluster):
+def inject_faults(cluster):
     for node in ("n1", "n2", "n3"):
         cluster.run(0.1)
         cluster.crash(node)
@@ -38,11 +38,11 @@ def trouble(cluster):
 def test_every_crash_restart_and_partition_is_listed_in_order():
     never = Rule("Never", "No run is right.", "liveness")
     never.on_end(lambda past: Finding("no", ["n1"]))
-    part = Part("all", "Nothing is right", 1, trouble, (never,), size=3)
+    part = Part("all", "Nothing is right", 1, inject_faults, (never,), size=3)
     result = part.judge(
         Judge(lambda **options: Cluster(Chatterbox, **options), ["Chatterbox"], shrinking=0), [0]
     )
-    told = [f"{where} {what}" for _, where, what, fault in result.failure.steps if fault]
-    assert len(told) == 8, told
-    assert [line.split()[0] for line in told[:6]] == ["n1", "n1", "n2", "n2", "n3", "n3"]
+    fault_steps = [f"{where} {what}" for _, where, what, fault in result.failure.steps if fault]
+    assert len(fault_steps) == 8, fault_steps
+    assert [line.split()[0] for line in fault_steps[:6]] == ["n1", "n1", "n2", "n2", "n3", "n3"]
     assert len(result.failure.steps) < 16
