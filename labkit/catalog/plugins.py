@@ -24,22 +24,27 @@ class CaptionWarning(UserWarning):
 
 
 def protocol_modules(name: str) -> list[ModuleType]:
-    """The module `name` of each protocol package that has one."""
+    """Import the module `name` of each protocol package that has one."""
     packages = sorted(file.parent.name for file in PROTOCOLS.glob(f"*/{name}.py"))
     return [importlib.import_module(f"labkit.protocols.{package}.{name}") for package in packages]
 
 
 def caption_modules() -> tuple[list[ModuleType], list[str]]:
-    """Each `captions.py` of the current course, then those of the protocols; and why any others
-    cannot be used.
+    """Import every `captions.py`: first those of the current course, then those of the protocols.
+
+    Returns:
+        The modules, and a message for each one that could not be imported.
     """
-    modules = []
-    problems = []
     try:
         course = find_course()
     except CourseError as error:
         return protocol_modules("captions"), [f"The course's captions are not available. {error}"]
-    for owner in course.entries if course else ():
+    if course is None:
+        return protocol_modules("captions"), []
+
+    modules = []
+    problems = []
+    for owner in course.entries:
         if (owner.folder / "captions.py").is_file():
             try:
                 modules.append(import_file(owner, "captions"))
