@@ -165,5 +165,5 @@ def test_a_diff_that_no_longer_matches_is_reported(course: Course) -> None:
     result = labkit("audit")
     assert (
         result.exit_code == 3
-        and "does-not-use-its-disk.diff: the hunk at line 10 does not match" in result.output
+        and "does-not-use-its-disk.diff: the hunk at line 12 does not match" in result.output
     )

@@ -47,7 +47,7 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
             "Node = earlier('zero', 'Node')",
             "Add it to `builds_on`",
         ),
-        ("# END SOLUTION", "", "cell 'solution': line 11: # BEGIN SOLUTION inside"),
+        ("# END SOLUTION", "", "cell 'solution': line 13: # BEGIN SOLUTION inside"),
         ('"role": "given"', '"role": "givn"', "there is no role 'givn'"),
         ('check(\\"first', 'check(\\"other', "it checks the lab 'other'"),
         ("## Your task", "# BEGIN SOLUTION", "only a code cell can hold a solution"),

@@ -7,11 +7,13 @@ from tests.harness.suites import lab_suite
 
 RAFT = lab_suite("raft-election")
 ASKS = "self.broadcast(RequestVote(term=self.term, candidate=self.id))"
+LINE_AFTER_ASKS = RAFT.solution[: RAFT.solution.index(ASKS)].count("\n") + 2
 PROGRAMS = {
     "a loop that waits for a message": (
         ASKS,
         ASKS + "\n        while self.role == 'candidate':\n            pass",
-        "is stuck in an endless loop (line 39, in stand: `while self.role == 'candidate':`)",
+        f"is stuck in an endless loop (line {LINE_AFTER_ASKS}, in stand: "
+        "`while self.role == 'candidate':`)",
     ),
     "a timer that is never cancelled": (
         "    def heartbeat(self):",
