@@ -1,7 +1,6 @@
 """The timers of a node.
 
-A timer that is reset or cancelled leaves a stale entry on the heap, which is ignored when it is
-due.
+A timer that is reset or cancelled leaves a stale entry on the heap, which is later ignored.
 """
 
 from __future__ import annotations

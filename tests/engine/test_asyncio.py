@@ -1,6 +1,4 @@
-"""Ordinary asyncio code works inside nodes, in virtual time, and inside a loop that is already
-running.
-"""
+"""Ordinary asyncio code works inside nodes, in virtual time, and inside another running loop."""
 
 import asyncio
 import os
@@ -13,9 +11,7 @@ from labkit import Cluster, LabkitError, Node
 
 
 def run(body):
-    """The trace of one node that does `await body(say)`; say(text) notes the text with the virtual
-    time.
-    """
+    """Return the trace of one node that runs `body(say)`. `say(text)` records a note."""
 
     class Lab(Node):
         async def start(self):
@@ -121,7 +117,7 @@ def test_queue_event_lock_condition_and_semaphore():
     ]
 
 
-def test_to_thread_runs_at_once_and_cancellation_is_asyncios():
+def test_to_thread_runs_immediately_and_cancellation_works_as_in_asyncio():
     async def body(say):
         say(str(await asyncio.to_thread(sum, [1, 2])))
 
@@ -158,7 +154,7 @@ def test_real_sockets_and_programs_are_refused_with_a_reason():
     ]
 
 
-def test_a_cluster_runs_inside_a_running_loop_and_leaves_it_as_it_was():
+def test_a_cluster_runs_inside_a_running_loop_and_restores_it():
     async def cell():
         before = asyncio.current_task()
         cluster = Cluster(Timed, size=2)
@@ -231,7 +227,8 @@ class Gossiper(Node):
     async def spread(self, n):
         for _ in range(10):
             done, pending = await asyncio.wait(
-                [asyncio.create_task(self.sleep(self.random.random() * k), name=f"{k}") for k in (1, 2, 3)],
+                [asyncio.create_task(self.sleep(self.random.random() * k), name=f"{k}")
+                 for k in (1, 2, 3)],
                 timeout=0.5, return_when=asyncio.FIRST_COMPLETED)
             self.note(" ".join(task.get_name() for task in done | pending))
             self.send(self.random.choice(self.peers), Gossip(rumours=self.known))

@@ -43,7 +43,7 @@ def started(size=3, seed=1, faults=()):
     return cluster
 
 
-def test_a_signature_survives_forwarding_but_no_change():
+def test_a_signature_verifies_after_forwarding_but_not_after_a_change():
     n1, n2, n3 = (cluster := started()).nodes.values()
     vote = n1.sign(Vote(7, {"x": 1}, signer="n2"))
     n2.send("n3", Bundle([vote]))
@@ -75,7 +75,7 @@ def test_only_signed_messages_can_be_signed():
         started().nodes["n1"].sign(Bundle([]))
 
 
-def test_signatures_hold_over_tcp_where_twins_are_refused():
+def test_signatures_work_over_tcp_but_twins_are_refused():
     with TcpCluster(Voter, size=2) as cluster:
         assert cluster.run(
             until=lambda cluster: bool(cluster.started and cluster.nodes["n2"].heard), limit=20
@@ -85,7 +85,7 @@ def test_signatures_hold_over_tcp_where_twins_are_refused():
             cluster.twin("n1")
 
 
-def test_signatures_hold_in_an_exhaustive_search():
+def test_signatures_work_in_an_exhaustive_search():
     class Checker(Node):
         def start(self):
             self.broadcast(self.sign(Vote(1)))
@@ -102,7 +102,7 @@ def test_signatures_hold_in_an_exhaustive_search():
     )
 
 
-def test_twins_equivocate_under_one_identity_and_both_hear_the_others():
+def test_twins_equivocate_under_one_identity_and_both_receive_its_messages():
     cluster = started(faults=[Fault(0.0, "twin", "n1")])
     original, twin, n2 = (cluster.nodes[id] for id in ("n1", "n1'", "n2"))
     assert (twin.id, twin.peers, n2.peers) == ("n1", ("n2", "n3"), ("n1", "n3"))
@@ -164,7 +164,7 @@ def test_a_system_model_with_twins_finds_and_shrinks_an_equivocation(asynchronou
     ]
 
 
-def test_a_link_withholds_what_matches_also_inside_a_message_until_the_setting_changes():
+def test_a_link_withholds_matching_and_nested_messages_until_the_setting_changes():
     n1, n2 = (cluster := started(size=2)).nodes.values()
     cluster.link("n1", "n2", withhold=[{"$": "Vote", "round": 1}, {"round": 2}])
     for message in (Vote(1), Bundle([Vote(2)]), Veto(1), Vote(3)):

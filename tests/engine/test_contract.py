@@ -1,4 +1,4 @@
-"""The design's example program runs as it stands, and says the same thing every time."""
+"""The example program of the design runs unchanged, and gives the same trace every time."""
 
 import os
 import subprocess
@@ -24,7 +24,7 @@ class Player(Node):
         self.send(sender, Pong(n=msg.n))
 
     @on(Pong)
-    async def pong(self, msg, sender):      # ... a coroutine: any asyncio code works, in virtual time
+    async def pong(self, msg, sender):      # ... a coroutine: asyncio works, in virtual time
         self.rallies += 1
         await self.sleep(0.1)
         self.send(sender, Ping(n=msg.n + 1))
@@ -47,7 +47,7 @@ def run_program(hash_seed: str) -> str:
     return done.stdout.splitlines()[-1]
 
 
-def test_the_example_rallies_and_has_one_digest_in_every_process():
+def test_the_example_runs_and_has_the_same_digest_in_every_process():
     first = run_program("0")
     second = run_program("4242")
     assert first == second

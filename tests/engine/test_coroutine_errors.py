@@ -1,6 +1,4 @@
-"""What a coroutine raises after it has waited is an error of its node, in the step in which it is
-raised.
-"""
+"""An exception that a coroutine raises after an `await` crashes its node in the same step."""
 
 import pytest
 

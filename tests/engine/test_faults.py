@@ -1,4 +1,4 @@
-"""The network's troubles, and faults as values that replay exactly."""
+"""Network faults, and faults as values that replay exactly."""
 
 import random
 
@@ -40,7 +40,7 @@ def count(cluster, kind, src=None, dst=None, why=None):
     return found
 
 
-def test_loss_duplication_and_reordering_strike_as_often_as_they_are_told():
+def test_loss_duplication_and_reordering_occur_with_their_probabilities():
     cluster = Cluster(Chatty, size=2, seed=3)
     cluster.link("n1", "n2", loss=0.3, duplicate=0.2, one_way=True)
     cluster.run(20.0)
@@ -78,7 +78,7 @@ def test_reordered_messages_are_overtaken():
     assert late != sorted(late)
 
 
-def test_a_one_way_cut_cuts_one_way_and_heal_mends_it():
+def test_a_one_way_cut_blocks_one_direction_until_heal():
     cluster = Cluster(Chatty, size=2)
     cluster.link("n1", "n2", cut=True, one_way=True)
     cluster.run(1.0)
@@ -89,7 +89,7 @@ def test_a_one_way_cut_cuts_one_way_and_heal_mends_it():
     assert cluster.nodes["n2"].got > 50
 
 
-def test_a_partition_cuts_between_its_groups_only_also_for_messages_on_their_way():
+def test_a_partition_drops_only_messages_between_groups_including_those_in_flight():
     cluster = Cluster(Chatty, size=5, latency=0.05)
     cluster.run(0.2)
     cluster.partition({"n1", "n2"})
@@ -112,7 +112,7 @@ def test_messages_to_a_node_that_is_down_are_dropped():
     assert count(cluster, "drop", dst="n2", why="down") > 20
 
 
-def test_a_fault_on_one_link_changes_nobody_elses_luck():
+def test_a_fault_on_one_link_does_not_change_random_draws_on_others():
     def latencies(**fault):
         cluster = Cluster(Chatty, size=3, seed=9)
         if fault:
@@ -158,9 +158,7 @@ def storm(cluster: Cluster, seed: int, steps: int) -> None:
     latency=st.sampled_from([0.0, 0.01, (0.005, 0.025)]),
 )
 def test_faults_replay_to_the_same_digest(seed, steps, latency):
-    """What was done by hand, at odd moments and between simultaneous events, replays exactly; also
-    as JSON and as pasted Python.
-    """
+    """Faults injected even between simultaneous events replay exactly, also from JSON and repr."""
     options = {"size": 4, "seed": seed, "latency": latency}
     first = Cluster(RaftElection, **options)
     storm(first, seed, steps)
@@ -172,7 +170,7 @@ def test_faults_replay_to_the_same_digest(seed, steps, latency):
 
 @settings(deadline=None, max_examples=30)
 @given(seed=st.integers(0, 10**6), frames=st.lists(st.floats(0.0001, 0.3), min_size=1, max_size=60))
-def test_playing_in_frames_gives_the_same_trace_as_running_at_once(seed, frames):
+def test_running_in_short_pieces_gives_the_same_trace_as_running_at_once(seed, frames):
     live = Cluster(RaftElection, size=3, seed=seed)
     whole = Cluster(RaftElection, size=3, seed=seed)
     for frame in frames:
@@ -181,7 +179,7 @@ def test_playing_in_frames_gives_the_same_trace_as_running_at_once(seed, frames)
     assert live.trace.digest() == whole.trace.digest()
 
 
-def test_faults_done_before_the_start_hold_from_the_start():
+def test_faults_injected_before_the_start_apply_from_the_start():
     cluster = Cluster(Chatty, size=2)
     cluster.link(loss=1.0)
     cluster.crash("n2")
@@ -191,7 +189,7 @@ def test_faults_done_before_the_start_hold_from_the_start():
     assert [fault.time for fault in cluster.faults] == [0.0, 0.0]
 
 
-def test_faults_refuse_what_they_are_not():
+def test_invalid_actions_times_and_json_are_refused():
     with pytest.raises(LabkitError, match="unknown fault 'explode'"):
         Fault(1.0, "explode")
     with pytest.raises(LabkitError, match="non-negative"):

@@ -1,4 +1,4 @@
-"""A fork goes the same way up to its moment, and from there its own."""
+"""A fork equals the original up to the fork point, and can diverge from there."""
 
 from contextlib import suppress
 
@@ -39,7 +39,7 @@ class Adder(Node):
 
 
 def lived() -> Cluster:
-    """Everything that can be done from outside, at odd moments."""
+    """Return a run that has received every kind of external input, at irregular times."""
     cluster = Cluster(
         Adder,
         size=3,
@@ -77,7 +77,7 @@ def test_a_fork_at_any_event_shares_all_events_up_to_its_step(number):
 
 @settings(deadline=None, max_examples=20)
 @given(st.floats(0, 1))
-def test_a_fork_that_changes_nothing_may_go_on_to_the_same_end(share):
+def test_an_unchanged_fork_reaches_the_same_end(share):
     cluster = lived()
     fork = cluster.fork(at=share * cluster.now)
     assert len(fork.trace) == cluster.trace.count(fork.now)
@@ -86,7 +86,7 @@ def test_a_fork_that_changes_nothing_may_go_on_to_the_same_end(share):
     assert str(twin.faults) == str(cluster.faults)
 
 
-def test_what_was_timetabled_by_then_still_strikes_and_what_was_done_later_does_not():
+def test_a_fork_keeps_scheduled_faults_but_not_later_injected_ones():
     cluster = Cluster(RaftElection, size=3, seed=1, faults=[Fault(1.0, "crash", "n1")])
     cluster.run(0.5)
     cluster.crash("n2")
@@ -97,7 +97,7 @@ def test_what_was_timetabled_by_then_still_strikes_and_what_was_done_later_does_
     assert fork.faults == Faults([Fault(1.0, "crash", "n1")])
 
 
-def test_another_future_is_a_run_like_any_other():
+def test_a_fork_can_be_replayed_and_forked_without_changing_the_original():
     cluster = Cluster(RaftElection, size=3, seed=1, title="Raft")
     cluster.run(2.0)
     before = cluster.trace.digest()
@@ -114,7 +114,7 @@ def test_another_future_is_a_run_like_any_other():
     assert deeper.up("n1") and have_same_prefix(deeper.trace, fork.trace, fork.trace.count(1.5))
 
 
-def test_within_an_instant_a_fault_can_strike_between_two_deliveries():
+def test_a_fault_can_occur_between_two_deliveries_at_one_instant():
     cluster = Cluster(Adder, size=3, seed=1, latency=0.01)
     cluster.run(0.2)
     first, second = [event for event in cluster.trace.select("deliver") if event.time > 0.1][:2]
@@ -142,7 +142,7 @@ def test_code_that_is_not_deterministic_cannot_be_forked():
         cluster.fork(at=0.5)
 
 
-def test_a_node_that_was_changed_from_outside_is_noticed():
+def test_a_fork_detects_a_node_that_was_modified_from_outside():
     cluster = Cluster(Keeper, size=3, seed=1)
     cluster.run(0.1)
     cluster.nodes["n1"].round = 1000
@@ -153,7 +153,7 @@ def test_a_node_that_was_changed_from_outside_is_noticed():
 
 
 @pytest.mark.parametrize("at", [-1, 10**6, -0.5, 99.0, "now", True])
-def test_a_moment_that_is_not_in_the_run_is_refused(at):
+def test_a_fork_point_outside_the_run_is_refused(at):
     cluster = Cluster(RaftElection, size=3)
     cluster.run(0.5)
     with pytest.raises(LabkitError):

@@ -1,6 +1,4 @@
-"""A long trace is read like a short one, wherever its old events lie; and any moment of it can be
-asked for.
-"""
+"""A long trace reads like a short one, whether its old events are archived or not."""
 
 import pytest
 
@@ -47,9 +45,7 @@ def run():
 
 @pytest.fixture
 def short(monkeypatch):
-    """Chunks of 100 events, of which one or two are kept as they are, and the rest in a file at
-    once.
-    """
+    """Make traces archive early: chunks have 100 events, and go straight to a file."""
     monkeypatch.setattr(module, "CHUNK_EVENTS", 100)
     monkeypatch.setattr(module, "_CHUNK_VALUES", 100 * module.WIDTH)
     monkeypatch.setattr(module, "TAIL_CHUNKS", 1)
@@ -57,7 +53,7 @@ def short(monkeypatch):
     monkeypatch.setattr(module, "CHECKPOINT_INTERVAL", 70)
 
 
-def test_old_events_are_read_as_they_were_written(short, monkeypatch):
+def test_archived_events_read_back_unchanged(short, monkeypatch):
     trace = run()
     compact(trace)
     old = [chunk for chunk in trace._chunks if chunk.values is None]
@@ -79,7 +75,7 @@ def test_old_events_are_read_as_they_were_written(short, monkeypatch):
     assert trace.digest() == plain.digest()
 
 
-def test_a_chunk_that_could_not_be_read_back_exactly_is_kept_as_it_is(short):
+def test_a_chunk_that_cannot_be_encoded_losslessly_is_not_archived(short):
     class Table(Message):
         rows: dict[int, str]
 
@@ -105,7 +101,7 @@ def test_a_chunk_that_could_not_be_read_back_exactly_is_kept_as_it_is(short):
     assert len(cluster.trace.digest()) == 64
 
 
-def test_the_digest_does_not_depend_on_when_it_is_asked_for(short):
+def test_the_digest_does_not_depend_on_when_it_is_computed(short):
     once = run().digest()
     cluster = Cluster(Teller, size=3, seed=4)
     cluster.run(2.0)
@@ -120,14 +116,14 @@ def test_the_digest_does_not_depend_on_when_it_is_asked_for(short):
     assert cluster.trace.digest() == once
 
 
-def test_a_saved_trace_comes_back_the_same(short, tmp_path):
+def test_a_long_trace_is_unchanged_by_saving_and_opening(short, tmp_path):
     trace = run()
     trace.save(tmp_path / "run.jsonl")
     again = module.Trace.open(tmp_path / "run.jsonl")
     assert again.document() == trace.document()
 
 
-def test_any_moment_is_what_walking_there_gives(short):
+def test_the_state_from_a_checkpoint_equals_a_full_replay(short):
     trace = run()
     moment = ClusterState()
     for event in trace:

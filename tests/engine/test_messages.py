@@ -1,4 +1,4 @@
-"""Messages are values: copied when sent, refused when they could not cross a network."""
+"""Messages are values: they are copied when sent, and refused if they cannot be encoded."""
 
 from typing import Any
 
@@ -41,7 +41,7 @@ def test_a_flat_message_is_not_copied_and_a_nested_one_is():
     assert copy == Append(entries=[Entry(1, "a")])
 
 
-def test_a_message_cannot_be_changed():
+def test_a_message_is_immutable():
     with pytest.raises(AttributeError):
         Flat().n = 3
 
@@ -62,12 +62,12 @@ def test_a_message_cannot_be_changed():
         (Free(many={"a": ["x"]}), "Free.many does not match its declared type"),
     ],
 )
-def test_what_cannot_be_sent_is_refused_by_the_name_of_its_field(message, words):
+def test_the_error_for_an_unsendable_message_names_the_field(message, words):
     with pytest.raises(MessageError, match=words):
         by_value(message)
 
 
-def test_what_is_no_message_is_refused():
+def test_only_messages_can_be_sent():
     for wrong in ("text", 3, None, {"a": 1}, Entry):
         with pytest.raises(MessageError, match="only a Message can be sent"):
             by_value(wrong)
@@ -94,7 +94,7 @@ def test_any_plain_data_arrives_equal(value):
     assert by_value(Free(value=value)).value == value
 
 
-def test_what_is_too_large_for_a_message_is_refused():
+def test_an_oversized_message_is_refused():
     class Blob(Message):
         data: bytes
         note: str | None = None
@@ -117,7 +117,7 @@ def test_what_is_too_large_for_a_message_is_refused():
         by_value(Count(n=0, m=-(2**63) - 1))
 
 
-def test_what_a_receiver_changes_is_its_own_and_not_its_doubles_or_the_traces():
+def test_modifying_a_received_message_affects_neither_duplicates_nor_the_trace():
     class Basket(Message):
         things: list[str]
 

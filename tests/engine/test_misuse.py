@@ -1,4 +1,4 @@
-"""What happens when a node is wrong: it is told so, it alone crashes, and the kernel stays usable."""
+"""A faulty node program gets a helpful error, crashes alone, and leaves the kernel usable."""
 
 import asyncio
 import contextlib
@@ -21,7 +21,7 @@ from labkit.engine import watchdog
 from tests.engine.doubler import Answer, Ask, Caller, Doubler, kinds, pair
 
 
-def test_a_node_cannot_keep_what_is_not_data(capsys):
+def test_only_plain_data_can_be_stored_on_disk(capsys):
     class Keeper(Node):
         def start(self):
             self.disk["me"] = {"node": self}
@@ -76,7 +76,7 @@ def test_an_error_in_a_coroutine_crashes_its_node_too(style, capsys):
     assert "boom" in capsys.readouterr().err
 
 
-def test_a_caught_error_of_a_task_is_no_error_of_the_node():
+def test_a_caught_exception_of_a_task_does_not_crash_the_node():
 
     class Careful(Node):
         async def start(self):
@@ -126,7 +126,7 @@ def test_a_message_without_a_handler_is_an_error_that_names_it(capsys):
     )
 
 
-def test_a_message_class_defined_again_is_explained(capsys):
+def test_a_redefined_message_class_is_explained(capsys):
     old = Ask
 
     class Server(Node):
@@ -144,10 +144,13 @@ def test_a_message_class_defined_again_is_explained(capsys):
     assert "run the cell that defines Server again" in capsys.readouterr().err
 
 
-def test_handlers_with_a_wrong_signature_are_refused_where_they_are_written():
+def test_a_wrong_handler_signature_is_refused_at_definition():
     with pytest.raises(
         HandlerError,
-        match=r"the handler ask\(self, msg\) cannot be called: a handler must take \(self, msg, sender\)",
+        match=(
+            r"the handler ask\(self, msg\) cannot be called: "
+            r"a handler must take \(self, msg, sender\)"
+        ),
     ):
 
         class Wrong(Node):
@@ -170,7 +173,7 @@ def test_handlers_with_a_wrong_signature_are_refused_where_they_are_written():
         on("Ask")
 
 
-def test_a_handler_that_returns_something_else_is_told(capsys):
+def test_a_handler_that_returns_a_non_message_gets_an_error(capsys):
     class Odd(Node):
         @on(Ask)
         def ask(self, msg, sender):
@@ -193,7 +196,7 @@ def test_a_handler_that_returns_something_else_is_told(capsys):
         (lambda node: node.every(0, node.start), "positive number"),
     ],
 )
-def test_misuse_is_explained(wrong, words, capsys):
+def test_misuse_of_the_node_api_is_explained(wrong, words, capsys):
     class Clumsy(Node):
         def start(self):
             if getattr(self, "begun", False):
@@ -206,7 +209,7 @@ def test_misuse_is_explained(wrong, words, capsys):
     assert words in capsys.readouterr().err
 
 
-def test_unknown_ids_and_wrong_clusters_are_refused():
+def test_unknown_ids_and_invalid_cluster_arguments_are_refused():
     cluster = Cluster(Doubler, size=2)
     with pytest.raises(NodeDown, match="has not started"):
         cluster.nodes["n1"]
@@ -313,7 +316,7 @@ def test_a_third_argument_of_send_is_refused(capsys):
     assert "extra argument 0.5" in capsys.readouterr().err
 
 
-def test_an_attribute_whose_comparison_is_no_truth_value_is_watched():
+def test_changes_to_arrays_and_deques_are_traced():
     numpy = pytest.importorskip("numpy")
 
     class Weights(Node):
@@ -334,7 +337,7 @@ def test_an_attribute_whose_comparison_is_no_truth_value_is_watched():
     ]
 
 
-def test_timers_without_end_are_stopped(monkeypatch):
+def test_a_timer_leak_is_stopped(monkeypatch):
     from labkit.engine import loop
 
     monkeypatch.setattr(loop, "PENDING_LIMIT", 30_000)
@@ -355,7 +358,7 @@ def test_timers_without_end_are_stopped(monkeypatch):
     assert set(cluster.nodes) == {"n1", "n2"}
 
 
-def test_a_step_that_sets_timers_without_end_is_stopped(capsys, monkeypatch):
+def test_an_endless_loop_that_sets_timers_is_stopped(capsys, monkeypatch):
 
     monkeypatch.setattr(watchdog, "PENDING_LIMIT", 10_000)
 

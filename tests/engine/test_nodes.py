@@ -1,4 +1,4 @@
-"""What a student writes: handlers, calls, timers, disks, clients."""
+"""The API that a learner uses: handlers, calls, timers, disks and clients."""
 
 import asyncio
 from dataclasses import dataclass
@@ -32,7 +32,7 @@ def test_a_call_to_a_dead_node_times_out():
     assert cluster.nodes["n1"].when == 0.5
 
 
-def test_an_answer_that_comes_too_late_is_ignored():
+def test_a_late_reply_is_ignored():
     class Hasty(Node):
         async def start(self):
             self.outcome = "none"
@@ -47,7 +47,7 @@ def test_an_answer_that_comes_too_late_is_ignored():
     assert (cluster.nodes["n1"].outcome, cluster.nodes["n1"].second) == ("timeout", 10)
 
 
-def test_an_answer_to_an_earlier_boot_is_not_taken_for_one_to_this_boot():
+def test_a_reply_to_a_call_of_an_earlier_boot_is_ignored():
     class Counter(Node):
         async def start(self):
             self.answers = []
@@ -63,7 +63,7 @@ def test_an_answer_to_an_earlier_boot_is_not_taken_for_one_to_this_boot():
     assert len(kinds(cluster, "deliver", node="n1")) == 2
 
 
-def test_receive_serves_a_node_that_is_one_loop():
+def test_a_node_can_be_a_single_loop_around_receive():
     class Loop(Node):
         async def start(self):
             self.seen = []
@@ -124,7 +124,7 @@ def test_the_disk_survives_a_crash_and_memory_does_not():
     assert (cluster.nodes["n1"].boots, cluster.nodes["n1"].memory) == (2, 1)
 
 
-def test_a_crash_loses_only_writes_that_were_not_synced_and_the_last_ones_first():
+def test_a_crash_loses_only_a_suffix_of_the_unsynced_writes():
     class Lazy(Node):
         def start(self):
             self.found = dict(self.disk)
@@ -143,7 +143,7 @@ def test_a_crash_loses_only_writes_that_were_not_synced_and_the_last_ones_first(
     assert found == {"a", "ab", "abc", "abcd"}
 
 
-def test_what_is_on_disk_is_not_shared_with_memory():
+def test_disk_values_are_not_shared_with_memory():
     class Keeper(Node):
         def start(self):
             self.log = ["x"]
@@ -179,7 +179,7 @@ def test_a_dead_nodes_code_never_runs_again():
     assert len(kinds(cluster, "send")) == sent
 
 
-def test_what_a_dying_coroutine_still_does_leaves_no_trace():
+def test_cleanup_code_of_a_crashed_coroutine_is_not_traced():
     class Clinger(Node):
         async def start(self):
             try:
@@ -197,7 +197,7 @@ def test_what_a_dying_coroutine_still_does_leaves_no_trace():
     assert cluster.trace[-1].kind == "crash"
 
 
-def test_tasks_are_named_by_their_own_node():
+def test_tasks_are_named_after_their_node():
     class Namer(Node):
         async def start(self):
             task = asyncio.create_task(self.sleep(0))
@@ -253,7 +253,7 @@ def test_notes_and_clock_skew():
     assert [(e.time, e.data) for e in kinds(cluster, "note")] == [(0.0, "at 100"), (0.5, "at 101")]
 
 
-def test_a_topology_limits_who_can_be_sent_to(capsys):
+def test_a_topology_limits_the_possible_receivers(capsys):
     import networkx as nx
 
     class Ring(Node):
@@ -286,7 +286,7 @@ def test_a_topology_limits_who_can_be_sent_to(capsys):
     assert "n1 has no link to n3 in this topology; its peers are n2, n4" in capsys.readouterr().err
 
 
-def test_clients_ask_and_their_history_is_kept():
+def test_client_operations_are_recorded_in_the_history():
     cluster = Cluster(Doubler, size=2)
     client = cluster.client("c1")
     assert client.call("n1", Ask(n=4)).n == 8
@@ -322,7 +322,7 @@ def test_a_timer_cancelled_and_set_again_fires_once():
     assert cluster.nodes["n1"].fired == [3.0]
 
 
-def test_what_a_node_keeps_to_itself_is_not_copied_at_every_step():
+def test_private_attributes_are_not_copied_at_every_step():
     made = []
 
     @dataclass

@@ -50,7 +50,7 @@ class Count(Message):
 
 
 class Counter(Node):
-    """Adds up what the others send it, and answers in each way that a node can."""
+    """Adds up the numbers that it receives, and replies in each of the possible ways."""
 
     def start(self):
         self.sum = self.disk.get("sum", 0)
@@ -106,7 +106,7 @@ def pair(**options):
 
 
 def do(cluster, node, method, *args):
-    """Let a part of a running node do something, as a timer would."""
+    """Run a function as a step of a node, as a timer would."""
     cluster.nodes[node].after(0, method, *args)
 
 
@@ -136,7 +136,7 @@ def test_a_part_calls_the_same_part_of_another_node(what, answer):
     assert one.heard == (5 if what == "slowly" else answer)
 
 
-def test_an_answer_that_was_not_called_for_reaches_the_part_that_asked():
+def test_a_reply_to_a_plain_send_reaches_the_sending_part():
     cluster = pair()
     for what in ("now", "slowly", "early"):
         do(cluster, "n1", cluster.nodes["n1"].two.send, "n2", Ask(what=what))
@@ -144,7 +144,7 @@ def test_an_answer_that_was_not_called_for_reaches_the_part_that_asked():
         assert cluster.nodes["n1"].two.told == (-1 if what == "early" else 0)
 
 
-def test_an_error_that_a_part_returns_is_raised_where_it_was_called():
+def test_an_error_reply_of_a_part_is_raised_in_the_caller():
     cluster = pair()
     one = cluster.nodes["n1"].one
     caught = []
@@ -160,11 +160,11 @@ def test_an_error_that_a_part_returns_is_raised_where_it_was_called():
 
 
 @pytest.mark.parametrize("what", ["now", "slowly", "early"])
-def test_a_node_may_let_a_part_answer_its_clients(what):
+def test_a_node_can_delegate_client_requests_to_a_part(what):
     assert pair().client("c1").call("n1", Ask(what=what)) == Count(n=-1 if what == "early" else 0)
 
 
-def test_a_part_may_answer_a_client_later():
+def test_a_part_can_defer_its_reply_to_a_client():
     cluster = pair()
     client = cluster.client("c1")
     client.invoke("n1", Ask(what="next"))
@@ -174,7 +174,7 @@ def test_a_part_may_answer_a_client_later():
     assert client.operations[0].reply == Count(n=2)
 
 
-def test_each_part_has_a_corner_of_the_disk_that_survives_a_crash():
+def test_each_part_has_its_own_disk_keys_that_survive_a_crash():
     class Keeper(Node):
         def start(self):
             self.kept = dict(self.disk)
@@ -203,7 +203,7 @@ def test_each_part_has_a_corner_of_the_disk_that_survives_a_crash():
         assert node.kept == {"x": node.name, 1: node.name, (1, 2): node.name}
 
 
-def test_a_damaged_value_is_missing_only_to_its_part():
+def test_a_corrupt_value_affects_only_its_own_part():
     cluster = pair()
     do(cluster, "n1", cluster.nodes["n1"].one.send, "n2", Add(n=3))
     cluster.run(0.2)
@@ -229,7 +229,7 @@ def test_a_crash_ends_all_parts():
         one.send("n2", Add(n=1))
 
 
-def test_a_part_does_not_change_the_luck_of_the_others():
+def test_parts_draw_from_independent_random_streams():
     class Dice(Node):
         def start(self):
             self.thrown = self.random.random()
@@ -253,7 +253,7 @@ def test_a_part_does_not_change_the_luck_of_the_others():
     assert len({two.own, two.a.thrown, two.b.thrown}) == 3
 
 
-def test_a_message_for_a_part_that_is_not_there_is_lost_and_noted():
+def test_a_message_for_a_missing_part_is_lost_with_a_note():
     class Single(Node):
         def start(self):
             self.one = self.part("one", Counter)
@@ -269,13 +269,13 @@ def test_a_message_for_a_part_that_is_not_there_is_lost_and_noted():
 
 
 def error_of(start, **more):
-    """What the trace says of a node that starts like this."""
+    """Return the traced error of a node with this `start` method."""
     cluster = Cluster(type("Wrong", (Node,), {"start": start} | more), size=2)
     cluster.run(0.1)
     return next(iter(cluster.trace.select("error"))).data["error"]
 
 
-def test_mistakes_are_explained(capsys):
+def test_misuse_of_parts_is_explained(capsys):
     def twice(self):
         self.part("log", Counter)
         self.part("log", Counter)
@@ -295,7 +295,7 @@ def test_mistakes_are_explained(capsys):
     assert "disk['log.sum'] belongs to a part of this node" in error_of(in_a_corner)
 
 
-def test_a_search_of_all_states_says_that_it_cannot_search_parts():
+def test_the_exhaustive_search_refuses_parts():
     with pytest.raises(LabkitError, match="a node made of parts cannot be searched"):
         explore(Pair, size=2, properties=[election_safety], strategy="exhaustive", progress=False)
 
@@ -315,7 +315,7 @@ class Server(Node):
         return self.some.command(msg, sender)
 
 
-def test_a_node_is_a_member_of_two_raft_groups_and_each_keeps_the_rules(tmp_path):
+def test_a_node_can_be_in_two_raft_groups_that_both_keep_the_invariants(tmp_path):
     faults = [
         Fault(2.0, "crash", "n1"),
         Fault(4.0, "restart", "n1"),
@@ -347,7 +347,7 @@ def test_a_node_is_a_member_of_two_raft_groups_and_each_keeps_the_rules(tmp_path
     assert cluster.fork(at=0.9).trace.digest() == again.trace.digest() != cluster.trace.digest()
 
 
-def test_a_rule_finds_what_a_part_does_wrong():
+def test_a_rule_finds_a_violation_in_a_part():
     class Greedy(Election):
         def count_votes(self):
             if self.role == "candidate":
@@ -386,7 +386,8 @@ class Shelf(Node):
         self.items = self.disk["items"] = [*self.items, Item(name=f"{self.id}-{len(self.items)}")]
         for peer in self.peers:
             try:
-                self.answer_of = (await self.call(peer, Take(items=self.items[-2:]), timeout=0.05)).count
+                reply = await self.call(peer, Take(items=self.items[-2:]), timeout=0.05)
+                self.answer_of = reply.count
             except TimeoutError:
                 self.note("nobody there")
 
@@ -405,7 +406,7 @@ class Shop(Node):
 
 
 @pytest.mark.slow
-def test_a_node_with_parts_runs_in_the_sandbox_as_at_home_while_nodes_join_and_leave():
+def test_parts_give_the_same_trace_in_the_sandbox_while_nodes_join_and_leave():
     def run(build):
         cluster = build(
             size=3, seed=2, faults=[Fault(1.0, "crash", "n1"), Fault(1.5, "restart", "n1")]
@@ -438,7 +439,7 @@ def test_parts_talk_over_real_sockets_too():
         assert cluster.nodes["n2"].one.sum == 0
 
 
-def test_the_programs_on_the_page_run(capsys):
+def test_the_examples_in_the_docs_run(capsys):
     names = {"__name__": "page"}
     for program in re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL):
         exec(program, names)

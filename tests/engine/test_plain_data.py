@@ -1,6 +1,4 @@
-"""Plain data: what was shown, stored or sent once is not converted anew, and is nobody else's to
-change.
-"""
+"""Conversions of messages are cached, and the cache never leaks a change between copies."""
 
 import pytest
 
@@ -31,12 +29,12 @@ def nothing_remembered(monkeypatch):
     monkeypatch.setattr(values, "_mutable_messages", {})
 
 
-def test_a_stored_message_that_cannot_change_is_the_same_object():
+def test_an_immutable_message_is_stored_without_a_copy():
     line = Line(number=1, word=Word(text="a"))
     assert values.copy([line])[0] is line
 
 
-def test_a_stored_message_that_holds_a_list_is_a_copy():
+def test_a_message_with_a_list_is_copied_when_stored():
     page = Page(lines=[Line(number=1, word=Word(text="a"))])
     for _ in range(2):
         stored = values.copy([page])[0]
@@ -46,7 +44,7 @@ def test_a_stored_message_that_holds_a_list_is_a_copy():
     assert len(values.plain([page])[0]["lines"]) == 2
 
 
-def test_a_change_inside_a_stored_message_shows_only_where_it_was_made():
+def test_modifying_a_stored_message_affects_no_other_copy():
     command = {"key": "x"}
     log = [Entry(command=command)]
     values.plain(log)
@@ -62,7 +60,7 @@ def test_a_change_inside_a_stored_message_shows_only_where_it_was_made():
     assert values.copy(log)[0].command == {"key": "y"}
 
 
-def test_the_plain_form_of_a_message_may_be_changed_by_who_asked_for_it():
+def test_modifying_the_plain_form_of_a_message_does_not_corrupt_the_cache():
     line = Line(number=1, word=Word(text="a"))
     for _ in range(2):
         form = values.plain(line)
@@ -70,7 +68,7 @@ def test_the_plain_form_of_a_message_may_be_changed_by_who_asked_for_it():
     assert values.plain([line]) == [{"$": "Line", "number": 1, "word": {"$": "Word", "text": "a"}}]
 
 
-def test_only_so_many_messages_are_remembered(monkeypatch):
+def test_the_message_cache_is_bounded(monkeypatch):
     monkeypatch.setattr(values, "_CACHE_SIZE", 3)
     lines = [Line(number=number, word=Word(text="a")) for number in range(10)]
     assert [form["number"] for form in values.plain(lines)] == list(range(10))
@@ -86,7 +84,7 @@ def test_only_so_many_messages_are_remembered(monkeypatch):
         ([Entry({"key": object()})], "x[0].command['key']"),
     ],
 )
-def test_what_cannot_be_kept_is_named_with_its_place(value, place):
+def test_the_error_for_an_unstorable_value_gives_its_path(value, place):
     with pytest.raises(LabkitError) as raised:
         values.copy(value, "x")
     assert str(raised.value).startswith(f"{place} is ")

@@ -1,4 +1,4 @@
-"""What a node shows after each step: its public attributes that changed, as the trace has them."""
+"""The state events of a trace: the public attributes that changed in each step."""
 
 import numpy as np
 import pytest
@@ -12,9 +12,7 @@ class Next(Message):
 
 
 def changes(*values):
-    """What the trace tells of an attribute that takes these values, one after the other, in
-    handlers of messages.
-    """
+    """Return the traced changes of an attribute to which handlers assign these values in turn."""
 
     class Changing(Node):
         def start(self):
@@ -41,11 +39,11 @@ def test_an_array_may_become_a_number_and_a_number_an_array():
     ]
 
 
-def test_what_stays_equal_is_not_shown_again():
+def test_an_equal_value_is_not_recorded_again():
     assert changes(1, 1, True, 1.0, 2, [2], [2], 2) == [1, 2, [2], 2]
 
 
-def test_a_node_without_attributes_is_shown_once():
+def test_a_node_without_attributes_has_one_state_event():
     class Bare(Node):
         def start(self):
             self.after(1.0, self.note, "still here")
@@ -56,7 +54,7 @@ def test_a_node_without_attributes_is_shown_once():
 
 
 @pytest.mark.parametrize("name", ["id", "peers", "random", "now", "disk"])
-def test_a_node_cannot_assign_what_labkit_gives_it(name, capsys):
+def test_the_properties_of_node_are_read_only(name, capsys):
     class Confused(Node):
         def start(self):
             setattr(self, name, "mine")
@@ -67,7 +65,7 @@ def test_a_node_cannot_assign_what_labkit_gives_it(name, capsys):
     assert f"property '{name}'" in capsys.readouterr().err
 
 
-def test_an_async_generator_that_a_node_lets_go_of_ends_in_that_node():
+def test_an_abandoned_async_generator_is_finalized_in_its_own_node():
     class Reader(Node):
         async def start(self):
             self._lines = self.lines()
@@ -89,7 +87,7 @@ def test_an_async_generator_that_a_node_lets_go_of_ends_in_that_node():
     assert [cluster.nodes[id].ended_at for id in cluster.ids] == [1.0, 1.0]
 
 
-def test_an_object_is_shown_by_its_attributes_as_they_change():
+def test_an_object_is_traced_by_its_changed_attributes():
     class Store:
         def __init__(self):
             self.data = {}

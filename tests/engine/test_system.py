@@ -1,4 +1,4 @@
-"""DistributedSystem: a cluster in the words of the usual first lesson."""
+"""`DistributedSystem`: a cluster with the vocabulary of introductory courses."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def chain(**options):
     return system
 
 
-def test_nodes_talk_to_those_they_are_connected_to():
+def test_nodes_exchange_messages_with_their_connections():
     system = chain(seed=1)
     system.start()
     system.run(1.0)
@@ -55,7 +55,7 @@ def test_a_node_can_be_stopped_and_started_again():
     assert list(system.nodes) == ["a", "b", "c"]
 
 
-def test_a_system_without_connections_is_the_cluster_of_its_nodes():
+def test_a_system_without_connections_equals_a_fully_linked_cluster():
     system = DistributedSystem(seed=3)
     for id in ("n1", "n2", "n3"):
         system.add_node(id, Greeter)
@@ -85,6 +85,6 @@ def test_a_system_without_connections_is_the_cluster_of_its_nodes():
         (lambda system: system.stop("z"), "no node 'z'"),
     ],
 )
-def test_what_makes_no_system_is_refused(do, words):
+def test_invalid_nodes_and_connections_are_refused(do, words):
     with pytest.raises(LabkitError, match=words):
         do(chain())

@@ -1,4 +1,4 @@
-"""The trace: reading it, keeping it, and having the same one back."""
+"""Reading, saving and opening a trace."""
 
 import json
 
@@ -30,7 +30,7 @@ def test_a_trace_can_be_indexed_sliced_and_selected(cluster):
         trace[len(trace)]
 
 
-def test_times_never_go_back_and_every_message_ends_at_most_once(cluster):
+def test_times_never_decrease_and_each_message_is_delivered_or_dropped_at_most_once(cluster):
     times = [event.time for event in cluster.trace]
     assert times == sorted(times)
     ends = [event.id for event in cluster.trace.select("deliver", "drop")]
@@ -50,7 +50,7 @@ def test_a_trace_saved_and_opened_is_the_same(cluster, tmp_path):
     )
 
 
-def test_a_bad_file_is_refused_with_its_line(cluster, tmp_path):
+def test_an_invalid_file_is_refused_with_the_line_number(cluster, tmp_path):
     path = tmp_path / "run.jsonl"
     cluster.trace.save(path)
     lines = path.read_text().splitlines()

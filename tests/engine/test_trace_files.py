@@ -1,4 +1,4 @@
-"""Traces in files: what is refused, and what docs/trace.md says."""
+"""Trace files: invalid ones are refused, and docs/trace.md describes the format."""
 
 import json
 import re
@@ -15,7 +15,7 @@ DOCS = Path(__file__).parents[2] / "docs" / "trace.md"
 
 @pytest.fixture
 def lines(tmp_path):
-    """A saved trace, line by line, and a function that opens such lines."""
+    """Return the lines of a saved trace, and a function that opens a file with given lines."""
     cluster = Cluster(RaftLog, size=3, seed=5)
     cluster.run(0.5)
     path = tmp_path / "run.json"
@@ -41,7 +41,7 @@ def lines(tmp_path):
         ('[-1.0, "send", "n1", "n2", 1, null, null]', "is earlier than that of the previous line"),
     ],
 )
-def test_a_broken_line_is_named_with_what_is_wrong(lines, line, said):
+def test_the_error_for_an_invalid_line_gives_its_number_and_the_problem(lines, line, said):
     whole, reopen = lines
     with pytest.raises(LabkitError, match=rf"run\.json, line 5: .*{re.escape(said)}"):
         reopen([*whole[:4], line, *whole[5:]])
@@ -53,7 +53,7 @@ def test_a_trace_of_a_newer_labkit_is_refused_with_advice(lines):
         reopen([json.dumps(json.loads(whole[0]) | {"version": 2}), *whole[1:]])
 
 
-def test_a_file_that_is_no_trace_or_is_not_there_is_refused(lines, tmp_path):
+def test_a_missing_file_or_one_that_is_not_a_trace_is_refused(lines, tmp_path):
     whole, reopen = lines
     with pytest.raises(LabkitError, match="first line is not JSON"):
         reopen(["<html>"])
@@ -71,7 +71,7 @@ def test_a_file_that_is_no_trace_or_is_not_there_is_refused(lines, tmp_path):
         Trace.open(tmp_path / "gone.json")
 
 
-def test_the_page_about_traces_names_every_kind_of_event_and_the_header_there_is():
+def test_the_docs_list_every_event_kind_and_header_key():
     text = DOCS.read_text()
     table = text[text.index("| kind | node |") :]
     assert set(re.findall(r"^\| `(\w+)` \|", table, re.MULTILINE)) == set(KINDS) - {"write"}

@@ -1,4 +1,4 @@
-"""Small programs with mistakes, for searches."""
+"""Small programs with bugs, for searches to find."""
 
 from labkit import Cluster, Message, Node, on
 from labkit.check import Finding, Rule, Violation
@@ -38,11 +38,11 @@ CHAIN = 8
 
 
 class Door(Node):
-    """n1 opens a door at n3, closes it, and plays with n2 for a while; then n2 goes through, if it
-    is still open.
+    """A bug that needs two particular orderings of messages.
 
-    That takes two orders: the first message to n3 is not late (or nothing begins), the second is
-    later than a chain.
+    n1 opens a door at n3, closes it, and exchanges a chain of messages with n2. Then n2 passes
+    through if the door is still open. The first message to n3 must arrive early, or nothing begins,
+    and the second must arrive after the whole chain.
     """
 
     def start(self):
@@ -103,10 +103,7 @@ class Beat(Message):
 
 
 class TellsOnce(Node):
-    """Tells its peers of a decision only once, and keeps it in memory.
-
-    Heartbeats go on regardless.
-    """
+    """Announces a decision only once and keeps it only in memory, while heartbeats continue."""
 
     def start(self):
         self.decided = False

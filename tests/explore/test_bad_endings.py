@@ -1,6 +1,4 @@
-"""Searches that end badly say so: interrupted, with a scenario that never ends, with a maker that
-ignores its seed.
-"""
+"""Searches report it when they are interrupted, never end, or get an unusable cluster factory."""
 
 import time
 
@@ -38,7 +36,7 @@ def drive(cluster):
 
 
 def after(calls):
-    """An invariant that is interrupted when it is asked for the last time."""
+    """Return an invariant that raises KeyboardInterrupt after a number of calls."""
     left = [calls]
 
     def interrupted(moment):
@@ -51,7 +49,7 @@ def after(calls):
 
 
 @pytest.mark.parametrize("program", [Player, Coroutine])
-def test_an_interrupted_search_of_everything_tells_what_it_knew(program):
+def test_an_interrupted_exhaustive_search_returns_a_report(program):
     invariants = [after(8)]
     options = {"depth": 12, "invariants": invariants, "progress": False}
     report = explore(program, drive, size=4, strategy="exhaustive", **options)
@@ -60,7 +58,7 @@ def test_an_interrupted_search_of_everything_tells_what_it_knew(program):
     assert "it was interrupted" in report.headline()
 
 
-def test_a_first_run_that_does_not_end_is_told_with_its_line_when_it_is_interrupted():
+def test_interrupting_an_endless_first_run_reports_its_line():
     def endless(cluster):
         cluster.run(0.5)
         raise KeyboardInterrupt  # the stop button, in an endless loop
@@ -69,7 +67,7 @@ def test_a_first_run_that_does_not_end_is_told_with_its_line_when_it_is_interrup
         explore(Player, endless, size=2, progress=False)
 
 
-def test_a_run_that_never_ends_in_a_worker_is_told(monkeypatch):
+def test_an_endless_run_in_a_worker_is_reported(monkeypatch):
     def hangs(cluster):
         while cluster.seed:
             time.sleep(0.01)
@@ -89,18 +87,18 @@ def test_a_run_that_never_ends_in_a_worker_is_told(monkeypatch):
         ),
     ],
 )
-def test_a_maker_that_ignores_what_it_is_given_is_told_so(make, words):
+def test_a_cluster_factory_that_ignores_its_arguments_is_reported(make, words):
     with pytest.raises(LabkitError, match=words):
         explore(make, drive, runs=50, workers=1, progress=False)
 
 
 @pytest.mark.parametrize("properties", [42, ["one"], None])
-def test_properties_are_functions(properties):
+def test_properties_must_be_functions(properties):
     with pytest.raises(LabkitError, match=r"pass functions|is not a property"):
         explore(Player, drive, properties, size=2, progress=False)
 
 
-def test_a_run_shows_itself():
+def test_a_run_displays_its_violation_and_a_replay():
     def never(trace):
         from labkit.check import Violation
 

@@ -1,6 +1,4 @@
-"""Clients in a search of everything: they ask at any moment, and what they are told is judged in
-every state.
-"""
+"""Clients in an exhaustive search: they send at any time, and every history is checked."""
 
 from functools import partial
 
@@ -29,9 +27,7 @@ class AskingOnce(Register):
 
 
 class NoWriteBack(AskingOnce):
-    """A read returns the latest value that a majority knows, and does not see to it that later
-    reads find it.
-    """
+    """A read returns the latest value of a majority, but does not write it back."""
 
     def go_on(self, number):
         operation = self.pending[number]
@@ -63,13 +59,13 @@ def test_the_register_is_atomic_in_all_states_with_two_clients():
     assert not report.stopped
 
 
-def test_a_bound_that_was_asked_for_is_told_with_the_verdict():
+def test_the_verdict_mentions_the_requested_bound():
     report = all_orders(AskingOnce, TWO_READS, atomic, size=3, depth=8)
     assert report
     assert "to the requested depth: depth 8" in report.headline()
 
 
-def test_a_lost_answer_leaves_a_request_pending():
+def test_a_lost_reply_leaves_a_request_pending():
     report = all_orders(AskingOnce, Script(c1=write), atomic, size=3, depth=4, losses=1, crashes=1)
     assert report
 
@@ -98,7 +94,7 @@ class Done(Message):
 
 
 class Eager(Node):
-    """Two copies of a value; a read takes the own one."""
+    """Keeps two copies of a value, and serves a read from the local one."""
 
     def start(self):
         self.value = None
@@ -134,7 +130,7 @@ ONE_WRITE = Script(c1=[("n1", Put(value=1))], c2=[("n1", Get()), ("n2", Get())])
 
 
 @pytest.mark.parametrize(("program", "holds"), [(Eager, False), (Primary, True)])
-def test_nodes_that_wait_for_others_are_searched_with_clients(program, holds):
+def test_nodes_that_await_other_nodes_can_be_searched_with_clients(program, holds):
     report = all_orders(program, ONE_WRITE, atomic, size=2)
     assert bool(report) is holds
     if not holds:
@@ -164,7 +160,7 @@ class Slow(Account):
 
 
 class Together(Account):
-    """With one sync for both."""
+    """Makes both writes durable with one sync."""
 
     @on(Put)
     async def move(self, msg, sender):
@@ -206,19 +202,19 @@ def drive(cluster):
     two.call("n2", Get())
 
 
-def test_clients_ask_what_they_ask_in_an_undisturbed_run_of_the_scenario():
+def test_client_requests_are_taken_from_a_fault_free_run_of_the_scenario():
     report = all_orders(Eager, drive, atomic, size=2, depth=14)
     assert "c1 asks Put(value=1) of n1; c2 asks Get() of n1, then Get() of n2" in report.why
     assert not report
 
 
-def test_a_script_drives_any_search():
+def test_a_script_works_with_every_strategy():
     report = explore(Eager, ONE_WRITE, atomic, size=2, runs=200, workers=1, progress=False)
     assert not report
     assert len(report.finding.steps) <= 6
 
 
-def test_a_finding_with_clients_is_a_test_that_fails():
+def test_a_finding_with_clients_exports_a_failing_test():
     report = all_orders(Eager, ONE_WRITE, atomic, size=2, depth=14)
     text = report.finding.as_test()
     assert "Script({'c1': [('n1', Put(value=1))]" in text
@@ -236,11 +232,11 @@ def test_a_finding_with_clients_is_a_test_that_fails():
         ({"n1": [("n1", Get())]}, "n1 is a node"),
     ],
 )
-def test_a_script_that_makes_no_sense_is_refused(script, words):
+def test_an_invalid_script_is_refused(script, words):
     with pytest.raises(LabkitError, match=words):
         all_orders(Eager, Script(script), size=2, depth=3)
 
 
-def test_a_property_of_answers_needs_clients_that_ask():
+def test_a_history_property_needs_client_requests():
     with pytest.raises(LabkitError, match=r"there are no client requests.*Script"):
         all_orders(Eager, None, atomic, size=2, depth=3)

@@ -1,6 +1,4 @@
-"""A story tells every step that its violation needs, also at a node that the others never hear
-from.
-"""
+"""A story includes every step that its violation needs, even at a node that sends nothing."""
 
 from labkit import Cluster, Message, Node, on
 from labkit.check import Violation
@@ -21,7 +19,7 @@ class Basket(Node):
         self.items = [item for item in self.items if item != msg.item]
 
 
-def test_the_removal_is_told_of_an_element_that_another_node_still_shows():
+def test_the_story_includes_a_removal_that_the_other_nodes_never_learn_of():
     cluster = Cluster(Basket, 2, seed=1)
     cluster.follow(Timetable([("c1", "n1", "Remove", 1, 0.01)], rest=None))
     cluster.client("c1").invoke("n1", Remove("tea"), timeout=1.0)

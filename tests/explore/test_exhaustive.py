@@ -1,6 +1,4 @@
-"""Exhaustive search: it sees as many states as others count, finds what is there, and shows it in a
-run.
-"""
+"""The exhaustive search counts states like other model checkers, and finds replayable bugs."""
 
 from functools import partial
 
@@ -28,7 +26,7 @@ search = partial(explore, strategy="exhaustive", progress=False)
 
 
 def search_paxos(clients, server=paxos.Server):
-    """The clients are nodes here, as in Stateright's example, and an observer judges their history."""
+    """Search Paxos with clients as nodes, as in Stateright. An observer judges their history."""
     found = StateSearch(
         Experiment(paxos.make(clients, server), lambda cluster: None, ()),
         observer=paxos.Linearizable(clients),
@@ -42,7 +40,7 @@ def test_paxos_with_two_clients_has_as_many_states_as_in_stateright():
 
 
 class Hasty(paxos.Server):
-    """Adopts no value that was accepted before, but goes on with its own."""
+    """Proposes its own value instead of adopting one that was already accepted."""
 
     @on(paxos.Prepared)
     def prepared(self, msg, sender):
@@ -57,9 +55,7 @@ def test_paxos_that_adopts_no_accepted_value_is_not_linearizable():
 
 
 def shortest_violation(make, allowed, depth, timers):
-    """The length of the shortest schedule to a forbidden state, by trying all schedules one after
-    the other.
-    """
+    """Return the length of the shortest schedule to a forbidden state, found by brute force."""
     level = [Schedule()]
     for length in range(depth + 1):
         onward = []
@@ -75,9 +71,7 @@ def shortest_violation(make, allowed, depth, timers):
 
 
 def choices(trace, schedule, timers):
-    """All that may happen next: messages on their way, and timers in the order in which they are
-    due.
-    """
+    """Yield the possible next choices: messages in flight, and timers in the order due."""
     sent = {event.id: event for event in trace.select("send")}
     for event in trace.select("deliver"):
         del sent[event.id]
@@ -97,7 +91,7 @@ def choices(trace, schedule, timers):
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_the_shortest_schedule_is_the_shortest_there_is(seed):
+def test_the_counterexample_is_as_short_as_by_brute_force(seed):
     program, allowed = protocol(seed)
     make = partial(Cluster, program, 3)
     finding = search(make, invariants=[allowed], depth=3, timers=1).finding
@@ -125,11 +119,11 @@ def test_a_vote_forgotten_in_a_crash_is_found_by_a_shortest_schedule():
     assert eval(repr(finding.schedule)) == finding.schedule
 
 
-def test_without_a_crash_nothing_is_forgotten():
+def test_forgetting_votes_is_harmless_without_a_crash():
     assert search(Forgetful, size=3, invariants=[one_leader], timers=2)
 
 
-def test_a_search_goes_on_from_a_goal():
+def test_a_search_continues_from_a_goal():
     report = search(
         Forgetful,
         size=3,
@@ -145,13 +139,13 @@ def test_a_search_goes_on_from_a_goal():
     assert f"Goal 1, led: reached after {steps} steps" in report.text()
 
 
-def test_a_goal_out_of_reach_is_told():
+def test_an_unreachable_goal_is_reported():
     report = search(Election, size=3, goals=[lambda moment: len(moment.state) > 3], timers=1)
     assert report.outcome == "unknown"
     assert "never reached" in report.stopped
 
 
-def test_states_that_are_of_no_interest_are_left_out():
+def test_states_outside_the_within_predicate_are_not_expanded():
     def in_the_first_term(moment):
         return all(node["term"] < 2 for node in moment.state.values())
 
@@ -182,7 +176,7 @@ class Word(Message):
     letters: list[str] = []
 
 
-def test_a_message_that_its_receiver_changes_is_whole_for_others():
+def test_modifying_a_received_message_does_not_affect_other_paths():
     class Greedy(Node):
         async def start(self):
             self.read = []
@@ -204,7 +198,7 @@ def test_a_message_that_its_receiver_changes_is_whole_for_others():
     assert search(Greedy, size=3, invariants=[all_or_nothing], depth=5, duplicates=1)
 
 
-def test_a_coroutine_that_ends_in_a_crash_sends_nothing_any_more():
+def test_a_coroutine_sends_nothing_after_its_node_crashes():
     class Polite(Node):
         async def start(self):
             self.heard = 0
@@ -257,7 +251,7 @@ as_rule.on_change("step")(far_ahead)
 
 
 @pytest.mark.parametrize("far_ahead", [as_function, as_rule])
-def test_a_property_of_traces_is_judged_in_every_order(far_ahead):
+def test_a_trace_property_is_checked_for_every_order(far_ahead):
     report = search(Walker, properties=[far_ahead], size=2, depth=3)
     assert [choice.node for choice in report.finding.schedule] == ["n2", "n2"]
     assert report.unit == "orders"
@@ -270,7 +264,7 @@ def test_a_liveness_rule_is_neither_checked_nor_said_to_hold():
     assert report.finding is None and "In step" in report.text() and "Arrives" not in report.text()
 
 
-def test_election_safety_is_found_broken_without_an_invariant():
+def test_a_violation_of_election_safety_is_found_without_an_invariant():
     report = search(Generous, properties=[election_safety], size=2, depth=8, timers=4)
     assert report.finding.violation.property == "Election Safety"
 
@@ -279,11 +273,11 @@ def test_election_safety_is_found_broken_without_an_invariant():
 
 
 def one(body, size=2):
-    """A cluster of nodes whose start does something."""
+    """Return a cluster factory for nodes with the given `start` method."""
     return partial(Cluster, type("Odd", (Node,), {"start": body}), size)
 
 
-def test_draws_from_a_few_values_are_all_searched():
+def test_all_outcomes_of_discrete_draws_are_searched():
     def start(self):
         self.x = self.random.randrange(3)
 
@@ -306,11 +300,11 @@ def test_draws_from_a_few_values_are_all_searched():
         ),
     ],
 )
-def test_a_node_with_a_clock_or_a_dice_is_searched_and_the_report_says_so(body, why):
+def test_clocks_and_continuous_draws_cause_an_exact_search_that_the_report_mentions(body, why):
     assert why in search(one(body), depth=2).why
 
 
-def test_a_lease_that_is_over_by_the_clock_is_seen():
+def test_an_expired_lease_is_found():
     class Lease(Node):
         def start(self):
             self.until = self.now + 0.1
@@ -349,7 +343,7 @@ def test_an_error_at_the_first_boot_is_found():
     assert "no config" in search(one(start)).finding.violation.message
 
 
-def test_a_lost_and_a_doubled_message_are_found_within_their_limits():
+def test_lost_and_duplicated_messages_are_searched_within_their_limits():
     class Counter(Node):
         def start(self):
             self.got = 0
@@ -369,7 +363,7 @@ def test_a_lost_and_a_doubled_message_are_found_within_their_limits():
     assert search(Counter, size=2, losses=1).runs == 3
 
 
-def test_writes_that_were_not_synced_survive_in_every_way():
+def test_every_prefix_of_the_unsynced_writes_is_searched():
     class Lazy(Node):
         def start(self):
             self.found = sorted(self.disk)
@@ -390,7 +384,7 @@ def test_writes_that_were_not_synced_survive_in_every_way():
 # --- bounds and bad input
 
 
-def test_bounds_are_told():
+def test_the_headline_mentions_the_bound_that_was_reached():
     assert "to the requested depth: depth 3" in search(Election, size=3, depth=3).headline()
     few = search(Election, size=3, runs=2_000)
     assert few.outcome == "unknown"
@@ -406,17 +400,17 @@ def test_bounds_are_told():
         ({"invariants": [lambda moment: moment.state["n9"]]}, "KeyError"),
     ],
 )
-def test_bad_input_is_told(options, words):
+def test_invalid_arguments_are_refused(options, words):
     with pytest.raises(LabkitError, match=words):
         search(Election, size=3, **({"timers": 1} | options))
 
 
-def test_a_schedule_that_does_not_fit_is_told():
+def test_an_impossible_schedule_is_refused():
     with pytest.raises(LabkitError, match=r"choice 1 .*no such message"):
         rerun(Election, size=3, schedule=Schedule([Choice("deliver", "n1", "n2", {"$": "Word"})]))
 
 
-def test_a_node_that_remembers_other_schedules_is_told():
+def test_state_outside_a_node_is_detected():
     class Sneaky(Node):
         starts = []
 
@@ -433,7 +427,7 @@ def test_a_node_that_remembers_other_schedules_is_told():
         search(Sneaky, size=2)
 
 
-def test_a_clock_goes_on_while_a_node_is_down():
+def test_a_clock_keeps_running_while_its_node_is_down():
     class Holder(Node):
         def start(self):
             if "until" not in self.disk:

@@ -21,7 +21,7 @@ def search(node=Forgetful, properties=(election_safety,), scenario=elect, **opti
     return explore(node, scenario, properties, **given)
 
 
-def test_a_search_finds_shrinks_and_tells():
+def test_a_search_finds_shrinks_and_reports_a_violation():
     report = search()
     finding = report.finding
     assert report.outcome == "violated" and not report
@@ -42,7 +42,7 @@ def test_a_search_finds_shrinks_and_tells():
         assert part in text
 
 
-def test_a_correct_program_holds_and_the_search_says_how_far_it_went():
+def test_a_correct_program_holds_and_the_report_gives_the_extent_of_the_search():
     report = search(RaftElection, [election_safety, terms_only_grow], runs=40)
     assert report and report.runs == 40 and report.finding is None
     assert "Held in 40 runs: Election Safety, Monotonic terms" in str(report)
@@ -84,7 +84,7 @@ def test_the_first_finding_does_not_depend_on_the_hash_seed():
     assert len(outputs) == 1 and "Timetable" in outputs.pop()
 
 
-def test_a_property_may_be_about_the_history_and_an_assertion_counts():
+def test_history_properties_and_scenario_assertions_give_violations():
     def linear(history):
         return linearizable(history, "register")
 
@@ -98,7 +98,7 @@ def test_a_property_may_be_about_the_history_and_an_assertion_counts():
     assert "somebody leads" in report.finding.violation.message
 
 
-def test_an_error_of_a_node_is_a_violation_always():
+def test_an_exception_in_a_node_is_always_a_violation():
     class Broken(RaftElection):
         def count_votes(self):
             raise ValueError("no votes")
@@ -108,14 +108,14 @@ def test_an_error_of_a_node_is_a_violation_always():
     assert report.finding.number == 0
 
 
-def test_the_order_of_messages_alone_is_searched_by_priorities():
+def test_without_timers_and_faults_the_search_uses_priorities():
     report = explore(Door, play, nobody_passes, size=3, faults=False, runs=500, depth=2, workers=1)
     assert report.strategy == "pct"
     assert report.finding.violation.property == "Nobody passes"
     assert not report.finding.faults and report.finding.schedule.rest is None
 
 
-def test_everything_is_searched_with_the_same_report():
+def test_the_exhaustive_strategy_returns_the_same_kind_of_report():
     report = explore(Door, None, nobody_passes, size=3, strategy="exhaustive", depth=40, seconds=30)
     assert report.strategy == "exhaustive" and report.finding is not None, report
     assert report.finding.replay().violation == report.finding.violation
@@ -128,8 +128,8 @@ def test_everything_is_searched_with_the_same_report():
     assert held.outcome == "holds" and held.unit == "states", held
 
 
-def test_progress_that_fails_is_not_shrunk_by_holding_messages():
-    """Without any message nobody ever leads: that would say nothing."""
+def test_a_liveness_violation_is_not_shrunk_by_withholding_messages():
+    """Without any messages nobody can lead, so such a counterexample would show no bug."""
 
     def somebody_leads(trace):
         leaders = [event for event in trace.select("state") if event.data.get("role") == "leader"]
@@ -153,7 +153,7 @@ def test_progress_that_fails_is_not_shrunk_by_holding_messages():
 # --- what cannot be searched
 
 
-def test_code_that_is_not_deterministic_is_told_with_the_first_event_that_differs():
+def test_nondeterminism_is_reported_with_the_first_differing_event():
     import random
 
     class Dice(Forgetful):
@@ -170,7 +170,7 @@ def test_code_that_is_not_deterministic_is_told_with_the_first_event_that_differ
     assert "random module" in str(finding) and "not shrunk" in str(finding)
 
 
-def test_a_global_that_a_node_changes_is_suspected():
+def test_nondeterminism_from_a_modified_global_gets_a_hint():
     votes: list[str] = []
 
     class Shared(Forgetful):
@@ -196,7 +196,7 @@ def test_a_property_that_raises_is_named_with_its_line_and_the_seed():
 
 
 @pytest.mark.parametrize("workers", [1, 2])
-def test_a_scenario_that_raises_late_is_named_too(workers):
+def test_a_scenario_that_raises_in_a_later_run_is_reported(workers):
     def wrong(cluster):
         cluster.run(0.2)
         if cluster.seed == 7:
@@ -237,7 +237,7 @@ def test_a_scenario_may_run_into_a_timeout():
         ({"size": None}, "number of nodes is missing"),
     ],
 )
-def test_what_cannot_be_searched_is_refused_in_words(arguments, message):
+def test_invalid_arguments_are_refused_with_an_explanation(arguments, message):
     with pytest.raises(LabkitError, match=message):
         search(**arguments)
 
@@ -296,7 +296,7 @@ def test_classes_of_a_notebook_are_searched_by_other_processes():
 
 
 @pytest.mark.slow
-def test_classes_of_a_notebook_can_be_sent_elsewhere():
+def test_classes_of_a_notebook_can_be_pickled():
     send = PROGRAM + textwrap.dedent("""
         import sys
         from functools import partial
@@ -312,7 +312,8 @@ def test_classes_of_a_notebook_can_be_sent_elsewhere():
         from labkit.explore.experiment import Plan
         from labkit.explore.pickling import unpack
         run = unpack(sys.stdin.buffer.read()).run(Plan(3, Faults()))
-        print([event.data.get("heard") for event in run.trace.select("state", node="n1")], run.violation)
+        heard = [event.data.get("heard") for event in run.trace.select("state", node="n1")]
+        print(heard, run.violation)
     """)
     packed = subprocess.run(
         [sys.executable, "-c", send], capture_output=True, timeout=120, check=True
@@ -346,7 +347,7 @@ def test_ctrl_c_ends_a_search_by_several_workers_with_its_report():
 
 
 @pytest.mark.slow
-def test_the_same_search_on_a_dask_cluster():
+def test_the_search_gives_the_same_result_on_a_dask_cluster():
     distributed = pytest.importorskip("distributed")
     with distributed.LocalCluster(
         n_workers=1,
@@ -361,14 +362,14 @@ def test_the_same_search_on_a_dask_cluster():
     assert repr(there.finding.shrunk.plan) == repr(here.finding.shrunk.plan)
 
 
-def test_a_scheduler_that_is_not_there_is_named():
+def test_an_unreachable_dask_scheduler_is_reported():
     pytest.importorskip("distributed")
     with pytest.raises(LabkitError, match="no Dask scheduler at"):
         search(scheduler="nowhere://1")
 
 
 @pytest.mark.slow
-def test_rerun_makes_the_run_of_a_finding_without_a_search():
+def test_rerun_reproduces_a_finding_without_a_search():
     finding = search().finding
     run = rerun(
         Forgetful,

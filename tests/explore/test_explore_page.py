@@ -1,4 +1,4 @@
-"""The page about searching shows code that runs, and says what it does."""
+"""The code in docs/explore.md runs, and gives the documented results."""
 
 import ast
 import re
@@ -11,9 +11,7 @@ PAGE = (Path(__file__).parents[2] / "docs" / "explore.md").read_text(encoding="u
 
 @pytest.fixture(scope="module")
 def shown():
-    """The value of the last expression of each block of Python, run from top to bottom in one
-    namespace.
-    """
+    """Run the page's Python blocks in one namespace. Return each block's final value."""
     names: dict = {"__name__": "__main__"}
     values = []
     for program in re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL):
@@ -27,7 +25,7 @@ def shown():
     return names, values
 
 
-def test_every_block_of_the_page_runs_and_comes_to_what_it_says(shown):
+def test_every_code_block_in_the_docs_gives_the_documented_result(shown):
     _, values = shown
     report, exhaustive, invariant, staged, again = [value for value in values if value is not None]
     assert not report
@@ -40,7 +38,7 @@ def test_every_block_of_the_page_runs_and_comes_to_what_it_says(shown):
     assert again.message == "c2 read nothing after it had read 1"
 
 
-def test_the_test_of_the_page_fails_when_it_is_pasted(shown):
+def test_the_exported_test_in_the_docs_fails(shown):
     names, _ = shown
     with pytest.raises(AssertionError, match="atomic"):
         exec(names["report"].finding.as_test(), names)

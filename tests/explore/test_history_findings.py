@@ -1,6 +1,4 @@
-"""A finding about what the clients were told shows all that contradicts the answer, not only the
-one who got it.
-"""
+"""A finding about a history shows all the operations that contradict the wrong reply."""
 
 import pickle
 
@@ -75,7 +73,7 @@ def test_a_stale_read_is_shown_with_the_write_that_it_missed():
 
 
 @pytest.mark.slow
-def test_the_replay_of_a_finding_shows_in_its_history_what_the_checker_found():
+def test_the_replay_of_a_finding_shows_the_checkers_result_in_its_history():
     finding = explore(Store, drive, [one_copy], size=2, runs=20, workers=1).finding
     assert finding is not None
     replay = finding.view()
@@ -94,7 +92,7 @@ def test_the_replay_of_a_finding_shows_in_its_history_what_the_checker_found():
 
 
 @pytest.mark.slow
-def test_a_violation_is_the_same_with_and_without_its_verdict_and_leaves_it_at_home():
+def test_a_violation_is_compared_and_pickled_without_its_verdict():
     violation = explore(Store, drive, [one_copy], size=2, runs=20, workers=1).finding.violation
     sent = pickle.loads(pickle.dumps(violation))
     assert violation.verdict is not None and sent.verdict is None

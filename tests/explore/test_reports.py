@@ -50,13 +50,13 @@ def command(*arguments):
     return CliRunner().invoke(main, ["explore", *map(str, arguments)])
 
 
-def test_what_cannot_be_imported_is_left_to_the_reader(report, monkeypatch):
+def test_an_exported_test_lists_the_names_that_it_cannot_import(report, monkeypatch):
     monkeypatch.setattr(Forgetful, "__module__", "passed.raft-log")
     assert "# Define here, or import: Forgetful" in report.finding.as_test()
 
 
 @pytest.mark.slow
-def test_a_finding_written_as_a_test_fails_until_the_bug_is_gone(program):
+def test_an_exported_test_fails_until_the_bug_is_fixed(program):
     test = program.with_name("test_found.py")
     done = command(
         f"{program}:Forgetful",
@@ -99,7 +99,7 @@ def test_a_finding_written_as_a_test_fails_until_the_bug_is_gone(program):
     assert mended.returncode == 0, mended.stdout
 
 
-def test_the_command_tells_by_its_status(program):
+def test_the_exit_status_of_the_command_gives_the_verdict(program):
     held = command(
         f"{program}:Sound",
         "--size",
@@ -157,12 +157,12 @@ def test_the_command_tells_by_its_status(program):
         ("my_raft.py:Forgetful", ["--size", "3", "--property", "no.such:thing"], "No module named"),
     ],
 )
-def test_bad_input_has_a_status_of_its_own(program, name, options, message):
+def test_invalid_input_has_its_own_exit_status(program, name, options, message):
     done = command(program.parent / name, *options, "--runs", "2", "--workers", "1")
     assert done.exit_code == 3 and message in done.output, done.output
 
 
-def test_a_report_shows_itself_in_a_cell(report):
+def test_a_report_is_displayed_in_a_cell(report):
     bundle = report._repr_mimebundle_()
     html = bundle["text/html"]
     assert bundle["text/plain"] == str(report)
@@ -182,7 +182,7 @@ def test_a_report_shows_itself_in_a_cell(report):
     )
 
 
-def test_the_view_stops_at_the_violation_and_leaves_out_the_rest(report):
+def test_the_view_stops_at_the_violation_and_omits_irrelevant_events(report):
     finding = report.finding
     view = finding.view()
     events = view.document["events"]

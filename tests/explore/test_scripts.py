@@ -1,4 +1,4 @@
-"""Scripts: what clients ask, as data that drives a run."""
+"""Scripts: client requests as data that drives a run."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def drive(cluster):
     reader.call("n3", Read(key="x"))
 
 
-def test_a_script_written_down_makes_the_same_run():
+def test_a_script_extracted_from_a_run_reproduces_it():
     run = rerun(Register, drive, size=3)
     script = Script.of(run.trace, run.seconds)
     again = rerun(Register, script, size=3, faults=run.faults)
@@ -33,7 +33,7 @@ def test_a_script_written_down_makes_the_same_run():
         ]
 
 
-def test_a_client_asks_one_thing_at_a_time_and_the_next_as_soon_as_it_can():
+def test_a_client_sends_its_next_request_as_soon_as_the_previous_one_completes():
     script = Script(
         [(0.1, "c1", "n1", Read(key="x"), 0.5), (0.1, "c1", "n2", Read(key="x"), 0.5)], seconds=2.0
     )
@@ -42,7 +42,7 @@ def test_a_client_asks_one_thing_at_a_time_and_the_next_as_soon_as_it_can():
     assert run.trace.now == 2.0
 
 
-def test_a_script_is_python_and_data():
+def test_a_script_converts_to_python_source_and_json():
     script = Script([(0.5, "c1", "n2", Put(key="x", value="1", serial=1), 0.4)], seconds=1.0)
     assert eval(repr(script), {"Script": Script, "Put": Put}) == script
     assert script.requests[0] == Request(0.5, "c1", "n2", Put(key="x", value="1", serial=1), 0.4)
@@ -53,6 +53,6 @@ def test_a_script_is_python_and_data():
     "entry",
     [(0.5, "c1", "n2"), (-1, "c1", "n2", Get(key="x"), 0.4), (0.5, "c1", "n2", "get", 0.4), 7],
 )
-def test_what_is_not_a_request_is_refused_in_words(entry):
+def test_a_malformed_request_is_refused_with_an_explanation(entry):
     with pytest.raises(LabkitError, match="is not a request"):
         Script([entry])

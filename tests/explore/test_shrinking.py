@@ -19,16 +19,14 @@ subsets = st.sets(st.integers(0, 40), max_size=6)
 
 
 @given(st.integers(0, 41), subsets)
-def test_of_what_is_needed_together_nothing_else_stays(size, needed):
+def test_minimal_keeps_exactly_the_needed_items(size, needed):
     needed = {item for item in needed if item < size}
     assert minimal(range(size), lambda items: needed <= set(items)) == sorted(needed)
 
 
 @given(st.integers(1, 25), st.lists(subsets, min_size=1, max_size=4), st.integers(0, 3))
-def test_what_stays_fails_and_without_any_one_of_it_does_not(size, causes, parity):
-    """Several causes, and a condition that is not monotonous: fewer items may hold again, and still
-    fewer fail.
-    """
+def test_the_result_fails_and_removing_any_one_item_makes_it_pass(size, causes, parity):
+    """The condition has several causes and is not monotonic: a subset of a passing set may fail."""
     everything = list(range(size))
 
     def fails(items):
@@ -44,7 +42,7 @@ def test_what_stays_fails_and_without_any_one_of_it_does_not(size, causes, parit
 
 @given(st.integers(0, 200))
 @settings(max_examples=20)
-def test_one_needed_among_many_takes_few_tries(place):
+def test_finding_one_needed_item_among_many_takes_few_tries(place):
     tries = []
 
     def fails(items):
@@ -69,7 +67,7 @@ def first_violation():
     )
 
 
-def test_without_any_single_fault_or_delivery_of_a_small_run_the_property_holds():
+def test_removing_any_fault_or_delivery_from_a_shrunk_run_makes_it_pass():
     run = first_violation()
     shrunk = shrink(experiment(), run, seconds=60)
     assert shrunk.complete
@@ -130,13 +128,13 @@ def missed_decision():
     return run.trace, run.violation
 
 
-def test_a_crash_is_a_step_though_it_matters_only_by_what_never_came():
+def test_a_crash_counts_as_a_step_even_if_it_only_prevents_a_delivery():
     trace, violation = missed_decision()
     told = [describe(event, trace) for event in steps(trace, violation)]
     assert "n2 crashes" in told and told[-1] == "n2 restarts"
 
 
-def test_what_goes_round_and_changes_nothing_is_not_counted():
+def test_the_idle_loop_of_a_liveness_violation_is_not_counted_as_steps():
     trace, violation = missed_decision()
     assert is_liveness(trace, violation)
     stem = steps(trace, violation)
@@ -151,7 +149,7 @@ def test_a_violation_of_safety_has_no_loop():
     assert not is_liveness(run.trace, run.violation) and not loop(run.trace, run.violation)
 
 
-def test_faults_that_a_scenario_does_by_itself_go_too():
+def test_faults_injected_by_the_scenario_are_shrunk_too():
     def stormy(cluster):
         for one, other in (("n1", "n2"), ("n2", "n3"), ("n1", "n3")):
             cluster.run(0.3)

@@ -1,6 +1,4 @@
-"""Seeded bugs of safety and liveness: found, made small, and written down as tests that fail when
-they are run.
-"""
+"""Seeded safety and liveness bugs are found, shrunk, and exported as failing tests."""
 
 import pytest
 
@@ -30,14 +28,14 @@ def finding(request):
     return request.param()
 
 
-def test_a_finding_is_small_and_done_again_it_is_the_same(finding):
+def test_a_finding_is_small_and_reproducible(finding):
     assert len(finding.steps) <= SMALL
     again = finding.replay()
     assert again.violation == finding.violation
     assert again.trace.digest() == finding.run.trace.digest()
 
 
-def test_a_finding_needs_its_scenario_no_more(finding):
+def test_a_finding_replays_without_its_scenario(finding):
     def nothing(cluster):
         raise AssertionError("the script drives the run")
 
@@ -45,7 +43,7 @@ def test_a_finding_needs_its_scenario_no_more(finding):
     assert experiment.run(finding.shrunk.plan).violation == finding.violation
 
 
-def test_the_test_written_down_fails_with_the_violation_that_was_found(finding):
+def test_the_exported_test_fails_with_the_same_violation(finding):
     # These clusters are made by a function within a function, which has no name to import.
     names = {"make": finding.experiment.make}
     names |= {f"property_{n}": check for n, check in enumerate(finding.experiment.properties, 1)}
@@ -57,7 +55,7 @@ def test_the_test_written_down_fails_with_the_violation_that_was_found(finding):
     assert finding.violation.message in str(failure.value)
 
 
-def test_a_finding_tells_of_the_crash_after_which_nothing_comes():
+def test_the_story_of_a_missed_decision_mentions_the_crash():
     finding = missed_decision()
     assert any(line.endswith(" crashes") for line in finding.story)
     assert [fault.action for fault in finding.faults] in (["restart"], ["crash", "restart"])

@@ -22,7 +22,7 @@ def runs_until_found(name, seed, most=2000):
     )
 
 
-def test_priorities_find_an_order_that_random_walks_hardly_meet():
+def test_priorities_find_an_order_that_random_walks_rarely_reach():
     seeds = range(0, 40_000, 10_000)
     by_priorities = [runs_until_found("pct", seed) for seed in seeds]
     by_chance = [runs_until_found("random", seed, 400) for seed in seeds]
@@ -30,21 +30,21 @@ def test_priorities_find_an_order_that_random_walks_hardly_meet():
     assert max(by_priorities) < 200  # 1 / (channels * deliveries) is the bound, for a single run
 
 
-def test_the_undisturbed_run_comes_first_and_tells_how_much_there_is():
+def test_the_fault_free_run_comes_first_and_measures_the_workload():
     shown = base()
     assert shown.deliveries == CHAIN + 5 and shown.timers == 0 and shown.seconds == 2.0
     for name in ("random", "pct", "auto"):
         assert choose(name, shown, 5, True, 3).plan(0) == Plan(5, Faults())
 
 
-def test_a_plan_depends_on_its_number_alone():
+def test_a_plan_depends_only_on_its_run_number():
     strategy = choose("auto", base(), 0, True, 3)
     plans = [strategy.plan(n) for n in range(60)]
     assert [strategy.plan(n) for n in reversed(range(60))] == plans[::-1]
     assert len({repr(plan) for plan in plans}) == 60
 
 
-def test_swarms_turn_on_few_kinds_at_a_time_and_all_of_them_in_the_end():
+def test_swarms_enable_few_kinds_per_run_and_all_kinds_eventually():
     strategy = choose(
         "random", base(Experiment(partial(Cluster, Forgetful, 3), elect, [])), 0, True, 3
     )
@@ -64,7 +64,7 @@ def test_swarms_turn_on_few_kinds_at_a_time_and_all_of_them_in_the_end():
     assert all(some != set.union(*kinds) for some in kinds)
 
 
-def test_only_the_wanted_faults_strike():
+def test_only_the_requested_kinds_of_faults_are_injected():
     strategy = choose("random", base(), 0, ["crash"], 3)
     for n in range(60):
         actions = {
@@ -75,7 +75,7 @@ def test_only_the_wanted_faults_strike():
         assert actions <= {"crash", "restart"}
 
 
-def test_what_fits_is_chosen_and_said():
+def test_auto_chooses_a_suitable_strategy_and_gives_the_reason():
     assert choose("auto", base(), 0, False, 2).name == "pct"
     assert "1/(" in choose("auto", base(), 0, False, 2).why
     assert (
@@ -95,6 +95,6 @@ def test_what_fits_is_chosen_and_said():
         ("pct", True, 0, "at least 1"),
     ],
 )
-def test_wrong_choices_are_named(name, faults, depth, message):
+def test_invalid_strategy_arguments_are_refused(name, faults, depth, message):
     with pytest.raises(LabkitError, match=message):
         choose(name, base(), 0, faults, depth)

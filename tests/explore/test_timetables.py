@@ -22,7 +22,7 @@ def arrivals(trace):
     ]
 
 
-def test_a_message_arrives_when_the_timetable_says_and_the_rest_never():
+def test_listed_messages_arrive_on_time_and_the_others_never():
     trace = run(Timetable([("n1", "n3", "Open", 1, 0.25), ("n3", "n1", "Open", 1, 0.5)], rest=None))
     assert arrivals(trace) == [(0.25, "n3", "Open"), (0.75, "n1", "Open")]
     assert [event.due for event in trace.select("send", node="n1")] == [0.25, None, None]
@@ -34,13 +34,13 @@ def test_a_message_with_two_entries_arrives_twice():
     assert [event.kind for event in trace.select("duplicate")] == ["duplicate"]
 
 
-def test_all_others_take_as_long_as_the_rest():
+def test_unlisted_messages_take_the_default_latency():
     trace = run(Timetable(rest=0.01))
     latencies = {event.due - event.time for event in trace.select("send")}
     assert latencies and all(abs(latency - 0.01) < 1e-9 for latency in latencies)
 
 
-def test_a_partition_stops_what_a_timetable_lets_pass():
+def test_a_partition_overrides_a_timetable():
     trace = run(Timetable(rest=0.01), faults=[Fault(0.0, "partition", ["n1"], ["n2", "n3"])])
     assert not arrivals(trace)
     assert [event.data for event in trace.select("drop")] == ["partition"]
@@ -54,7 +54,7 @@ def test_a_partition_stops_what_a_timetable_lets_pass():
         Priorities(7, (2, 9), 0.005),
     ],
 )
-def test_a_schedule_prints_as_python_keeps_as_json_and_gives_the_same_run(schedule):
+def test_a_schedule_round_trips_through_repr_and_json_to_the_same_run(schedule):
     names = {"Timetable": Timetable, "Priorities": Priorities}
     again = [eval(repr(schedule), names), timetable.from_json(schedule.to_json())]
     assert again == [schedule, schedule]
@@ -70,7 +70,7 @@ def test_priorities_keep_channels_in_order_and_deliver_one_message_a_step():
     assert all(later - earlier > 0.0039 for earlier, later in pairwise(times))
 
 
-def test_the_highest_channel_comes_first_until_it_falls():
+def test_the_channel_with_the_highest_priority_delivers_first_until_demoted():
     """With all messages there at once, the order of arrival is that of the channels' priorities."""
     from labkit import Message, Node, on
 
@@ -99,7 +99,7 @@ def test_the_highest_channel_comes_first_until_it_falls():
     assert order((3,)) == [first] * 2 + [second] * 4 + [first] * 2
 
 
-def test_what_is_no_timetable_is_refused():
+def test_an_invalid_timetable_is_refused():
     with pytest.raises(LabkitError, match="is not a delivery"):
         Timetable([("n1", "n2", "Vote", 0, 0.1)])
     with pytest.raises(LabkitError, match="is not a delivery"):

@@ -1,8 +1,8 @@
-"""The same program on asyncio's own loop and inside a simulated node, and the two logs.
+"""Runs a program on asyncio's own loop or inside a simulated node, and returns its log.
 
-A program is `async def program(say)`; what it says is the log, each entry with the time. asyncio's
-own loop runs here on a clock that jumps to the next timer instead of waiting, so its scheduling is
-its own and its sleeps cost nothing.
+A program is `async def program(say)`, and each call of `say` adds a timed entry to the log.
+asyncio's loop runs on a clock that jumps to the next timer instead of waiting, so its scheduling
+is unchanged but its sleeps take no real time.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from labkit import Cluster, Node
 
 
 class JumpingSelector(selectors.DefaultSelector):
-    """Waits by moving the clock on."""
+    """A selector that advances the clock instead of waiting."""
 
     def __init__(self):
         super().__init__()
@@ -28,7 +28,7 @@ class JumpingSelector(selectors.DefaultSelector):
 
 
 class StockLoop(asyncio.SelectorEventLoop):
-    """asyncio's own loop, with time that jumps."""
+    """asyncio's own loop, on the jumping clock."""
 
     def __init__(self):
         self.jumping = JumpingSelector()
@@ -38,12 +38,12 @@ class StockLoop(asyncio.SelectorEventLoop):
         return round(self.jumping.now, 9)
 
     def run_in_executor(self, executor, function, *args):
-        self.jumping.threads = True  # leave them a moment of real time
+        self.jumping.threads = True  # Threads need some real time to finish.
         return super().run_in_executor(executor, function, *args)
 
 
 class Log(list):
-    """What a program said: (time in units of 0.001, words)."""
+    """A program's log, as (time in milliseconds, text)."""
 
     def __init__(self, clock):
         super().__init__()
@@ -67,7 +67,7 @@ def on_asyncio(program):
 
 
 def on_wall_clock(program):
-    """asyncio.run itself, on the real clock. Times are left out."""
+    """Run a program with `asyncio.run` in real time. Return its log without the times."""
     log = Log(lambda: 0)
     asyncio.run(program(log))
     return [words for _, words in log]

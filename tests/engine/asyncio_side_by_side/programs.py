@@ -1,7 +1,4 @@
-"""Small asyncio programs, one idea each.
-
-A program's name says what it tries; `PROGRAMS` holds them all.
-"""
+"""Small asyncio programs that each exercise one feature. `PROGRAMS` holds them all."""
 
 import asyncio
 import contextlib
@@ -17,7 +14,7 @@ def program(function):
 
 
 async def work(say, name, seconds, result=None, error=None):
-    """Sleep; then return, or raise. Say so when cancelled."""
+    """Sleep, and then return or raise. Log a cancellation."""
     try:
         await asyncio.sleep(seconds)
     except asyncio.CancelledError:

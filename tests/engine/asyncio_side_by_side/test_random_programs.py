@@ -1,6 +1,4 @@
-"""Programs that nobody wrote: tasks, events, queues, locks, timeouts and cancellations at random,
-on both loops.
-"""
+"""Random programs of tasks, events, queues, locks, timeouts and cancellations, on both loops."""
 
 import asyncio
 
@@ -37,9 +35,7 @@ block = st.recursive(
 
 
 class InOrder(dict):
-    """A set in order of insertion: asyncio's own order of a group's tasks is that of their
-    addresses.
-    """
+    """A set that keeps its insertion order. asyncio orders a group's tasks by their addresses."""
 
     def add(self, item):
         self[item] = None
@@ -55,7 +51,7 @@ class OrderedGroup(asyncio.TaskGroup):
 
 
 class World:
-    """What the tasks of a program share."""
+    """The objects that the tasks of a program share."""
 
     def __init__(self, say):
         self.say = say
@@ -68,7 +64,7 @@ class World:
         self.tasks = []
 
     def length(self, units):
-        """A length of time like no other, so that nothing is due at the same moment by accident."""
+        """Return a unique duration, so that no two timers are due at the same time by accident."""
         self.naps += 1
         return units + self.naps * 0.0137 + self.naps**2 * 0.000211
 
@@ -152,10 +148,7 @@ class World:
                 await asyncio.gather(*both, return_exceptions=bool(argument))
 
     async def guarded(self, name, steps):
-        """A task of the program.
-
-        It keeps its failure to itself, as what nobody awaits is an error of the node.
-        """
+        """Run one task and catch its exception, which would otherwise crash the node."""
         try:
             await self.run(name, steps)
             self.say(name, "ends")
@@ -189,6 +182,6 @@ def program_of(blocks):
 @settings(max_examples=150)
 @example(blocks=[[], [("wait_for", 1, [("shielded join", 0), ("raise", 0)])], [], [("cancel", 1)]])
 @given(st.lists(block, min_size=TASKS, max_size=TASKS))
-def test_a_random_program_says_the_same_on_both_loops(blocks):
+def test_a_random_program_logs_the_same_on_both_loops(blocks):
     program = program_of(blocks)
     assert in_a_node(program) == on_asyncio(program)

@@ -1,6 +1,4 @@
-"""asyncio inside a node does what asyncio does: the same programs on both loops, and their logs
-compared.
-"""
+"""asyncio behaves the same inside a node: each program runs on both loops, with equal logs."""
 
 import asyncio
 import os
@@ -21,7 +19,7 @@ from tests.engine.asyncio_side_by_side.programs import PROGRAMS
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_a_node_says_what_asyncio_says(name):
+def test_a_program_logs_the_same_in_a_node_as_on_asyncio(name):
     there = on_asyncio(PROGRAMS[name])
     assert there, "the program says nothing"
     assert in_a_node(PROGRAMS[name]) == there
@@ -36,14 +34,14 @@ ON_THE_CLOCK = (
 )
 
 
-def test_the_jumping_clock_is_asyncio_run_without_the_waiting(monkeypatch):
+def test_the_jumping_clock_gives_the_same_log_as_real_time(monkeypatch):
     sleep = asyncio.sleep
     monkeypatch.setattr(asyncio, "sleep", lambda seconds, *result: sleep(seconds * 0.005, *result))
     for name in ON_THE_CLOCK:
         assert on_wall_clock(PROGRAMS[name]) == [words for _, words in on_asyncio(PROGRAMS[name])]
 
 
-def test_every_method_of_a_loop_is_there_or_refused_by_name():
+def test_every_loop_method_is_implemented_or_explicitly_refused():
     loop = VirtualLoop()
     for name in dir(asyncio.AbstractEventLoop):
         if name.startswith("_"):
@@ -71,7 +69,7 @@ def test_every_method_of_a_loop_is_there_or_refused_by_name():
         (lambda: os.system("true"), "starting a program"),
     ],
 )
-def test_what_goes_round_the_loop_is_refused_in_a_node_and_nowhere_else(attempt, words):
+def test_calls_that_bypass_the_loop_are_refused_only_inside_nodes(attempt, words):
     class Blocking(Node):
         def start(self):
             try:

@@ -1,8 +1,7 @@
-"""Runs whose digests are recorded in `digests.json`, so that a change that should not change
-behaviour can show it.
+"""Runs whose digests are recorded in `digests.json`, to detect unintended changes of behaviour.
 
-`python -m tests.engine.determinism.recorded` lists the runs that differ; with `--write` it records
-them anew.
+`python -m tests.engine.determinism.recorded` lists the runs that differ. With `--write` it records
+them again.
 """
 
 from __future__ import annotations
@@ -29,16 +28,14 @@ PROTOCOLS_FOLDER = Path(labkit.protocols.__file__).parent
 
 
 def runs() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Each run's name, and what makes it and gives its digest."""
+    """Yield each run's name, and a function that executes it and returns its digest."""
     yield from protocols()
     yield from mutants()
     yield from exercises()
 
 
 def protocols() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Every node class of the reference protocols for two seconds, on a good network and on a bad
-    one.
-    """
+    """Yield two runs of every node class of the reference protocols: without and with faults."""
     for file in sorted(
         [*PROTOCOLS_FOLDER.glob("*/nodes.py"), *PROTOCOLS_FOLDER.glob("*/nodes/[!_]*.py")]
     ):
@@ -62,9 +59,7 @@ def alone(program: type[Node], faulty: bool) -> str:
 
 
 def mutants() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Every mutant of a reference protocol with its clients and faults, and the same run of the
-    correct protocol.
-    """
+    """Yield the runs of every protocol mutant, and the same runs of the correct protocol."""
     for suite in map(protocol_suite, PROTOCOLS):
         for name, mutant in suite.mutants.items():
             for part in mutant.loses:
@@ -80,7 +75,7 @@ def mutants() -> Iterator[tuple[str, Callable[[], str]]]:
 
 
 def exercises() -> Iterator[tuple[str, Callable[[], str]]]:
-    """The reference answer of every exercise, in every part."""
+    """Yield the runs of every lab's model answer, for every part."""
     for suite in map(lab_suite, LABS):
         build = suite.build(suite.solution)
         name = suite.exercise.name

@@ -1,6 +1,4 @@
-"""`labkit doctor --determinism`: says whether a program is the same every time, where it differs,
-and why.
-"""
+"""`labkit doctor --determinism` reports whether runs of a program differ, where, and why."""
 
 import json
 
@@ -44,7 +42,7 @@ def examine(tmp_path, text, name="program.py", options=()):
 
 
 @pytest.mark.slow
-def test_a_program_that_is_always_the_same(tmp_path):
+def test_a_deterministic_program_passes(tmp_path):
     code, said = examine(tmp_path, PROGRAM.replace("SOURCE", "sorted(self.known)"))
     assert code == 0
     assert "identical in 3 processes (1 cluster, " in said
@@ -65,7 +63,7 @@ def test_a_program_that_is_always_the_same(tmp_path):
     ],
 )
 @pytest.mark.slow
-def test_a_program_that_differs_and_why(tmp_path, source, kind, cause):
+def test_a_nondeterministic_program_is_reported_with_the_cause(tmp_path, source, kind, cause):
     code, said = examine(tmp_path, PROGRAM.replace("SOURCE", source))
     assert code == 1
     assert "cluster 1 (Gossiper, seed 1) first differs at event " in said
@@ -76,7 +74,7 @@ def test_a_program_that_differs_and_why(tmp_path, source, kind, cause):
         assert "program.py:17" in said
 
 
-def test_a_notebook_names_its_cell(tmp_path):
+def test_the_report_on_a_notebook_names_the_cell(tmp_path):
     program = PROGRAM.replace("SOURCE", "[str(random.random())]")
     cells = [
         {"cell_type": "markdown", "source": "#"},
@@ -88,7 +86,7 @@ def test_a_notebook_names_its_cell(tmp_path):
 
 
 @pytest.mark.slow
-def test_seed_and_seconds_are_those_asked_for(tmp_path):
+def test_the_seed_and_seconds_options_are_used(tmp_path):
     text = PROGRAM.replace("SOURCE", "[str(random.random())]").replace("cluster.run(0.5)", "")
     code, said = examine(tmp_path, text, options=("--seed", "7", "--seconds", "0.05"))
     assert (code, "1 cluster, 9 events" in said) == (0, True)
@@ -107,7 +105,7 @@ def test_seed_and_seconds_are_those_asked_for(tmp_path):
     ],
 )
 @pytest.mark.slow
-def test_what_cannot_be_examined(tmp_path, name, text, words):
+def test_an_unusable_file_is_refused_with_a_reason(tmp_path, name, text, words):
     code, said = examine(tmp_path, text, name)
     assert code == 3
     assert words in said
@@ -125,7 +123,7 @@ def test_the_first_difference_of_two_runs_is_found():
     assert str(first_difference(one.trace, other.trace)).splitlines()[1].endswith("the run is over")
 
 
-def test_reading_finds_what_the_order_of_a_set_decides():
+def test_static_analysis_finds_code_that_depends_on_set_order():
     text = """
 self.known = set()
 for x in self.known: pass

@@ -1,6 +1,4 @@
-"""Random programs have the same trace in processes with different hash seeds and differently filled
-heaps.
-"""
+"""Random programs give the same trace in processes with different hash seeds and memory layouts."""
 
 import json
 import os
@@ -39,7 +37,7 @@ programs = st.fixed_dictionaries(
 
 @pytest.fixture(scope="module")
 def workers(tmp_path_factory):
-    """A process for each hash seed; each lives through all examples."""
+    """Start one process for each hash seed, to be reused by all examples."""
     folder = tmp_path_factory.mktemp("workers")
     started = []
     for hash_seed in ("0", "1", "4242"):
@@ -62,7 +60,7 @@ def workers(tmp_path_factory):
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(programs)
 @pytest.mark.slow
-def test_a_random_program_is_the_same_in_every_process(workers, program):
+def test_a_random_program_has_the_same_trace_in_every_process(workers, program):
     for worker in workers:
         worker.stdin.write(json.dumps(program) + "\n")
         worker.stdin.flush()

@@ -1,6 +1,4 @@
-"""A process that runs programs given as JSON lines, and answers each with the digest and the events
-of its run.
-"""
+"""A process that reads programs as JSON lines, and prints the digest and events of each run."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""Nodes that the tests of faults break."""
+"""Node programs into which the fault tests inject faults."""
 
 from msgspec import field
 
@@ -10,7 +10,7 @@ class Number(Message):
 
 
 class Letter(Message):
-    """One field of every kind that can be altered, and some that cannot."""
+    """A message with a field of every type that corruption can alter, and some that it cannot."""
 
     n: int = 7
     x: float = 0.5
@@ -24,7 +24,7 @@ class Letter(Message):
 
 
 class Source(Node):
-    """n1 sends 0, 1, 2, ... to everybody, every `GAP` seconds; `came` tells when each came."""
+    """n1 broadcasts 0, 1, 2, ... every `GAP` seconds, and the others record the arrivals."""
 
     GAP = 0.1
 
@@ -43,7 +43,7 @@ class Source(Node):
 
 
 def came(cluster, id="n2"):
-    """Which numbers came to a node, and when."""
+    """Return the numbers that a node has received, with their arrival times."""
     sends = {event.id: event.data for event in cluster.trace.select("send", "duplicate")}
     arrivals = [
         (sends[event.id], round(event.time, 6))
@@ -57,7 +57,7 @@ def numbers(cluster, id="n2"):
 
 
 class Keeper(Node):
-    """Does everything at once: writes with and without sync, timers, calls, sleeps, coroutines."""
+    """Uses every feature: writes with and without sync, timers, calls, sleeps and coroutines."""
 
     def start(self):
         self.boots = 1
@@ -98,9 +98,7 @@ class Keeper(Node):
 
 
 class Deaf(Node):
-    """Sends the same whatever it hears, so that only luck could change what becomes of its
-    messages.
-    """
+    """Sends the same whatever it receives, so only random draws can affect its messages."""
 
     def start(self):
         self.every(0.01, self.tick)

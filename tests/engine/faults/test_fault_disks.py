@@ -1,4 +1,4 @@
-"""Disks: slow, full, forgetful, torn, rotten."""
+"""Disk faults: latency, lack of space, and lost, torn or rotten writes."""
 
 import errno
 
@@ -44,7 +44,7 @@ def fresh(seed, **settings):
     return "".join(key for key in sorted(read) if read[key] == NEW)
 
 
-def test_a_crash_leaves_a_prefix_a_subset_or_none_of_what_was_not_synced():
+def test_a_crash_keeps_a_prefix_a_subset_or_none_of_the_unsynced_writes():
     prefixes = ["", "a", "ab", "abc", "abcd", "abcde"]
     assert (
         {fresh(seed) for seed in range(40)}
@@ -56,13 +56,13 @@ def test_a_crash_leaves_a_prefix_a_subset_or_none_of_what_was_not_synced():
     assert {fresh(seed, survive="none") for seed in range(10)} == {""}
 
 
-def test_a_torn_write_cannot_be_read_or_without_a_checksum_is_part_old_part_new():
+def test_a_torn_write_is_unreadable_or_without_a_checksum_mixes_old_and_new():
     seen = set()
     for seed in range(30):
         read = after_a_crash(seed, torn=1.0).nodes["n1"].read
         torn = [key for key in read if read[key] == "EIO"]
         whole = fresh(seed)
-        # the first that did not survive
+        # The torn write is the first one that did not survive.
         assert torn == ([] if whole == "abcde" else ["abcde"[len(whole)]])
         mixed = after_a_crash(seed, torn=1.0, checksum=False).nodes["n1"].read
         if torn:
@@ -72,7 +72,7 @@ def test_a_torn_write_cannot_be_read_or_without_a_checksum_is_part_old_part_new(
     assert len(seen) > 4
 
 
-def test_what_is_written_anew_can_be_read_again():
+def test_a_corrupt_key_is_readable_again_after_a_write():
     class Mends(Log):
         def start(self):
             super().start()
@@ -108,7 +108,7 @@ class Counts(Node):
             self.failed += 1
 
 
-def test_a_full_disk_refuses_writes_in_the_node_and_keeps_what_it_has():
+def test_a_full_disk_refuses_writes_and_keeps_its_data():
     cluster = Cluster(Counts, size=1)
     cluster.run(1.05)
     cluster.disk("n1", full=True)
@@ -120,7 +120,7 @@ def test_a_full_disk_refuses_writes_in_the_node_and_keeps_what_it_has():
     assert cluster.nodes["n1"].failed == 10
 
 
-def test_an_error_of_a_full_disk_that_nobody_catches_crashes_the_node(capsys):
+def test_an_uncaught_disk_full_error_crashes_the_node(capsys):
     class Careless(Node):
         def start(self):
             self.disk["a"] = 1
@@ -131,7 +131,7 @@ def test_an_error_of_a_full_disk_that_nobody_catches_crashes_the_node(capsys):
     assert "OSError: [Errno 28] the disk is full" in capsys.readouterr().err
 
 
-def test_writes_get_lost_misdirected_and_rotten_and_it_shows_after_a_restart():
+def test_lost_misdirected_and_rotten_writes_show_after_a_restart():
     def kept(**settings):
         cluster = Cluster(Counts, size=1, seed=5)
         cluster.run(0.05)
@@ -150,7 +150,7 @@ def test_writes_get_lost_misdirected_and_rotten_and_it_shows_after_a_restart():
 
 
 class Votes(Node):
-    """Promises to n2 only what is on its disk."""
+    """Sends a vote to n2 only after writing it to its disk."""
 
     def start(self):
         self.promised = self.disk.get("vote")
@@ -173,7 +173,7 @@ class Votes(Node):
         pass
 
 
-def test_what_follows_a_sync_on_a_slow_disk_comes_later():
+def test_a_slow_sync_delays_the_sends_after_it():
     cluster = Cluster(Votes, size=2, latency=0.01, faults=[Fault(0.0, "disk", "n1", latency=0.2)])
     cluster.run(1.0)
     assert came(cluster) == [(0, 0.11), (1, 0.31), (2, 0.31)]
@@ -181,7 +181,7 @@ def test_what_follows_a_sync_on_a_slow_disk_comes_later():
     assert landed.time == pytest.approx(0.3)
 
 
-def test_a_crash_in_the_middle_of_a_slow_sync_takes_the_write_and_what_should_have_followed_it():
+def test_a_crash_during_a_slow_sync_loses_the_write_and_the_sends_after_it():
     faults = [
         Fault(0.0, "disk", "n1", latency=0.2, survive="none"),
         Fault(0.2, "crash", "n1"),
@@ -193,7 +193,7 @@ def test_a_crash_in_the_middle_of_a_slow_sync_takes_the_write_and_what_should_ha
     assert cluster.nodes["n1"].promised is None
 
 
-def test_disks_refuse_what_they_cannot_do():
+def test_invalid_disk_settings_are_refused():
     cluster = Cluster(Counts, size=1)
     for settings, text in (
         ({"torn": 2}, "between 0 and 1"),
@@ -206,7 +206,7 @@ def test_disks_refuse_what_they_cannot_do():
             cluster.disk("n1", **settings)
 
 
-def test_a_state_is_reached_when_the_slow_disk_has_it_and_never_by_a_node_that_crashes_before():
+def test_a_state_change_is_traced_only_once_the_slow_sync_completes():
     class Counts(Node):
         def start(self):
             self.count = self.disk.get("count", 0)

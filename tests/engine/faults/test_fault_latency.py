@@ -1,4 +1,4 @@
-"""Latencies as data: what they are distributed like, where they hold, and what they refuse."""
+"""Latency distributions: their samples, their use in clusters and links, and their validation."""
 
 import statistics
 
@@ -24,7 +24,7 @@ def flights(cluster, src="n1", dst="n2"):
 
 
 @pytest.mark.parametrize("model", SHAPES, ids=lambda model: type(model).__name__)
-def test_a_distribution_holds_for_a_cluster_and_for_a_link(model):
+def test_a_distribution_works_for_a_cluster_and_for_a_link(model):
     for cluster in (Cluster(Source, size=2, latency=model), Cluster(Source, size=2, latency=0.5)):
         if cluster.network.latency == 0.5:
             cluster.link("n1", "n2", latency=model)
@@ -35,13 +35,13 @@ def test_a_distribution_holds_for_a_cluster_and_for_a_link(model):
         assert min(seen) >= model.quantile(0.0) - 1e-9
 
 
-def test_the_mean_of_an_exponential_counts_its_floor():
+def test_the_mean_of_an_exponential_includes_its_floor():
     cluster = Cluster(Source, size=2, latency=latency.Exponential(mean=0.03, floor=0.01))
     cluster.run(400.0)
     assert statistics.mean(flights(cluster)) == pytest.approx(0.03, rel=0.05)
 
 
-def test_samples_are_replayed_in_order_from_a_place_that_the_seed_says():
+def test_samples_are_replayed_in_order_from_a_seeded_position():
     samples = (0.01, 0.02, 0.03, 0.04, 0.05)
 
     def replayed(seed):
@@ -57,7 +57,7 @@ def test_samples_are_replayed_in_order_from_a_place_that_the_seed_says():
     assert len({replayed(seed)[0] for seed in range(8)}) > 2
 
 
-def test_a_link_changes_its_latency_live_and_back():
+def test_a_links_latency_can_be_changed_and_restored_during_a_run():
     cluster = Cluster(Source, size=2, latency=0.01)
     cluster.run(1.05)
     cluster.link("n1", "n2", latency=latency.Pareto(shortest=0.2, alpha=3))
@@ -70,7 +70,7 @@ def test_a_link_changes_its_latency_live_and_back():
 
 
 @pytest.mark.parametrize("model", SHAPES, ids=lambda model: type(model).__name__)
-def test_a_distribution_prints_as_python_and_is_kept_as_json(model):
+def test_a_distribution_round_trips_through_repr_and_json(model):
     assert eval(repr(model)) == model
     cluster = Cluster(Source, size=2)
     cluster.link("n1", "n2", latency=model)
@@ -81,7 +81,7 @@ def test_a_distribution_prints_as_python_and_is_kept_as_json(model):
     )
 
 
-def test_latencies_refuse_what_they_are_not():
+def test_invalid_latencies_are_refused():
     for make, text in (
         (lambda: latency.Exponential(mean=-1), "mean is -1"),
         (lambda: latency.Exponential(mean=0.1, floor=0.2), "0.2 or more"),

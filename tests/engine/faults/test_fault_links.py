@@ -1,4 +1,4 @@
-"""Links: bandwidth and queues, bursts, corruption, clogs, and partitions that are not clean."""
+"""Link faults: bandwidth and queues, bursts, corruption, clogs, and partial partitions."""
 
 import msgspec
 import pytest
@@ -12,7 +12,7 @@ from tests.engine.faults.broken_nodes import Letter, Number, Source, came, numbe
 
 
 class Burst(Source):
-    """n1 sends ten at once."""
+    """n1 sends ten messages at once."""
 
     def start(self):
         if self.id == "n1":
@@ -27,7 +27,7 @@ def drops(cluster, why):
     return sum(event.data == why for event in cluster.trace.select("drop"))
 
 
-def test_a_narrow_link_sends_one_message_after_the_other():
+def test_limited_bandwidth_serializes_messages():
     cluster = Cluster(Burst, size=2, latency=0.05)
     size = len(msgspec.msgpack.encode(Number(n=0)))
     cluster.link("n1", "n2", bandwidth=10 * size)
@@ -35,7 +35,7 @@ def test_a_narrow_link_sends_one_message_after_the_other():
     assert came(cluster) == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
 
 
-def test_the_bandwidth_of_a_cluster_is_not_a_fault_and_is_back_after_one():
+def test_the_default_bandwidth_is_not_a_fault_and_returns_after_one():
     size = len(msgspec.msgpack.encode(Number(n=0)))
     cluster = Cluster(Burst, size=2, latency=0.05, bandwidth=10 * size)
     cluster.link("n1", "n2", bandwidth=1)
@@ -67,7 +67,7 @@ def test_a_clients_request_takes_time_in_proportion_to_its_size():
         assert cluster.nodes["n1"].arrived == pytest.approx(size / 100_000, rel=0.01)
 
 
-def test_what_comes_to_a_full_queue_is_dropped():
+def test_a_full_queue_drops_messages():
     cluster = Cluster(Burst, size=2, latency=0.05)
     cluster.link("n1", "n2", bandwidth=100, queue=3)
     cluster.run(3.0)
@@ -75,7 +75,7 @@ def test_what_comes_to_a_full_queue_is_dropped():
     assert drops(cluster, "queue") == 6
 
 
-def test_bursts_lose_as_many_in_all_and_more_in_a_row():
+def test_bursts_keep_the_loss_rate_but_lose_more_in_a_row():
     def runs(**settings):
         cluster = Cluster(Source, size=2, latency=0.01, seed=4)
         cluster.link("n1", "n2", loss=0.2, **settings)
@@ -91,7 +91,7 @@ def test_bursts_lose_as_many_in_all_and_more_in_a_row():
     assert share == pytest.approx(0.2, abs=0.03) and length == pytest.approx(10, rel=0.2)
 
 
-def test_a_corrupted_message_is_dropped_by_its_receiver_when_it_comes():
+def test_a_corrupted_message_is_dropped_on_arrival():
     cluster = Cluster(Source, size=2, latency=0.05)
     cluster.link("n1", "n2", corrupt=0.5)
     cluster.run(50.0)
@@ -169,12 +169,12 @@ def test_corruption_changes_a_value_within_its_type(value, draw):
 @given(
     old=st.lists(st.integers()), new=st.lists(st.integers()), draw=st.randoms(use_true_random=False)
 )
-def test_a_torn_list_begins_new_and_ends_old(old, new, draw):
+def test_a_torn_list_has_a_new_prefix_and_an_old_suffix(old, new, draw):
     mixture = mix(old, new, draw)
     assert any(mixture == new[:cut] + old[cut:] for cut in range(len(new) + 1))
 
 
-def test_a_clogged_link_lets_everything_come_at_its_release_in_order():
+def test_a_clogged_link_releases_its_messages_in_order():
     cluster = Cluster(Source, size=3, latency=(0.001, 0.05))
     cluster.run(1.0)
     cluster.link("n1", "n2", clog=True)
@@ -190,7 +190,7 @@ def test_a_clogged_link_lets_everything_come_at_its_release_in_order():
     assert {event.data for event in cluster.trace.select("wait")} == {"clog"}
 
 
-def test_heal_releases_what_is_clogged_everywhere():
+def test_heal_releases_all_clogged_links():
     cluster = Cluster(Source, size=2, latency=0.01)
     cluster.link(clog=True)
     cluster.run(1.0)
@@ -226,7 +226,7 @@ def test_a_node_in_two_groups_is_a_bridge():
     assert heard["n1"] == ["n2", "n3"] and heard["n5"] == ["n3", "n4"]
 
 
-def test_a_one_way_partition_lets_through_what_comes_back():
+def test_a_one_way_partition_passes_messages_in_the_reverse_direction():
     cluster = Cluster(Everyone, size=4)
     cluster.partition({"n1"}, {"n2", "n3"}, one_way=True)
     assert hearing(cluster) == {
@@ -237,7 +237,7 @@ def test_a_one_way_partition_lets_through_what_comes_back():
     }
 
 
-def test_links_refuse_what_they_cannot_do():
+def test_invalid_link_settings_are_refused():
     cluster = Cluster(Source, size=2)
     for settings, text in (
         ({"bandwidth": 0}, "positive number of bytes per second"),
@@ -255,7 +255,7 @@ def test_links_refuse_what_they_cannot_do():
         Cluster(Source, size=1).partition({"n1"}, one_way=True)
 
 
-def test_a_message_without_contents_cannot_be_altered_and_is_dropped():
+def test_a_message_without_fields_cannot_be_altered_and_is_dropped():
     class Caption(Message):
         pass
 
@@ -274,7 +274,7 @@ def test_a_message_without_contents_cannot_be_altered_and_is_dropped():
     assert drops(cluster, "corrupt") == 2
 
 
-def test_a_clients_link_can_be_cut_before_it_has_asked_anything():
+def test_a_clients_link_can_be_cut_before_its_first_request():
     cluster = Cluster(Source, size=2, seed=1)
     client = cluster.client("ann")
     cluster.link("ann", cut=True)

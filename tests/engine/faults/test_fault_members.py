@@ -78,7 +78,7 @@ def test_a_new_node_runs_the_program_of_the_first_node_or_of_the_one_named():
     assert [type(node) for node in cluster.nodes.values()] == [Greeter, Mute, Greeter, Mute]
 
 
-def test_a_removed_node_is_gone_and_what_is_sent_to_it_is_lost():
+def test_messages_to_a_removed_node_are_lost():
     cluster = Cluster(Greeter, size=3, seed=1)
     cluster.run(1.0)
     cluster.remove("n2")
@@ -95,7 +95,7 @@ def test_a_removed_node_is_gone_and_what_is_sent_to_it_is_lost():
             act("n2")
 
 
-def test_a_scheduled_fault_for_a_node_that_is_gone_does_nothing():
+def test_a_scheduled_fault_for_a_removed_node_does_nothing():
     faults = [
         Fault(1.0, "remove", "n2"),
         Fault(1.5, "restart", "n2"),
@@ -133,7 +133,7 @@ def test_errors_say_why_a_node_cannot_join():
         cluster.inject([Fault(5.0, "add", "n5"), Fault(6.0, "crash", "n9")])
     with pytest.raises(LabkitError, match="n5 cannot join: the name has already been used"):
         cluster.inject([Fault(5.0, "add", "n5"), Fault(6.0, "add", "n5")])
-    cluster.add("n5")  # what was refused left nothing behind
+    cluster.add("n5")  # The refused calls did not use up the name.
     with pytest.raises(LabkitError, match="this cluster has a topology"):
         Cluster(Greeter, topology=nx.path_graph(3)).add("n4")
 
@@ -152,13 +152,13 @@ deeds = st.one_of(
 
 @settings(max_examples=60, deadline=None)
 @given(st.lists(st.tuples(times, deeds), max_size=8), st.integers(0, 3))
-def test_what_was_done_by_hand_replays_exactly_from_its_text_and_in_a_fork(script, seed):
+def test_membership_changes_replay_exactly_from_their_repr_and_in_a_fork(script, seed):
     cluster = Cluster(Greeter, size=3, seed=seed)
     for wait, (action, id, peers) in sorted(script, key=lambda one: one[0]):
         cluster.run(max(0.0, wait - cluster.now))
         try:
             getattr(cluster, action)(id, **({} if peers is None else {"peers": peers}))
-        except LabkitError:  # not there, or there already
+        except LabkitError:  # The node does not exist, or exists already.
             continue
     cluster.run(0.5)
     digest = cluster.trace.digest()
@@ -170,7 +170,7 @@ def test_what_was_done_by_hand_replays_exactly_from_its_text_and_in_a_fork(scrip
     assert cluster.fork().trace.digest() == digest
 
 
-def test_a_saved_trace_knows_who_joined_and_left(tmp_path):
+def test_a_saved_trace_keeps_the_membership_changes(tmp_path):
     cluster = joined(peers=["n1"])
     cluster.remove("n2")
     cluster.run(0.5)
@@ -194,7 +194,7 @@ def test_the_story_says_who_joins_and_who_is_removed():
     assert ["{} crashes.", "n2"] not in map(list, told)
 
 
-def test_a_removed_node_is_not_waited_for_when_judging_progress():
+def test_liveness_checks_ignore_a_removed_node():
     cluster = Cluster(RaftLog, size=3, seed=1)
     cluster.run(1.0)
     cluster.crash("n2")
@@ -205,7 +205,7 @@ def test_a_removed_node_is_not_waited_for_when_judging_progress():
     assert past.members == ("n1", "n3") and past.connected(*past.members)
 
 
-def test_the_program_on_the_page_runs(capsys):
+def test_the_example_in_the_docs_runs(capsys):
     program = re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL)[1]
     exec(program, {"__name__": "page"})
     assert capsys.readouterr().out == "['n1', 'n2', 'n3', 'n4']\n"

@@ -1,6 +1,4 @@
-"""One message on its way is dropped, delivered at once, delayed or doubled; the others do not
-notice.
-"""
+"""Faults that drop, deliver, delay or duplicate one message, and leave all others unchanged."""
 
 import pytest
 
@@ -16,7 +14,7 @@ class Quick(Source):
 
 
 def flying() -> Cluster:
-    """At 0.135 s the numbers 0 to 2 have come to n2, and ten more are on their way."""
+    """Return a cluster at 0.135 s: n2 has received the numbers 0 to 2, and ten are in flight."""
     cluster = Cluster(Quick, size=3, seed=1, latency=0.1)
     cluster.run(0.135)
     assert [one[:4] for one in in_flight(cluster.network) if one.receiver == "n2"] == [
@@ -43,7 +41,7 @@ def after(do) -> list[tuple[int, float]]:
 UNTOUCHED = after(lambda cluster: None)
 
 
-def test_a_dropped_message_never_comes_and_all_others_do():
+def test_drop_loses_only_the_chosen_message():
     assert after(lambda cluster: cluster.drop("n1", "n2", "Number", 2)) == [
         one for one in UNTOUCHED if one[0] != 4
     ]
@@ -54,7 +52,7 @@ def test_a_delivered_message_overtakes_those_before_it():
     assert came_now[3] == (5, 0.135) and sorted(n for n, _ in came_now) == [n for n, _ in UNTOUCHED]
 
 
-def test_messages_delivered_one_after_the_other_come_in_that_order():
+def test_messages_arrive_in_the_order_of_the_deliver_calls():
     def backwards(cluster):
         cluster.deliver("n1", "n2", number=4)
         cluster.deliver("n1", "n2", number=1)
@@ -62,19 +60,19 @@ def test_messages_delivered_one_after_the_other_come_in_that_order():
     assert [n for n, _ in after(backwards)][3:5] == [6, 3]
 
 
-def test_a_delayed_message_comes_so_much_later():
+def test_delay_postpones_a_message_by_the_given_time():
     late = after(lambda cluster: cluster.delay("n1", "n2", seconds=0.05))
     assert dict(late)[3] == pytest.approx(dict(UNTOUCHED)[3] + 0.05)
     assert [one for one in late if one[0] != 3] == [one for one in UNTOUCHED if one[0] != 3]
 
 
-def test_a_copy_comes_with_its_message_or_so_much_later():
+def test_a_duplicate_arrives_with_the_original_or_after_the_given_time():
     assert [n for n, _ in after(lambda cluster: cluster.duplicate("n1", "n2"))][3:5] == [3, 3]
     later = after(lambda cluster: cluster.duplicate("n1", "n2", seconds=0.02))
     assert (3, 0.155) in later and len(later) == len(UNTOUCHED) + 1
 
 
-def test_a_message_in_a_clogged_link_is_on_its_way_too():
+def test_a_message_in_a_clogged_link_counts_as_in_flight():
     cluster = flying()
     cluster.link("n1", "n2", clog=True, one_way=True)
     cluster.run(0.05)
@@ -91,14 +89,14 @@ def test_a_message_in_a_clogged_link_is_on_its_way_too():
     assert again.trace.digest() == cluster.trace.digest()
 
 
-def test_the_third_message_of_a_node_is_lost_at_once():
+def test_a_send_can_trigger_the_drop_of_its_own_message():
     when = Fault(0.0, "drop", "n1", "n3", "Number", 1, when=("send", "n1", 6))
     cluster = Cluster(Source, size=3, seed=1, faults=[when])
     cluster.run(1.0)
     assert numbers(cluster, "n2")[:3] == [0, 1, 2] and numbers(cluster, "n3")[:3] == [0, 1, 3]
 
 
-def test_a_message_that_is_not_on_its_way_is_refused_by_code_and_passed_over_in_a_script():
+def test_a_missing_message_raises_in_a_method_but_not_in_a_scheduled_fault():
     cluster = flying()
     with pytest.raises(LabkitError, match="in flight: Number 1 from n1 to n2"):
         cluster.drop("n2", "n1")
@@ -120,6 +118,6 @@ def test_a_message_that_is_not_on_its_way_is_refused_by_code_and_passed_over_in_
         (("n1", "n2"), {"seconds": 1, "loss": 0.5}, "no option 'loss'"),
     ],
 )
-def test_what_names_no_message_is_refused(args, options, words):
+def test_invalid_message_fault_arguments_are_refused(args, options, words):
     with pytest.raises(LabkitError, match=words):
         Fault(1.0, "delay", *args, **options)

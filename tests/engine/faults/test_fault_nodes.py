@@ -1,4 +1,4 @@
-"""Nodes that pause, are slow, crash at a chosen event, have wrong clocks or take rare paths."""
+"""Node faults: pauses, slowness, crashes at a chosen event, and skewed clocks."""
 
 import pytest
 
@@ -34,7 +34,7 @@ def notes(cluster, id="n1"):
     return [(event.data, round(event.time, 6)) for event in cluster.trace.select("note", node=id)]
 
 
-def test_a_paused_node_does_everything_late_and_in_order():
+def test_a_paused_node_handles_its_events_in_order_after_resume():
     cluster = Cluster(Source, size=2, latency=0.01)
     cluster.run(1.05)
     cluster.pause("n2")
@@ -60,7 +60,7 @@ def test_the_timers_of_a_paused_node_fire_once_and_late():
     assert ticks == pytest.approx([0.1, 0.2, 0.3, 1.0, 1.1, 1.2, 1.3, 1.4, 1.5])
 
 
-def test_an_answer_that_came_in_the_pause_counts_before_the_timeout_after_it():
+def test_a_reply_that_arrives_during_a_pause_precedes_a_later_timeout():
     class Asker(Node):
         async def start(self):
             self.got = None
@@ -80,7 +80,7 @@ def test_an_answer_that_came_in_the_pause_counts_before_the_timeout_after_it():
     assert cluster.nodes["n1"].got == 2
 
 
-def test_a_crash_ends_a_pause_and_what_waited_is_lost():
+def test_a_crash_ends_a_pause_and_discards_the_queued_events():
     cluster = Cluster(Source, size=2, latency=0.01)
     cluster.run(1.05)
     cluster.pause("n2")
@@ -91,7 +91,7 @@ def test_a_crash_ends_a_pause_and_what_waited_is_lost():
     assert sum(event.data == "down" for event in cluster.trace.select("drop")) == 5
 
 
-def test_a_slow_node_works_on_one_event_after_the_other():
+def test_a_slow_node_handles_one_event_at_a_time():
     cluster = Cluster(Source, size=2, latency=0.01)
     cluster.slow("n2", seconds=0.25)
     cluster.run(2.0)
@@ -102,7 +102,7 @@ def test_a_slow_node_works_on_one_event_after_the_other():
     assert came(cluster)[-1][1] == pytest.approx(2.91)
 
 
-def test_timers_of_a_slow_node_take_its_time_too_and_a_cancelled_one_takes_none():
+def test_timers_take_service_time_on_a_slow_node_unless_cancelled():
     cluster = Cluster(Clockwork, size=2, latency=0.01)
     cluster.slow("n1", seconds=0.04)
     cluster.run(0.6)
@@ -110,7 +110,7 @@ def test_timers_of_a_slow_node_take_its_time_too_and_a_cancelled_one_takes_none(
 
 
 class Writer(Node):
-    """Two writes and two messages in one step, each of which may be its last."""
+    """Makes two writes and two sends in one step, which a crash can interrupt after each."""
 
     def start(self):
         self.boots = self.disk.get("boots", 0) + 1
@@ -138,7 +138,7 @@ class Writer(Node):
 @pytest.mark.parametrize(
     ("when", "disk", "sent"),
     [
-        # written, not synced: here the disk kept none of it
+        # The write was not synced, and in this run it does not survive.
         (("write", "n1", 1), {"boots": 1}, []),
         (("disk", "n1", 1), {"boots": 1, "a": 1}, []),
         (("send", "n1", 1), {"boots": 1, "a": 1}, [1]),
@@ -168,7 +168,7 @@ def test_a_node_crashes_between_two_writes_of_one_step(when, disk, sent):
     assert cluster.nodes["n1"].boots == 2
 
 
-def test_a_coroutine_stops_at_its_crash_too():
+def test_a_mid_step_crash_also_interrupts_a_coroutine():
     class Slow(Writer):
         async def step(self):
             await self.sleep(0.1)
@@ -180,7 +180,7 @@ def test_a_coroutine_stops_at_its_crash_too():
     assert not list(cluster.trace.select("error"))
 
 
-def test_a_restart_waits_for_the_crash_and_a_fault_for_an_event_by_its_number():
+def test_a_fault_can_be_triggered_by_a_crash_or_by_an_event_number():
     faults = [
         Fault(0.0, "restart", "n2", when=("crash", "n2", 2)),
         Fault(0.3, "crash", "n2"),
@@ -197,7 +197,7 @@ def test_a_restart_waits_for_the_crash_and_a_fault_for_an_event_by_its_number():
     assert str(cluster.faults) == str(type(cluster.faults)(faults))
 
 
-def test_a_fault_cannot_wait_for_what_is_not_recorded():
+def test_a_triggered_fault_needs_a_trace():
     with pytest.raises(LabkitError, match="remove trace=False"):
         Cluster(Source, size=2, trace=False, faults=[Fault(0.0, "heal", when=3)])
 
@@ -212,13 +212,13 @@ class Reader(Node):
         self.log = [*self.log, round(self.now, 6)]
 
 
-def test_clocks_jump_and_drift_from_what_they_show_and_timers_do_not_jump():
+def test_jumps_and_drift_adjust_the_current_reading_and_do_not_move_timers():
     cluster = Cluster(Reader, size=2)
     cluster.run(1.5)
     cluster.clock("n1", jump=-10)
     cluster.run(2.0)
     assert cluster.nodes["n1"].log == [1.0, -8.0, -7.5, -7.0]
-    # twice as fast from now on: no jump, and the next timer set runs by it
+    # The clock runs twice as fast without jumping, and new timers use the new rate.
     cluster.clock("n1", drift=1.0)
     assert cluster.nodes["n1"].now == pytest.approx(-6.5)
     cluster.run(1.0)
@@ -226,7 +226,7 @@ def test_clocks_jump_and_drift_from_what_they_show_and_timers_do_not_jump():
     assert cluster.nodes["n2"].log == [1.0, 2.0, 2.5, 3.0, 4.0]
 
 
-def test_the_trace_shows_a_write_that_survives_a_crash_in_the_middle_of_it() -> None:
+def test_the_trace_shows_an_unsynced_write_that_survives_a_crash() -> None:
     class Writer(Node):
         def start(self) -> None:
             self.found = self.disk.get("key")

@@ -1,6 +1,4 @@
-"""A restart with an empty disk, faults of the links between nodes only, and a crash that is armed
-for a while.
-"""
+"""The fault options `wipe`, `clients` and `within`."""
 
 import pytest
 
@@ -31,7 +29,7 @@ def test_a_wiped_node_boots_with_an_empty_disk_and_can_write_again(before):
     assert "n1 loses its disk." in transcript(cluster.trace)
 
 
-def test_the_end_of_a_long_run_does_not_show_what_was_wiped():
+def test_the_last_window_of_a_trace_omits_wiped_data():
     cluster = replicas()
     put(cluster)
     cluster.restart("n1", wipe=True)
@@ -43,7 +41,7 @@ def test_the_end_of_a_long_run_does_not_show_what_was_wiped():
 
 @pytest.mark.parametrize("ends", [(), ("n1",)])
 @pytest.mark.parametrize("known", [False, True], ids=["a new client", "a known client"])
-def test_a_fault_between_the_nodes_spares_the_clients(ends, known):
+def test_a_link_fault_can_exclude_clients(ends, known):
     cluster = replicas()
     if known:
         cluster.client("c1")
@@ -56,7 +54,7 @@ def test_a_fault_between_the_nodes_spares_the_clients(ends, known):
 
 
 @pytest.mark.parametrize(("within", "crashes"), [(0.6, True), (0.5, False)])
-def test_a_crash_is_disarmed_when_its_time_is_up(within, crashes):
+def test_a_triggered_crash_is_disarmed_after_its_time_limit(within, crashes):
     cluster = replicas(Fault(0.5, "crash", "n1", when=("send", "n1", 1), within=within))
     put(cluster)
     assert cluster.up("n1") != crashes and replays(cluster)

@@ -1,4 +1,4 @@
-"""The page about faults shows code that runs."""
+"""The code in docs/faults.md runs."""
 
 import re
 from pathlib import Path
@@ -23,7 +23,7 @@ def n1_sends_to_n2(cluster):
     return any(one[:3] == ("n1", "n2", "AppendEntries") for one in in_flight(cluster.network))
 
 
-def test_every_line_of_code_on_the_page_runs():
+def test_every_line_of_code_in_the_docs_runs():
     done = set()
     rows = re.findall(r"^\|[^|]*\|([^|]*)\|", PAGE, flags=re.MULTILINE)
     lines = [
@@ -45,6 +45,6 @@ def test_every_line_of_code_on_the_page_runs():
     assert done == set(ACTIONS)
 
 
-def test_the_program_on_the_page_runs():
+def test_the_example_in_the_docs_runs():
     (program,) = re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL)
     exec(program, dict(NAMES))

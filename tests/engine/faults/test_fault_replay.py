@@ -1,4 +1,4 @@
-"""Every fault is a value: what it did happens again, and it happens to nobody else."""
+"""Every fault replays exactly, and leaves the random draws elsewhere unchanged."""
 
 import random
 from contextlib import suppress
@@ -112,7 +112,7 @@ def run(cluster, seconds=1.5):
 @settings(deadline=None, max_examples=40)
 @given(script=st.lists(faults, max_size=12), seed=st.integers(0, 10**6))
 @pytest.mark.slow
-def test_a_script_of_any_faults_replays_also_from_what_was_recorded_printed_and_saved(script, seed):
+def test_any_faults_replay_from_their_record_their_repr_and_json(script, seed):
     def build(faults):
         return Cluster(Keeper, size=3, seed=seed, faults=faults)
 
@@ -131,7 +131,7 @@ def test_a_script_of_any_faults_replays_also_from_what_was_recorded_printed_and_
     done=st.lists(st.tuples(deeds, st.sampled_from([0.0, 0.01, 0.13])), max_size=12),
     seed=st.integers(0, 10**6),
 )
-def test_what_is_done_by_code_at_odd_moments_replays(done, seed):
+def test_faults_injected_at_arbitrary_points_replay_exactly(done, seed):
     first = Cluster(Keeper, size=3, seed=seed)
     for (action, args, given_options), seconds in done:
         with suppress(*([LabkitError] if action in MESSAGE_ACTIONS else [])):
@@ -151,7 +151,7 @@ def test_what_is_done_by_code_at_odd_moments_replays(done, seed):
 
 @settings(deadline=None, max_examples=20)
 @given(seed=st.integers(0, 10**6), frames=st.lists(st.floats(0.001, 0.3), min_size=1, max_size=20))
-def test_under_a_nemesis_playing_in_frames_gives_the_same_trace_as_running_at_once(seed, frames):
+def test_under_a_nemesis_running_in_pieces_gives_the_same_trace_as_running_at_once(seed, frames):
     live, whole = (
         Cluster(RaftElection, size=3, seed=seed, faults=nemesis(seed, 3, 2.0)) for _ in range(2)
     )
@@ -192,11 +192,11 @@ def others(*faults):
 
 
 @pytest.mark.parametrize("trouble", TROUBLES, ids=str)
-def test_a_fault_on_one_link_changes_nobody_elses_luck(trouble):
+def test_links_draw_from_independent_random_streams(trouble):
     assert others(Fault(0.0, "link", "n1", "n2", one_way=True, **trouble)) == others()
 
 
-def test_one_trouble_of_a_link_does_not_change_the_luck_of_another():
+def test_the_faults_of_one_link_draw_independently():
     def lost(**more):
         cluster = Cluster(Deaf, size=2, seed=3, latency=0.01)
         cluster.link("n1", "n2", loss=0.3, one_way=True, **more)
@@ -209,7 +209,7 @@ def test_one_trouble_of_a_link_does_not_change_the_luck_of_another():
         assert lost(**more) == lost()
 
 
-def test_a_disk_fault_at_one_node_changes_nobody_elses_luck():
+def test_disks_draw_from_independent_random_streams():
     def elsewhere(**settings):
         cluster = Cluster(Deaf, size=3, seed=3)
         if settings:
@@ -227,7 +227,7 @@ def test_a_disk_fault_at_one_node_changes_nobody_elses_luck():
 
 
 @pytest.mark.parametrize("kind", [*SURVIVABLE, *CORRUPTING])
-def test_every_view_tells_every_fault_in_words(kind):
+def test_every_kind_of_fault_has_a_caption_and_a_poster(kind):
     from labkit.view.poster import poster
     from labkit.view.scene import moment
 

@@ -22,7 +22,7 @@ def test_faults_merge_shift_and_filter():
     assert CRASHES + Faults([Fault(0.5, "heal")]) == Faults([Fault(0.5, "heal"), *CRASHES])
 
 
-def test_smaller_faults_are_simpler_and_include_every_single_drop():
+def test_smaller_lists_are_simpler_and_include_every_single_removal():
     faults = (
         CRASHES
         + SPLIT
@@ -42,7 +42,7 @@ def test_smaller_faults_are_simpler_and_include_every_single_drop():
     )
 
 
-def test_shrinking_ends_with_what_matters():
+def test_shrinking_keeps_only_the_relevant_faults():
     def fails(faults):
         cluster = Cluster(RaftElection, size=3, seed=1, faults=faults)
         cluster.run(4.0)
@@ -60,7 +60,7 @@ def test_shrinking_ends_with_what_matters():
     assert len(faults) == 1 and faults[0].action == "crash" and faults[0].time < 0.01
 
 
-def test_wrong_faults_are_refused_when_they_are_made():
+def test_invalid_faults_are_refused_on_construction():
     for make, text in (
         (lambda: Fault(1.0, "crash"), "the id of one node"),
         (lambda: Fault(1.0, "crash", "n1", loss=1), "crash has no option 'loss'; it has within"),
@@ -96,7 +96,7 @@ def test_wrong_faults_are_refused_when_they_are_made():
     heal=st.none() | st.floats(0.1, 0.9),
     kinds=st.none() | st.lists(st.sampled_from([*SURVIVABLE, *CORRUPTING]), min_size=1),
 )
-def test_a_nemesis_is_a_function_of_its_arguments_and_prints_and_keeps_a_majority(
+def test_a_nemesis_is_deterministic_printable_and_keeps_a_majority_up(
     seed, size, seconds, heal, kinds
 ):
     heal_at = heal and heal * seconds
@@ -116,7 +116,7 @@ def test_a_nemesis_is_a_function_of_its_arguments_and_prints_and_keeps_a_majorit
     assert heal is None or not down
 
 
-def test_each_seed_turns_on_some_kinds_and_all_kinds_come():
+def test_each_seed_enables_some_kinds_and_every_kind_occurs():
     def actions(seed):
         return {fault.action for fault in nemesis(seed, 5, 30.0)}
 
@@ -160,7 +160,7 @@ def test_more_than_a_minority_goes_down_only_when_asked():
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_after_the_healing_everything_is_as_it_was(seed):
+def test_a_nemesis_undoes_all_faults_at_its_end(seed):
     cluster = Cluster(RaftElection, size=5, seed=seed, faults=nemesis(seed, 5, 6.0, heal_at=5.0))
     cluster.run(9.0)
     assert len(cluster.nodes) == 5
@@ -170,7 +170,7 @@ def test_after_the_healing_everything_is_as_it_was(seed):
     assert sum(node.role == "leader" for node in cluster.nodes.values()) == 1
 
 
-def test_a_nemesis_refuses_what_makes_no_sense():
+def test_invalid_nemesis_arguments_are_refused():
     for make, text in (
         (lambda: nemesis(1, 5, 10, kinds=["magic"]), "unknown kind of fault 'magic'"),
         (lambda: nemesis(1, 0, 10), "nodes=0"),

@@ -1,6 +1,4 @@
-"""Small elections to search: with handlers, with coroutines, and with the votes forgotten in a
-crash.
-"""
+"""Small elections to search: with handlers, with coroutines, and with votes lost in a crash."""
 
 from labkit import Message, Node, on
 
@@ -113,5 +111,5 @@ def one_leader(moment):
 
 
 def led(moment):
-    """Somebody leads."""
+    """Return whether some node is a leader."""
     return any(node.get("role") == "leader" for node in moment.state.values())

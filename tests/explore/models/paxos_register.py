@@ -153,14 +153,14 @@ class Client(Node):
 
 
 def make(clients, server=Server):
-    """What makes a cluster of three servers and so many clients."""
+    """Return a factory for a cluster of three servers and the given number of clients."""
     servers = {f"s{number}": server for number in (1, 2, 3)}
     users = {f"c{number}": Client for number in range(1, clients + 1)}
     return partial(Cluster, nodes=servers | users)
 
 
 class Linearizable(ClientHistory):
-    """Judges what so many clients asked and were told."""
+    """Checks that the history of the given number of clients is linearizable."""
 
     def __init__(self, clients):
         super().__init__(f"c{number}" for number in range(1, clients + 1))

@@ -1,4 +1,4 @@
-"""Small protocols made at random: three nodes that follow a table."""
+"""Small random protocols: three nodes that follow a transition table."""
 
 import random
 
@@ -10,9 +10,7 @@ class Word(Message):
 
 
 def protocol(seed):
-    """A class of nodes, and an invariant that it may or may not keep: one combination of states is
-    forbidden.
-    """
+    """Return a random node class, and an invariant that forbids one combination of states."""
     draw = random.Random(seed)
     ids = ("n1", "n2", "n3")
     table = {}
