@@ -284,13 +284,13 @@ class TcpNetwork(Network):
 
     # --- messages
 
-    def arrive(self, envelope: Any, at_last: bool = False) -> None:
+    def arrive(self, envelope: Any, admitted: bool = False) -> None:
         """What would arrive now in a simulation leaves now, through a socket; `_received` is the
         other end.
         """
         id, src, to, message, call, reply = envelope
-        if at_last:
-            super().arrive(envelope, at_last)
+        if admitted:
+            super().arrive(envelope, admitted)
         elif to == src:
             self._time.soon(super().arrive, envelope)
         elif src in self.endpoints:
