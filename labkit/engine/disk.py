@@ -24,7 +24,6 @@ class Store:
         broken: The keys whose values can no longer be read.
         durable: The data that survives a crash.
         pending: The writes since the last sync.
-        survive: How many of the pending writes survive a crash. If None, the number is random.
     """
 
     full = False
@@ -33,7 +32,6 @@ class Store:
     def __init__(self) -> None:
         self.durable: dict[Any, Any] = {}
         self.pending: list[Write] = []
-        self.survive: int | None = None
 
     def write(self, key: Any, value: Any, deleted: bool) -> None:
         """Add a pending write or deletion."""
@@ -70,9 +68,7 @@ class Store:
         """Keep a prefix of the pending writes and lose the rest. Return changes as `sync` does."""
         if not self.pending:
             return {}
-        survivors = self.survive
-        if survivors is None:
-            survivors = rng.randint(0, len(self.pending))
+        survivors = rng.randint(0, len(self.pending))
         del self.pending[survivors:]
         return self.sync()
 
