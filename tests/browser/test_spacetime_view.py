@@ -82,11 +82,11 @@ def test_past_future_and_vector_clock_are_those_of_the_definition(page: Page, ru
             if other in past[seq]
             else "future"
             if seq in past[other]
-            else "apart"
+            else "concurrent"
             for other in seqs
         ]
         assert lit["stands"] == stands
-        assert lit["counts"] == {name: stands.count(name) for name in ("past", "future", "apart")}
+        assert lit["counts"] == {name: stands.count(name) for name in ("past", "future", "concurrent")}
         clock = {
             id: sum(node[other] == id for other in past[seq])
             for id in {node[other] for other in past[seq]}

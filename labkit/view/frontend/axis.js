@@ -1,19 +1,82 @@
-/* The marks of a time axis, at round numbers. */
-import { formatSeconds } from "./words.js";
+/* What the diagrams over time have in common: ticks, zoom buttons, and the names of their rows. */
+import { html } from "./dom.js";
+import { CHARACTER_WIDTH } from "./format.js";
+import { clamp } from "./numbers.js";
+import { formatSeconds, shortName } from "./words.js";
 
-const DIGITS_AT_MOST = 5;
+/* Sizes in pixels. The gutter is the column at the left that holds the names of the rows. */
+export const AXIS_HEIGHT = 20;
+export const RIGHT_MARGIN = 12;
+export const TICK_SPACING = 110;
+const MIN_GUTTER = 52;
+const MAX_GUTTER = 116;
 
-/** Round moments of a span of time, with what to write at them. @param {number} from @param {number} to
- * @param {number} room  how many marks there is room for @returns {{time: number, text: string}[]} */
-export function ticks(from, to, room) {
-  const rough = (to - from) / Math.max(2, room);
-  if (!(rough > 0)) return [];
-  const power = 10 ** Math.floor(Math.log10(rough));
-  const step = [1, 2, 5, 10].map((k) => k * power).find((k) => k >= rough);
-  const digits = Math.max(0, Math.min(DIGITS_AT_MOST, -Math.floor(Math.log10(step) + 1e-9)));
-  const first = Math.max(0, Math.ceil(from / step));
-  return Array.from(
-    { length: Math.max(0, Math.floor(to / step + 1e-9) - first + 1) },
-    (_, k) => ({ time: (first + k) * step, text: formatSeconds((first + k) * step, digits) }),
+/** While a live run plays, new events are painted at most once in this many milliseconds. */
+export const REPAINT_INTERVAL = 90;
+
+const ZOOM_FACTOR = 1.6;
+const MAX_DECIMALS = 5;
+/** Keeps a quotient that should be a whole number from being rounded down. */
+const ROUNDING_SLACK = 1e-9;
+
+/**
+ * Choose round times within a period, with their labels.
+ * @param {number} from
+ * @param {number} to
+ * @param {number} maxTicks About how many ticks there is room for.
+ * @returns {{time: number, text: string}[]}
+ */
+export function ticks(from, to, maxTicks) {
+  const minStep = (to - from) / Math.max(2, maxTicks);
+  if (!(minStep > 0)) return [];
+  const magnitude = 10 ** Math.floor(Math.log10(minStep));
+  const roundSteps = [1, 2, 5, 10].map((factor) => factor * magnitude);
+  const step = roundSteps.find((candidate) => candidate >= minStep);
+  const decimals = clamp(-Math.floor(Math.log10(step) + ROUNDING_SLACK), 0, MAX_DECIMALS);
+
+  const result = [];
+  const last = Math.floor(to / step + ROUNDING_SLACK);
+  for (let multiple = Math.max(0, Math.ceil(from / step)); multiple <= last; multiple += 1) {
+    const time = multiple * step;
+    result.push({ time, text: formatSeconds(time, decimals) });
+  }
+  return result;
+}
+
+/**
+ * Create the buttons that zoom out and in.
+ * @param {(factor: number) => void} onzoom Receives the factor for the length of the period shown.
+ */
+export function zoomButtons(onzoom) {
+  const buttons = [
+    { text: "−", title: "Zoom out", factor: ZOOM_FACTOR },
+    { text: "+", title: "Zoom in", factor: 1 / ZOOM_FACTOR },
+  ];
+  return buttons.map(({ text, title, factor }) =>
+    html("button", {
+      type: "button",
+      class: "lk-button lk-tiny",
+      title,
+      "aria-label": title,
+      onclick: () => onzoom(factor),
+    }, text)
   );
+}
+
+/**
+ * Return the width of a gutter for these names.
+ * @param {string[]} names
+ */
+export function gutterWidth(names) {
+  const longest = Math.max(0, ...names.map((name) => name.length));
+  return clamp(22 + 6.3 * longest, MIN_GUTTER, MAX_GUTTER);
+}
+
+/**
+ * Shorten a name so that it fits into a gutter.
+ * @param {string} name
+ * @param {number} gutter The gutter's width.
+ */
+export function fitToGutter(name, gutter) {
+  return shortName(name, Math.floor((gutter - 20) / CHARACTER_WIDTH));
 }

@@ -1,76 +1,106 @@
-/* Values over time in a number of windows of equal length, which doubles as the run goes on: what a small picture of
-   a whole run needs. */
+/* Summarizes a run in a bounded number of time bins of equal length. When the run outgrows them,
+   neighbouring bins are merged, so a chart costs the same however long the run is. */
 
-const BINS_AT_MOST = 240;
-const FIRST_WINDOW = 0.001; /* seconds of a window at first */
+/** A bin is then a few pixels wide, and more would not show. */
+const DEFAULT_MAX_BINS = 240;
+const INITIAL_BIN_SECONDS = 0.001;
 
-/** @template T */
+/** @template Bin */
 export class Bins {
-  /** @param {() => T} make an empty window @param {(one: T, next: T) => T} join two windows as one @param {number}
-   * [most] windows */
-  constructor(make, join, most = BINS_AT_MOST) {
-    this.limit = most;
-    this.make = make;
-    this.join = join;
-    this.width = FIRST_WINDOW;
-    /** @type {T[]} */
-    this.all = [];
+  /** The length of each bin. */
+  binSeconds = INITIAL_BIN_SECONDS;
+  /** @type {Bin[]} */
+  all = [];
+
+  /**
+   * @param {object} options
+   * @param {() => Bin} options.create Returns an empty bin.
+   * @param {(earlier: Bin, later: Bin) => Bin} options.merge
+   * @param {number} [options.maxBins]
+   */
+  constructor({ create, merge, maxBins = DEFAULT_MAX_BINS }) {
+    this._create = create;
+    this._merge = merge;
+    this._maxBins = maxBins;
   }
 
-  /** The window that holds a time. @param {number} time @returns {T} */
+  /**
+   * Return the bin for a time, after adding and merging bins as needed.
+   * @param {number} time
+   */
   at(time) {
-    while (time / this.width >= this.limit) {
-      const { all } = this;
-      this.all = Array.from(
-        { length: Math.ceil(all.length / 2) },
-        (_, i) => (2 * i + 1 < all.length ? this.join(all[2 * i], all[2 * i + 1]) : all[2 * i]),
-      );
-      this.width *= 2;
+    while (time / this.binSeconds >= this._maxBins) this._mergePairs();
+    const index = Math.floor(time / this.binSeconds);
+    while (this.all.length <= index) this.all.push(this._create());
+    return this.all[index];
+  }
+
+  _mergePairs() {
+    const merged = [];
+    for (let i = 0; i < this.all.length; i += 2) {
+      const [earlier, later] = this.all.slice(i, i + 2);
+      merged.push(later === undefined ? earlier : this._merge(earlier, later));
     }
-    const place = Math.floor(time / this.width);
-    while (this.all.length <= place) this.all.push(this.make());
-    return this.all[place];
+    this.all = merged;
+    this.binSeconds *= 2;
   }
 }
 
-/** A value that holds until it changes: the highest and the last of each window. */
+/**
+ * A quantity that keeps its value until it is set again, such as the length of a queue. Each bin
+ * has the highest value that was set in it, and the last one, which is null if none was.
+ * @extends {Bins<{peak: number, last: number | null}>}
+ */
 export class Levels extends Bins {
+  /** The highest value of the whole run. */
+  peak = 0;
+
   constructor() {
-    super(
-      () => ({ most: -1, last: -1 }),
-      (one, next) => ({
-        most: Math.max(one.most, next.most),
-        last: next.last < 0 ? one.last : next.last,
+    super({
+      create: () => ({ peak: 0, last: null }),
+      merge: (earlier, later) => ({
+        peak: Math.max(earlier.peak, later.peak),
+        last: later.last ?? earlier.last,
       }),
-    );
-    this.most = 0;
-  }
-
-  /** @param {number} time @param {number} value  from then on, not negative */
-  set(time, value) {
-    const bin = this.at(time);
-    bin.most = Math.max(bin.most, value);
-    bin.last = value;
-    this.most = Math.max(this.most, value);
-  }
-
-  /** The highest value in each window up to a time, with what was carried into it. @param {number} now @returns
-   * {number[]} */
-  highest(now) {
-    this.at(now);
-    let held = 0;
-    return this.all.map(({ most, last }) => {
-      const highest = Math.max(most, held);
-      if (last >= 0) held = last;
-      return highest;
     });
   }
+
+  /**
+   * @param {number} time
+   * @param {number} value The value from then on. It must not be negative.
+   */
+  set(time, value) {
+    const bin = this.at(time);
+    bin.peak = Math.max(bin.peak, value);
+    bin.last = value;
+    this.peak = Math.max(this.peak, value);
+  }
+
+  /**
+   * Return the highest value in each bin up to a time, counting the value with which it begins.
+   * @param {number} now
+   */
+  peaks(now) {
+    this.at(now);
+    const peaks = [];
+    let current = 0;
+    for (const bin of this.all) {
+      peaks.push(Math.max(bin.peak, current));
+      current = bin.last ?? current;
+    }
+    return peaks;
+  }
 }
 
-/** Percentiles by the nearest rank. @param {ArrayLike<number>} sorted ascending @param {number[]} percents @returns
- * {number[]} */
-export function percentiles(sorted, percents) {
-  return percents.map((percent) =>
-    sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)]
-  );
+/**
+ * Compute percentiles by the nearest-rank method.
+ * @param {number[]} values In any order.
+ * @param {number[]} percents
+ */
+export function percentiles(values, percents) {
+  const sorted = Float64Array.from(values).sort();
+  return percents.map((percent) => {
+    const rank = Math.max(1, Math.ceil((percent / 100) * sorted.length));
+    return sorted[rank - 1];
+  });
 }

@@ -1,11 +1,17 @@
-/* What happened before what (Lamport 1978): the causal past and future of an event, and its vector clock
-   (Fidge 1988, Mattern 1989).
-   The past of an event is, of each node, all up to some event; its future all from some event on. */
-import { gather } from "./gather.js";
-import { upperBound } from "./trace.js";
+/* The happened-before relation (Lamport 1978): the causal past and future of an event, and its
+   vector clock (Fidge 1988, Mattern 1989).
 
-/* What is no event of a node: what happens in the network, and timers that are set. */
-const NO_EVENTS = new Set([
+   At each node, an event's past is a prefix of that node's events, and its future is a suffix. So
+   both are represented by one event for each node: the last of the prefix, or the first of the
+   suffix. */
+import { gather } from "./gather.js";
+import { appendTo, countHappened } from "./indexes.js";
+import { upperBound } from "./numbers.js";
+
+/** @import { Trace } from "./trace.js" */
+
+/** These happen in the network or are bookkeeping, so they are not events of a node. */
+const UNORDERED_KINDS = new Set([
   "set",
   "cancel",
   "retime",
@@ -18,120 +24,166 @@ const NO_EVENTS = new Set([
   "link",
 ]);
 
-/** The events of each node, and the arrivals, which alone join the nodes. */
-export class Happenings {
-  constructor() {
-    /** @type {Map<string, number[]>} node -> seqs */
-    this.of = new Map();
-    /** @type {number[]} seqs of the messages delivered */
-    this.arrivals = [];
-    /** @type {number[]} and of their sendings */
-    this.sendings = [];
-  }
+/** The events of each node, and the delivered messages that connect them. */
+export class CausalGraph {
+  /** @type {Map<string, number[]>} */
+  eventsByNode = new Map();
+  /** @type {number[]} The seq of each delivery. */
+  deliveries = [];
+  /** @type {number[]} For each delivery, the seq of its send. */
+  sends = [];
 
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
   take(trace, seq) {
-    if (!isEvent(trace, seq)) return;
-    const id = trace.node[seq];
-    if (!this.of.has(id)) this.of.set(id, []);
-    this.of.get(id).push(seq);
-    const sending = trace.kind[seq] === "deliver" ? sendingOf(trace, trace.match[seq]) : -1;
-    if (sending < 0) return;
-    this.arrivals.push(seq);
-    this.sendings.push(sending);
+    if (!isNodeEvent(trace, seq)) return;
+    appendTo(this.eventsByNode, trace.node[seq], seq);
+    if (trace.kind[seq] === "deliver" && trace.match[seq] >= 0) {
+      this.deliveries.push(seq);
+      this.sends.push(originalSend(trace, trace.match[seq]));
+    }
   }
 }
 
-/** What a node has sent: of a copy that the network made, maybe later, the message itself. @param
- * {import("./trace.js").Trace} trace @param {number} seq */
-function sendingOf(trace, seq) {
-  if (seq < 0 || trace.kind[seq] === "send") return seq;
-  const data = JSON.stringify(trace.data[seq]);
-  for (let i = seq - 1; i >= 0; i -= 1) {
-    if (
-      trace.kind[i] === "send" && trace.node[i] === trace.node[seq] &&
-      trace.peer[i] === trace.peer[seq] &&
-      JSON.stringify(trace.data[i]) === data
-    ) return i;
+/**
+ * Return the event at which a node sent a message. The network may make a duplicate much later,
+ * so for a duplicate this is the latest send of an equal message on the same link.
+ * @param {Trace} trace
+ * @param {number} seq A "send" or a "duplicate".
+ */
+function originalSend(trace, seq) {
+  const { kind, node, peer, data } = trace;
+  if (kind[seq] === "send") return seq;
+  const message = JSON.stringify(data[seq]);
+  for (let earlier = seq - 1; earlier >= 0; earlier -= 1) {
+    const isOnSameLink = node[earlier] === node[seq] && peer[earlier] === peer[seq];
+    if (kind[earlier] === "send" && isOnSameLink && JSON.stringify(data[earlier]) === message) {
+      return earlier;
+    }
   }
   return seq;
 }
 
-/** Whether an event is one that is ordered with others. @param {import("./trace.js").Trace} trace @param {number}
- * seq */
-export function isEvent(trace, seq) {
+/**
+ * Return whether an event takes part in the happened-before relation.
+ * @param {Trace} trace
+ * @param {number} seq
+ */
+export function isNodeEvent(trace, seq) {
   const kind = trace.kind[seq];
-  return trace.node[seq] != null && !NO_EVENTS.has(kind) &&
-    !(kind === "state" && !Object.keys(trace.data[seq]).length);
-}
-
-/** Of each node the last event that happened before one, or is it. @param {import("./trace.js").Trace} trace @param
- * {number} seq @returns {Map<string, number>} */
-export function pastOf(trace, seq) {
-  const { node } = trace;
-  const { arrivals, sendings } = gather(trace, Happenings);
-  const last = new Map([[node[seq], seq]]);
-  for (let i = upperBound(arrivals, seq) - 1; i >= 0; i -= 1) {
-    const [arrival, send] = [arrivals[i], sendings[i]];
-    if (arrival <= last.get(node[arrival]) && !(send <= last.get(node[send]))) {
-      last.set(node[send], send);
-    }
-  }
-  return last;
-}
-
-/** Of each node the first event that happened after one, or is it. @param {import("./trace.js").Trace} trace @param
- * {number} seq @returns {Map<string, number>} */
-export function futureOf(trace, seq) {
-  const { node } = trace;
-  const { arrivals, sendings } = gather(trace, Happenings);
-  const first = new Map([[node[seq], seq]]);
-  for (let i = upperBound(arrivals, seq); i < arrivals.length; i += 1) {
-    const [arrival, send] = [arrivals[i], sendings[i]];
-    if (send >= first.get(node[send]) && !(arrival >= first.get(node[arrival]))) {
-      first.set(node[arrival], arrival);
-    }
-  }
-  return first;
-}
-
-/** The vector clock of an event, from its past: of each node how many of its events have happened before. Nodes at 0
- * are left out.
- * @param {import("./trace.js").Trace} trace @param {Map<string, number>} past @returns {Map<string, number>} */
-export function clockOf(trace, past) {
-  const { of } = gather(trace, Happenings);
-  return new Map([...past].map(([id, seq]) => [id, upperBound(of.get(id) ?? [], seq)]));
+  if (trace.node[seq] == null || UNORDERED_KINDS.has(kind)) return false;
+  return kind !== "state" || Object.keys(trace.data[seq]).length > 0;
 }
 
 /**
- * @typedef {object} Light  an event with what it could know, and what could know of it
- * @property {number} seq
- * @property {Map<string, number>} past
- * @property {Map<string, number>} future
- * @property {Map<string, number>} clock
- * @property {{past: number, future: number, apart: number}} counts  events before it, after it, and neither
+ * Return, for each node, its last event in the causal past of an event. The past includes the
+ * event itself.
+ * @param {Trace} trace
+ * @param {number} seq
+ * @returns {Map<string, number>}
+ */
+export function pastOf(trace, seq) {
+  const { node } = trace;
+  const { deliveries, sends } = gather(trace, CausalGraph);
+  const lastInPast = new Map([[node[seq], seq]]);
+  // A send comes before its delivery, so one backward pass finds every chain of messages.
+  for (let i = upperBound(deliveries, seq) - 1; i >= 0; i -= 1) {
+    const delivery = deliveries[i];
+    const send = sends[i];
+    const isInPast = delivery <= (lastInPast.get(node[delivery]) ?? -1);
+    if (isInPast && send > (lastInPast.get(node[send]) ?? -1)) lastInPast.set(node[send], send);
+  }
+  return lastInPast;
+}
+
+/**
+ * Return, for each node, its first event in the causal future of an event. The future includes the
+ * event itself.
+ * @param {Trace} trace
+ * @param {number} seq
+ * @returns {Map<string, number>}
+ */
+function futureOf(trace, seq) {
+  const { node } = trace;
+  const { deliveries, sends } = gather(trace, CausalGraph);
+  const firstInFuture = new Map([[node[seq], seq]]);
+  for (let i = upperBound(deliveries, seq); i < deliveries.length; i += 1) {
+    const delivery = deliveries[i];
+    const send = sends[i];
+    const isInFuture = send >= (firstInFuture.get(node[send]) ?? Infinity);
+    if (isInFuture && !firstInFuture.has(node[delivery])) {
+      firstInFuture.set(node[delivery], delivery);
+    }
+  }
+  return firstInFuture;
+}
+
+/**
+ * Return an event's vector clock: for each node, how many of its events are in the event's past.
+ * Nodes with none are left out.
+ * @param {Trace} trace
+ * @param {Map<string, number>} past The result of `pastOf` for the event.
+ * @returns {Map<string, number>}
+ */
+export function vectorClock(trace, past) {
+  const { eventsByNode } = gather(trace, CausalGraph);
+  const clock = new Map();
+  for (const [id, seq] of past) clock.set(id, upperBound(eventsByNode.get(id) ?? [], seq));
+  return clock;
+}
+
+/**
+ * An event with all that could have influenced it, and all that it could have influenced.
+ * @typedef {object} LightCone
+ * @property {number} seq The event.
+ * @property {Map<string, number>} past For each node, its last event in the causal past.
+ * @property {Map<string, number>} future For each node, its first event in the causal future.
+ * @property {Map<string, number>} clock The event's vector clock.
+ * @property {{past: number, future: number, concurrent: number}} counts Of the other events.
  */
 
-/** @param {import("./trace.js").Trace} trace @param {number} seq @returns {Light} */
+/**
+ * @param {Trace} trace
+ * @param {number} seq
+ * @returns {LightCone}
+ */
 export function lightUp(trace, seq) {
-  const [past, future] = [pastOf(trace, seq), futureOf(trace, seq)];
-  const clock = clockOf(trace, past);
-  const counts = { past: -1, future: -1, apart: 0 };
-  for (const [id, seqs] of gather(trace, Happenings).of) {
-    const before = clock.get(id) ?? 0;
-    const after = future.has(id) ? seqs.length - upperBound(seqs, future.get(id) - 1) : 0;
-    counts.past += before;
-    counts.future += after;
-    counts.apart += seqs.length - before - after;
+  const past = pastOf(trace, seq);
+  const future = futureOf(trace, seq);
+  const clock = vectorClock(trace, past);
+
+  let total = 0;
+  let inPast = 0;
+  let inFuture = 0;
+  for (const [id, seqs] of gather(trace, CausalGraph).eventsByNode) {
+    total += seqs.length;
+    inPast += clock.get(id) ?? 0;
+    if (future.has(id)) inFuture += seqs.length - countHappened(seqs, future.get(id));
   }
-  counts.apart += 1; /* the event itself is in its past and in its future */
+  // The event itself was counted in both its past and its future.
+  const counts = {
+    past: inPast - 1,
+    future: inFuture - 1,
+    concurrent: total - inPast - inFuture + 1,
+  };
   return { seq, past, future, clock, counts };
 }
 
-/** Where an event stands to the one that is lit. @param {import("./trace.js").Trace} trace @param {Light} light
+/** @typedef {"here" | "past" | "future" | "concurrent"} Relation */
+
+/**
+ * Return how an event is related to the event at the centre of a light cone.
+ * @param {Trace} trace
+ * @param {LightCone} cone
  * @param {number} seq
- * @returns {"here" | "past" | "future" | "apart"} */
-export function relation(trace, { seq: here, past, future }, seq) {
-  if (seq === here) return "here";
+ * @returns {Relation}
+ */
+export function relation(trace, cone, seq) {
   const id = trace.node[seq];
-  return seq <= past.get(id) ? "past" : seq >= future.get(id) ? "future" : "apart";
+  if (seq === cone.seq) return "here";
+  if (seq <= (cone.past.get(id) ?? -1)) return "past";
+  if (seq >= (cone.future.get(id) ?? Infinity)) return "future";
+  return "concurrent";
 }

@@ -1,87 +1,82 @@
-/* Two runs side by side on one time cursor, from where they first differ. */
+/* Shows a second run beside the player's own, on one time cursor, and says where they diverge. */
 import { findMarked } from "./banner.js";
 import { button, html, setChildren } from "./dom.js";
+import { TIME_EPSILON } from "./numbers.js";
 import { scene } from "./scene.js";
 import { describeEvent, formatSeconds } from "./words.js";
 
-const COLUMNS_COMPARED = ["time", "kind", "node", "peer", "id"];
+/** @import { Player } from "./player.js" */
+/** @import { Trace } from "./trace.js" */
+/** @import { Emphasis, Scene, Selection } from "./types.d.ts" */
 
-/** The first event in which two runs differ; the length of both if there is none. @param {import("./trace.js").Trace} a
- * @param {import("./trace.js").Trace} b @param {number} [from] events that are known to be the same */
-export function firstDifference(a, b, from = 0) {
-  const shorter = Math.min(a.length, b.length);
-  for (let seq = from; seq < shorter; seq += 1) {
-    if (COLUMNS_COMPARED.some((name) => (a[name][seq] ?? null) !== (b[name][seq] ?? null))) {
-      return seq;
-    }
-    if (
-      a.data[seq] !== b.data[seq] && JSON.stringify(a.data[seq]) !== JSON.stringify(b.data[seq])
-    ) return seq;
-  }
-  return shorter;
-}
+/* In real seconds: for how long the cross of a lost message fades, and a note stays up. */
+const LOSS_FADE_SECONDS = 0.4;
+const NOTE_SECONDS = 1.3;
 
-/** An event of one run in words. @param {import("./trace.js").Trace} trace @param {number} seq */
-function eventWords(trace, seq) {
-  if (seq >= trace.length) return `the run ends at ${formatSeconds(trace.now)}`;
-  const text = describeEvent(trace, seq) || trace.kind[seq];
-  return `${
-    /^(sends|notes|writes|takes)/.test(text) || trace.kind[seq] === "state"
-      ? `${trace.node[seq]} `
-      : ""
-  }${text}, at ${formatSeconds(trace.time[seq])}`;
-}
+/** For these kinds of events, `describeEvent` does not name the node. */
+const KINDS_WITHOUT_SUBJECT = new Set(["send", "note", "disk", "state"]);
+const SCALAR_COLUMNS = /** @type {const} */ (["time", "kind", "node", "peer", "id"]);
 
 export class Comparison {
-  /** @param {import("./player.js").Player} player */
+  /** @type {Trace | null} The second run, or null if there is no comparison. */
+  other = null;
+  /** The line that says where the runs diverge. */
+  words = html("div", { class: "lk-versus", role: "status", hidden: true });
+
+  /** How many events the runs are known to share. */
+  _sharedCount = 0;
+  /** The seq of the first event in which the runs differ. */
+  _firstDifference = 0;
+  /** The lengths of the traces when that was computed. */
+  _lengthsKey = "";
+
+  /** @param {Player} player */
   constructor(player) {
-    this.player = player;
-    this.words = html("div", { class: "lk-versus", role: "status", hidden: true });
+    this._player = player;
   }
 
-  get on() {
-    return Boolean(this.other);
-  }
-
-  /** @param {import("./trace.js").Trace | null} other @param {{name?: string, own?: string, shared?: number}}
-   * [about] */
+  /**
+   * Begin or end a comparison.
+   * @param {Trace | null} other Null ends it.
+   * @param {object} [details]
+   * @param {string} [details.name] The heading of the other run.
+   * @param {string} [details.own] The heading of the player's run.
+   * @param {number} [details.shared] How many events the runs are known to share.
+   */
   with(other, { name = "the other run", own = "this run", shared = 0 } = {}) {
     this.other = other;
-    this.shared = shared;
-    this.key = "";
+    this._sharedCount = shared;
+    this._lengthsKey = "";
     this.words.hidden = !other;
-    this.player.frame.compare(other, { own, name }, (seq) => this._goTo(seq));
+    this._player.frame.compare(other, { own, name }, (seq) => this._goToEventOfOther(seq));
   }
 
-  /** What there is to see of the other run at the cursor. @param {import("./types.d.ts").Emphasis} emphasis as for this
-   * one */
+  /**
+   * Return what to draw of the other run at the cursor, or null if there is no comparison.
+   * @param {Emphasis} emphasis That of the player's own run.
+   * @returns {{scene: Scene, emphasis: Emphasis, over: boolean} | null} `over` is true if the
+   *   other run ends before the cursor.
+   */
   moment(emphasis) {
-    const { player, other } = this;
+    const { other } = this;
     if (!other) return null;
-    const { trace, time, count, rate } = player;
-    const key = `${trace.length} ${other.length}`;
-    if (key !== this.key) {
-      this.key = key;
-      this.differs = firstDifference(trace, other, this.shared);
-      this._say();
-    }
-    const shown = scene(other, Math.min(time, other.now), {
-      count: count < this.differs ? count : other.countAt(time),
-      fade: 0.4 * rate,
-      noted: 1.3 * rate,
+    this._updateFirstDifference();
+
+    const { time, count, rate } = this._player;
+    const otherScene = scene(other, Math.min(time, other.now), {
+      count: count < this._firstDifference ? count : other.countAt(time),
+      fade: LOSS_FADE_SECONDS * rate,
+      noted: NOTE_SECONDS * rate,
     });
-    const { selected } = emphasis;
-    const same = selected?.type === "node" ||
-      (selected?.type === "message" && Number(selected.id) < this.differs);
     return {
-      scene: shown,
-      over: time > other.now + 1e-9,
+      scene: otherScene,
+      over: time > other.now + TIME_EPSILON,
       emphasis: {
         ...emphasis,
-        selected: same ? selected : null,
+        selected: this._existsInBothRuns(emphasis.selected) ? emphasis.selected : null,
         pending: new Map(),
         partitionSide: new Set(),
-        marked: findMarked(other, shown),
+        marked: findMarked(other, otherScene),
         film: other.film,
         caption: other.film.captions[other.film.indexAt(time)],
         causes: [],
@@ -89,52 +84,99 @@ export class Comparison {
     };
   }
 
-  /** Moves the cursor to an event of the other run. @param {number} seq */
-  _goTo(seq) {
-    this.player.pause();
-    this.player.seek(Math.min(this.other.time[seq], this.player.trace.now));
+  /** @param {Selection | null} selection */
+  _existsInBothRuns(selection) {
+    if (selection?.type === "message") return Number(selection.id) < this._firstDifference;
+    return selection?.type === "node";
   }
 
-  _say() {
-    const { player, other, differs } = this;
-    const { trace } = player;
-    const same = differs >= trace.length && differs >= other.length;
-    const at = Math.min(trace.time[differs] ?? Infinity, other.time[differs] ?? Infinity);
-    setChildren(
-      this.words,
-      html(
-        "b",
-        {},
-        same
-          ? "No difference"
-          : `The runs differ from event ${differs + 1} on, at ${formatSeconds(at)}`,
-      ),
-      same ? html("span", {}, "both runs are the same so far") : html(
-        "span",
-        {},
-        `left: ${eventWords(trace, differs)} · right: ${eventWords(other, differs)}`,
-      ),
-      same ? null : button({
+  _updateFirstDifference() {
+    const { trace } = this._player;
+    const key = `${trace.length} ${this.other.length}`;
+    if (key === this._lengthsKey) return;
+    this._lengthsKey = key;
+    this._firstDifference = firstDifference(trace, this.other, this._sharedCount);
+
+    const endButton = button({
+      text: "End comparison",
+      title: "Show only one run",
+      kind: "lk-tiny",
+      onclick: () => this._player.compare(null),
+    });
+    setChildren(this.words, this._describeDifference(), endButton);
+  }
+
+  _describeDifference() {
+    const { trace } = this._player;
+    const { other } = this;
+    const seq = this._firstDifference;
+    if (seq >= trace.length && seq >= other.length) {
+      return [html("b", {}, "No difference"), html("span", {}, "both runs are the same so far")];
+    }
+    const time = Math.min(trace.time[seq] ?? Infinity, other.time[seq] ?? Infinity);
+    return [
+      html("b", {}, `The runs differ from event ${seq + 1} on, at ${formatSeconds(time)}`),
+      html("span", {}, `left: ${describe(trace, seq)} · right: ${describe(other, seq)}`),
+      button({
         text: "Show",
         title: "Go to the first difference",
         kind: "lk-tiny",
-        onclick: () => this.show(),
+        onclick: () => this._goToFirstDifference(),
       }),
-      button({
-        text: "End comparison",
-        title: "Show only one run",
-        kind: "lk-tiny",
-        onclick: () => player.compare(null),
-      }),
-    );
+    ];
   }
 
-  /** To the first difference, which one run may not have. */
-  show() {
-    const { player, other, differs } = this;
-    const own = differs < player.trace.length &&
-      player.trace.time[differs] <= (other.time[differs] ?? Infinity);
-    if (own) player.goTo(differs);
-    else this._goTo(differs);
+  /** Go to the earlier of the two differing events. One run may have ended before it. */
+  _goToFirstDifference() {
+    const { trace } = this._player;
+    const seq = this._firstDifference;
+    const isOwnFirst = seq < trace.length && trace.time[seq] <= (this.other.time[seq] ?? Infinity);
+    if (isOwnFirst) this._player.goTo(seq);
+    else this._goToEventOfOther(seq);
   }
+
+  /** @param {number} seq */
+  _goToEventOfOther(seq) {
+    this._player.pause();
+    this._player.seek(Math.min(this.other.time[seq], this._player.trace.now));
+  }
+}
+
+/**
+ * Return the seq of the first event in which two runs differ, or else the shorter run's length.
+ * @param {Trace} left
+ * @param {Trace} right
+ * @param {number} sharedCount How many events they are known to share.
+ */
+function firstDifference(left, right, sharedCount) {
+  const length = Math.min(left.length, right.length);
+  for (let seq = sharedCount; seq < length; seq += 1) {
+    if (!isSameEvent(left, right, seq)) return seq;
+  }
+  return length;
+}
+
+/**
+ * @param {Trace} left
+ * @param {Trace} right
+ * @param {number} seq
+ */
+function isSameEvent(left, right, seq) {
+  for (const column of SCALAR_COLUMNS) {
+    if ((left[column][seq] ?? null) !== (right[column][seq] ?? null)) return false;
+  }
+  return left.data[seq] === right.data[seq] ||
+    JSON.stringify(left.data[seq]) === JSON.stringify(right.data[seq]);
+}
+
+/**
+ * Describe an event with its node and its time, or say that the run has ended before it.
+ * @param {Trace} trace
+ * @param {number} seq
+ */
+function describe(trace, seq) {
+  if (seq >= trace.length) return `the run ends at ${formatSeconds(trace.now)}`;
+  const kind = trace.kind[seq];
+  const subject = KINDS_WITHOUT_SUBJECT.has(kind) ? `${trace.node[seq]} ` : "";
+  return `${subject}${describeEvent(trace, seq) || kind}, at ${formatSeconds(trace.time[seq])}`;
 }

@@ -1,44 +1,59 @@
-/* Entries of a replicated log, whatever they are made of. */
+/* Reads the entries of a replicated log, in any of the shapes that programs give them. */
 import { formatArguments, formatCall, messageFields, repr } from "./words.js";
 
-/** What an entry without a command says. */
+/** @import { Value } from "./types.d.ts" */
+
+/** The text of an entry without a command. */
 export const NOTHING = "·";
 
-/** The entries of a log; none if a program keeps them on its disk together with the number of those before them.
- * @param {any} log @returns {any[]} */
+/**
+ * Return the entries of a log. Some programs store a log on disk as a list that begins with the
+ * number of discarded entries and ends with the others. That is not a list of entries, so it gives
+ * none.
+ * @param {Value} log
+ * @returns {Value[]}
+ */
 export function entriesOf(log) {
-  const together = Array.isArray(log) && typeof log[0] === "number" && Array.isArray(log.at(-1));
-  return Array.isArray(log) && !together ? log : [];
+  if (!Array.isArray(log)) return [];
+  const isCompacted = typeof log[0] === "number" && Array.isArray(log.at(-1));
+  return isCompacted ? [] : log;
 }
 
-/** @param {any} entry @returns {number | null} */
+/**
+ * Return an entry's field `term`, or the first item of a tuple such as (term, command).
+ * @param {Value} entry
+ * @returns {number | null}
+ */
 export function termOf(entry) {
   if (typeof entry?.term === "number") return entry.term;
-  return Array.isArray(entry) && typeof entry[0] === "number" && entry.length > 1 ? entry[0] : null;
+  if (Array.isArray(entry) && entry.length > 1 && typeof entry[0] === "number") return entry[0];
+  return null;
 }
 
-/** What an entry says, without its term and its bookkeeping: "x = 3", "Get x". @param {any} entry @returns {string} */
+/**
+ * Format an entry's command, without its term and its bookkeeping: "x=3" or "Get x".
+ * @param {Value} entry
+ * @returns {string}
+ */
 export function commandOf(entry) {
   if (entry === null || typeof entry !== "object") return repr(entry);
-  if (Array.isArray(entry)) {
-    return termOf(entry) === null ? formatArguments(entry) : formatArguments(entry.slice(1));
+  if (Array.isArray(entry)) return formatArguments(termOf(entry) === null ? entry : entry.slice(1));
+  if (!("command" in entry)) {
+    const { term: _term, index: _index, ...command } = entry;
+    return formatCommand(command);
   }
-  if ("command" in entry) {
-    if (entry.command?.command) {
-      return commandOf(entry.command); /* a request, which has the command in it */
-    }
-    return entry.command === null
-      ? NOTHING
-      : assignment(entry.command) ?? formatCall(entry.command);
-  }
-  const { term: _term, index: _index, ...rest } = entry;
-  return assignment(rest) ?? formatCall(rest);
+  if (entry.command === null) return NOTHING;
+  // The entry may hold a client's request, which in turn holds the command.
+  if (entry.command?.command) return commandOf(entry.command);
+  return formatCommand(entry.command);
 }
 
-/** @param {any} command @returns {string | null} */
-function assignment(command) {
+/**
+ * Format a command as an assignment if it has a key and a value, and otherwise as a call.
+ * @param {Value} command
+ */
+function formatCommand(command) {
   const { key, value } = Object.fromEntries(messageFields(command));
-  return key === undefined || value === undefined
-    ? null
-    : `${formatArguments(key)}=${formatArguments(value)}`;
+  if (key === undefined || value === undefined) return formatCall(command);
+  return `${formatArguments(key)}=${formatArguments(value)}`;
 }

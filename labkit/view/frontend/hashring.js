@@ -1,136 +1,195 @@
-/* Consistent hashing (Karger and others 1997): positions on a circle, who owns what, and what changes hands. A
-   position belongs to the
-   first token at or after it, clockwise. */
+/* Consistent hashing (Karger et al. 1997). Each node has tokens at positions on a ring, and a
+   position belongs to the first token at or after it, clockwise. */
 import { attributeName, readAttribute } from "./gather.js";
-import { upperBound } from "./trace.js";
+import { addTo, appendTo, countHappened, latestChange } from "./indexes.js";
+import { upperBound } from "./numbers.js";
 
-/** @typedef {{at: number, node: string}} Token */
-/** @typedef {{from: number, to: number, node: string}} Arc  from after `from` up to `to`, clockwise */
+/** @import { Trace } from "./trace.js" */
+/** @import { Value } from "./types.d.ts" */
 
-/** The positions that an attribute gives: one number, or a list of them. @param {any} value @returns {number[]} */
-function positionsIn(value) {
-  const list = Array.isArray(value) ? value : value == null ? [] : [value];
-  return list.map(Number).filter((position) => Number.isFinite(position) && position >= 0);
-}
+/** @typedef {{position: number, node: string}} Token */
+/**
+ * The positions after `from`, up to and including `to`. If it crosses zero, `from` is negative.
+ * @typedef {{from: number, to: number}} Arc
+ */
+/** @typedef {Arc & {node: string}} OwnedArc */
+/** @typedef {Arc & {giver: string, taker: string}} Transfer An arc that changes its owner. */
 
-/** When each node has had which tokens; a node that is down has none. */
-export class Members {
-  constructor() {
-    /** @type {Map<string, {seqs: number[], tokens: number[][]}>} */
-    this.of = new Map();
-    /** @type {number[]} the seqs of all changes */
-    this.seqs = [];
-    this.highest = 0;
-    this.size = 0;
-  }
+/** Which tokens each node has had over time. A node that is down has none. */
+export class TokenHistory {
+  /** @type {number[]} The events at which any node's tokens changed. */
+  changeSeqs = [];
+  /** @type {Map<string, {seq: number, positions: number[]}[]>} */
+  _changesByNode = new Map();
+  _highestPosition = 0;
+  /** The size of the ring according to the nodes' attributes, or 0. */
+  _declaredSize = 0;
 
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
   take(trace, seq) {
-    const kind = trace.kind[seq];
     const id = trace.node[seq];
-    if (kind === "crash" && this.of.get(id)?.tokens.at(-1).length) this._put(seq, id, []);
-    if (kind !== "state") return;
-    const space = readAttribute(trace, id, trace.data[seq], "space");
-    if (typeof space === "number") this.size = Math.max(this.size, space);
-    const name = attributeName(trace, id, trace.data[seq], "tokens");
-    if (name === null) return;
-    const tokens = positionsIn(trace.data[seq][name]);
-    if (JSON.stringify(tokens) !== JSON.stringify(this.of.get(id)?.tokens.at(-1) ?? [])) {
-      this._put(seq, id, tokens);
-    }
+    if (trace.kind[seq] === "crash") this._setPositions(seq, id, []);
+    if (trace.kind[seq] !== "state") return;
+
+    const changed = trace.data[seq];
+    const size = readAttribute(trace, id, changed, "space");
+    if (typeof size === "number") this._declaredSize = Math.max(this._declaredSize, size);
+    const name = attributeName(trace, id, changed, "tokens");
+    if (name !== null) this._setPositions(seq, id, positionsIn(changed[name]));
   }
 
-  _put(seq, id, tokens) {
-    if (!this.of.has(id)) this.of.set(id, { seqs: [], tokens: [] });
-    this.of.get(id).seqs.push(seq);
-    this.of.get(id).tokens.push(tokens);
-    this.seqs.push(seq);
-    for (const at of tokens) this.highest = Math.max(this.highest, at);
-  }
-
-  /** The tokens on the circle after so many events, in their order. @param {number} count @returns {Token[]} */
-  at(count) {
+  /**
+   * Return the tokens after `count` events, in clockwise order.
+   * @param {number} count
+   * @returns {Token[]}
+   */
+  tokensAt(count) {
     const tokens = [];
-    for (const [node, { seqs, tokens: all }] of this.of) {
-      const place = upperBound(seqs, count - 1) - 1;
-      if (place >= 0) { for (const at of all[place]) tokens.push({ at, node }); }
+    for (const [node, changes] of this._changesByNode) {
+      const positions = latestChange(changes, count)?.positions ?? [];
+      for (const position of positions) tokens.push({ position, node });
     }
-    return tokens.sort((a, b) => a.at - b.at || (a.node < b.node ? -1 : 1));
+    return tokens.sort((a, b) => a.position - b.position || (a.node < b.node ? -1 : 1));
   }
 
-  /** The last instant at which tokens came or went: its first seq; null if nobody had tokens before. @param
-   * {import("./trace.js").Trace} trace @param {number} count */
+  /**
+   * Return the first event of the latest instant at which tokens changed. The first such instant
+   * only sets up the ring, and gives null.
+   * @param {Trace} trace
+   * @param {number} count How many events have happened.
+   */
   lastChange(trace, count) {
-    let place = upperBound(this.seqs, count - 1) - 1;
-    if (place < 0) return null;
-    const time = trace.time[this.seqs[place]];
-    while (place > 0 && trace.time[this.seqs[place - 1]] === time) place -= 1;
-    return place === 0 ? null : this.seqs[place];
+    const seqs = this.changeSeqs;
+    let index = countHappened(seqs, count) - 1;
+    while (index > 0 && trace.time[seqs[index - 1]] === trace.time[seqs[index]]) index -= 1;
+    return index > 0 ? seqs[index] : null;
+  }
+
+  /**
+   * Return the number of positions on the ring. Unless the nodes declare it, it is 1 if all
+   * positions are fractions, and otherwise the next power of two.
+   * @param {number[]} keyPositions
+   */
+  ringSize(keyPositions) {
+    if (this._declaredSize) return this._declaredSize;
+    const highest = Math.max(this._highestPosition, ...keyPositions);
+    return highest <= 1 ? 1 : 2 ** Math.ceil(Math.log2(highest + 1));
+  }
+
+  /**
+   * @param {number} seq
+   * @param {string} id
+   * @param {number[]} positions
+   */
+  _setPositions(seq, id, positions) {
+    const previous = this._changesByNode.get(id)?.at(-1).positions ?? [];
+    if (positions.join() === previous.join()) return;
+    appendTo(this._changesByNode, id, { seq, positions });
+    this.changeSeqs.push(seq);
+    this._highestPosition = Math.max(this._highestPosition, ...positions);
   }
 }
 
-/** How many positions there are: as the nodes say, else 1 for fractions, else the power of two above all that is there.
- * @param {Members} members @param {number} highest  position of a key */
-export function circleSize(members, highest) {
-  if (members.size) return members.size;
-  const most = Math.max(members.highest, highest);
-  return most <= 1 ? 1 : 2 ** Math.ceil(Math.log2(most + 1));
+/**
+ * Read the positions in an attribute, which holds one number or a list of them.
+ * @param {Value} value
+ * @returns {number[]}
+ */
+function positionsIn(value) {
+  if (value == null) return [];
+  const items = Array.isArray(value) ? value : [value];
+  return items.map(Number).filter((position) => Number.isFinite(position) && position >= 0);
 }
 
-/** @param {Token[]} tokens @param {number} position @returns {string | null} who owns it */
+/**
+ * Read the keys in an attribute, which is {key: position}, [[key, position], ...] or [key, ...].
+ * In the last form, a number is its own position.
+ * @param {Value} value
+ * @returns {{key: string, position: number | null}[]}
+ */
+export function keysIn(value) {
+  if (value === null || typeof value !== "object") return [];
+  /** @type {Value[][]} */
+  let pairs = Object.entries(value);
+  if (Array.isArray(value)) pairs = value.map((item) => Array.isArray(item) ? item : [item, item]);
+  return pairs.map(([key, position]) => ({
+    key: String(key),
+    position: Number.isFinite(position) ? position : null,
+  }));
+}
+
+/**
+ * Return the node that owns a position, or null if the ring is empty.
+ * @param {Token[]} tokens In clockwise order.
+ * @param {number} position
+ */
 export function ownerOf(tokens, position) {
   if (!tokens.length) return null;
-  const place = upperBound(tokens, position, ({ at }) => at);
-  const before = place > 0 && tokens[place - 1].at === position
-    ? tokens.findIndex(({ at }) => at === position)
-    : place;
-  return tokens[before % tokens.length].node;
+  let index = upperBound(tokens, position, (token) => token.position);
+  while (index > 0 && tokens[index - 1].position === position) index -= 1;
+  return tokens[index % tokens.length].node;
 }
 
-/** Every stretch of the circle with its owner. @param {Token[]} tokens @param {number} size @returns {Arc[]} */
-export function arcs(tokens, size) {
-  return tokens.map(({ at, node }, i) => ({
-    from: i ? tokens[i - 1].at : tokens[tokens.length - 1].at - size,
-    to: at,
-    node,
-  })).filter(({ from, to }) => to > from);
+/**
+ * Return, for each of some positions, the arc from the previous one to it.
+ * @param {number[]} positions In clockwise order.
+ * @param {number} ringSize
+ * @returns {Arc[]}
+ */
+function arcsBetween(positions, ringSize) {
+  return positions.map((to, i) => {
+    const from = i > 0 ? positions[i - 1] : positions.at(-1) - ringSize;
+    return { from, to };
+  });
 }
 
-/** Each node's share of the circle, from 0 to 1. @param {Token[]} tokens @param {number} size @returns
- * {Map<string, number>} */
-export function shares(tokens, size) {
-  const by = new Map();
-  for (const { from, to, node } of arcs(tokens, size)) {
-    by.set(node, (by.get(node) ?? 0) + (to - from) / size);
-  }
-  return by;
+/**
+ * Divide the ring among its tokens.
+ * @param {Token[]} tokens
+ * @param {number} ringSize
+ * @returns {OwnedArc[]}
+ */
+export function ownedArcs(tokens, ringSize) {
+  return arcsBetween(tokens.map(({ position }) => position), ringSize)
+    .map((arc, i) => ({ ...arc, node: tokens[i].node }))
+    .filter(({ from, to }) => to > from);
 }
 
-/** The stretches that change hands from one circle to another. @param {Token[]} before @param {Token[]} after @param
- * {number} size
- * @returns {{from: number, to: number, giver: string, taker: string}[]} */
-export function handedOver(before, after, size) {
+/**
+ * Return the fraction of the ring that an arc covers.
+ * @param {Arc} arc
+ * @param {number} ringSize
+ */
+export function fractionOf({ from, to }, ringSize) {
+  return (to - from) / ringSize;
+}
+
+/**
+ * Return the fraction of the ring that each node owns.
+ * @param {Token[]} tokens
+ * @param {number} ringSize
+ */
+export function shares(tokens, ringSize) {
+  /** @type {Map<string, number>} */
+  const byNode = new Map();
+  for (const arc of ownedArcs(tokens, ringSize)) addTo(byNode, arc.node, fractionOf(arc, ringSize));
+  return byNode;
+}
+
+/**
+ * Return the arcs that change their owner when the tokens change.
+ * @param {Token[]} before
+ * @param {Token[]} after
+ * @param {number} ringSize
+ * @returns {Transfer[]}
+ */
+export function transfersBetween(before, after, ringSize) {
   if (!before.length || !after.length) return [];
-  const edges = [...new Set([...before, ...after].map(({ at }) => at))].sort((a, b) => a - b);
-  return edges.map((to, i) => ({
-    from: i ? edges[i - 1] : edges[edges.length - 1] - size,
-    to,
-    giver: ownerOf(before, to),
-    taker: ownerOf(after, to),
-  }))
+  const boundaries = new Set([...before, ...after].map(({ position }) => position));
+  return arcsBetween([...boundaries].sort((a, b) => a - b), ringSize)
+    .map((arc) => ({ ...arc, giver: ownerOf(before, arc.to), taker: ownerOf(after, arc.to) }))
     .filter(({ from, to, giver, taker }) => giver !== taker && to > from);
-}
-
-/** The keys that a node says it stores, with their positions: {key: position}, [[key, position]], or keys alone; a
- * number is its own position.
- * @param {any} value @returns {{key: string, at: number | null}[]} */
-export function keysIn(value) {
-  const pairs = Array.isArray(value)
-    ? value.map((item) => (Array.isArray(item) ? item : [item, item]))
-    : value && typeof value === "object"
-    ? Object.entries(value)
-    : [];
-  return pairs.map(([key, at]) => ({
-    key: String(key),
-    at: typeof at === "number" && Number.isFinite(at) ? at : null,
-  }));
 }

@@ -1,185 +1,291 @@
-/* An editor for small histories. The text is the history: what is drawn is read from it, and every change writes it. */
+/* An editor for small histories. The text is the source of truth: the drawing is parsed from it,
+   and every change to the drawing is written back to it. In the text, time is the column:
+
+       Ann: W(x)1-----------
+       Bob:     R(x)nil  R(x)1
+*/
 import { focusedElement, html, setChildren } from "./dom.js";
+import { classList } from "./format.js";
 
-const OPERATION = /([WR])\((\w+)\)(\w+)(-*\??)(?=\s|$)/gi;
-const CLIENTS = ["Ann", "Bob", "Cho", "Dan"];
+/** @import { WidgetModel } from "./types.d.ts" */
 
-/** @typedef {{client: string, letter: string, key: string, value: string, open: string, from: number, to: number}} Op
- * `to` is the column after its last letter */
-/** @typedef {{client: string, ops: Op[]}} Line */
+/** The letter, the key, the value, and dashes that lengthen it. A final "?" means "no reply". */
+const OPERATION_PATTERN = /([WR])\((\w+)\)(\w+)(-*\??)(?=\s|$)/gi;
+const CLIENT_NAMES = ["Ann", "Bob", "Cho", "Dan"];
+const USUAL_KEYS = ["x", "y", "z"];
+const MIN_COLUMNS = 40;
+/** The columns of a prefix such as "Ann: ", which the drawing leaves out. */
+const USUAL_PREFIX_COLUMNS = 5;
+/** Dragging a box within this many pixels of one end moves only that end. */
+const HANDLE_WIDTH = 8;
+/** @type {Record<string, number>} */
+const ARROW_KEY_STEPS = { ArrowLeft: -1, ArrowRight: 1 };
 
-/** @param {string} text @returns {Line[]} */
-function read(text) {
-  return text.split("\n").filter((line) => line.trim()).map((line) => {
-    const client = line.split(":")[0].trim();
-    const ops = [...line.matchAll(OPERATION)].map((found) => ({
-      client,
-      letter: found[1].toUpperCase(),
-      key: found[2],
-      value: found[3],
-      open: found[4].endsWith("?") ? "?" : "",
-      from: found.index,
-      to: found.index + found[0].length,
-    }));
-    return { client, ops };
-  });
+/**
+ * @typedef {object} Operation
+ * @property {string} client
+ * @property {boolean} isWrite
+ * @property {string} key
+ * @property {string} value
+ * @property {boolean} isOpen Whether it never got a reply.
+ * @property {number} from Its first column.
+ * @property {number} to The column after its last one.
+ */
+
+/** @typedef {{client: string, operations: Operation[]}} Line */
+
+/**
+ * A consistency model's verdict, from labkit/view/history_editor.py.
+ * @typedef {object} Verdict
+ * @property {string} model
+ * @property {string} outcome
+ * @property {string} sign
+ * @property {string} why
+ * @property {[client: string, column: number][]} core The operations that cause a violation.
+ */
+
+/** @typedef {{text: string, verdicts: Verdict[], error: string, _css: string}} Traits */
+/** @typedef {WidgetModel<Traits>} Model */
+
+/**
+ * @param {string} text
+ * @returns {Line[]}
+ */
+function parseHistory(text) {
+  return text.split("\n").filter((line) => line.trim()).map(parseLine);
 }
 
-/** @param {Op} op @returns {string} the least that says it */
-const word = ({ letter, key, value, open }) => `${letter}(${key})${value}${open}`;
+/**
+ * @param {string} text
+ * @returns {Line}
+ */
+function parseLine(text) {
+  const client = text.split(":")[0].trim();
+  const operations = [...text.matchAll(OPERATION_PATTERN)].map((match) => {
+    const [whole, letter, key, value, tail] = match;
+    return {
+      client,
+      isWrite: letter.toUpperCase() === "W",
+      key,
+      value,
+      isOpen: tail.endsWith("?"),
+      from: match.index,
+      to: match.index + whole.length,
+    };
+  });
+  return { client, operations };
+}
 
-/** @param {Line[]} lines @returns {string} */
-function write(lines) {
-  return lines.map(({ client, ops }) =>
-    ops.reduce((line, op) => {
-      const [said, length] = [word(op), op.to - op.from];
-      const dashes = "-".repeat(Math.max(0, length - said.length));
-      return line.padEnd(op.from) + (op.open ? said.slice(0, -1) + dashes + "?" : said + dashes);
-    }, `${client}:`)
-  ).join("\n");
+/** @param {Line} line */
+function formatLine({ client, operations }) {
+  let text = `${client}:`;
+  for (const operation of operations) {
+    text = text.padEnd(operation.from) + formatOperation(operation, operation.to - operation.from);
+  }
+  return text;
+}
+
+/**
+ * @param {Operation} operation
+ * @param {number} [columns] The length to reach with dashes. By default there are none.
+ */
+function formatOperation({ isWrite, key, value, isOpen }, columns = 0) {
+  const call = `${isWrite ? "W" : "R"}(${key})${value}`;
+  const suffix = isOpen ? "?" : "";
+  return call.padEnd(columns - suffix.length, "-") + suffix;
+}
+
+/** @param {Operation} operation */
+function minColumns(operation) {
+  return formatOperation(operation).length;
+}
+
+/**
+ * Return the first column after a line's prefix, such as "Ann: ".
+ * @param {Line} line
+ */
+function firstFreeColumn({ client }) {
+  return `${client}: `.length;
+}
+
+/**
+ * Identify an operation in a way that survives parsing the text again.
+ * @param {{client: string, from: number}} operation
+ */
+function operationId({ client, from }) {
+  return `${client}@${from}`;
+}
+
+/** @param {{client: string, isWrite: boolean}} operation */
+function subjectAndVerb({ client, isWrite }) {
+  return `${client} ${isWrite ? "writes" : "reads"}`;
 }
 
 class Editor {
-  /** @param {any} model @param {HTMLElement} root */
-  constructor(model, root) {
-    this.model = model;
-    this.root = root;
-    this.lines = read(model.get("text"));
-    this.chosen = ""; /* the operation that the tools change: its client and column */
-    this.asked = ""; /* the model whose evidence is marked */
-    this.rows = html("div", { class: "rows", role: "group", "aria-label": "History" });
-    this.tools = html("div", { class: "tools" });
-    this.models = html("div", { class: "models", "aria-live": "polite" });
-    this.text = html("textarea", {
+  /** The id of the operation that the tools change. */
+  _selectedId = "";
+  /** The consistency model that the reader has clicked on. */
+  _selectedModel = "";
+
+  _rows = html("div", { class: "rows", role: "group", "aria-label": "History" });
+  _tools = html("div", { class: "tools" });
+  _verdicts = html("div", { class: "models", "aria-live": "polite" });
+
+  /**
+   * @param {Model} widget
+   * @param {HTMLElement} root
+   */
+  constructor(widget, root) {
+    this._widget = widget;
+    this._root = root;
+    this._lines = parseHistory(widget.get("text"));
+    this._textArea = html("textarea", {
       rows: 4,
       "data-key": "text",
       spellcheck: "false",
       "aria-label": "The same history as text",
       "data-lm-suppress-shortcuts": "true",
       oninput: () => {
-        this.lines = read(this.text.value);
-        this.tell();
+        this._lines = parseHistory(this._textArea.value);
+        this._sendText();
       },
     });
-    root.append(this.rows, this.tools, this.models, this.text);
-    this.text.value = model.get("text");
+    this._textArea.value = widget.get("text");
+    root.append(this._rows, this._tools, this._verdicts, this._textArea);
     this.draw();
   }
 
-  /** Writes down what was drawn. */
-  put() {
-    this.text.value = write(this.lines);
-    this.tell();
+  get _operations() {
+    return this._lines.flatMap(({ operations }) => operations);
   }
 
-  tell() {
-    this.model.set("text", this.text.value);
-    this.model.save_changes();
+  /** @param {Operation} operation */
+  _lineOf(operation) {
+    return this._lines.find(({ operations }) => operations.includes(operation));
+  }
+
+  /* --- Changing the history --- */
+
+  /** Write a change of the drawing to the text, and send that to the kernel. */
+  _save() {
+    this._textArea.value = this._lines.map(formatLine).join("\n");
+    this._sendText();
+  }
+
+  _sendText() {
+    this._widget.set("text", this._textArea.value);
+    this._widget.save_changes();
     this.draw();
   }
 
-  get ops() {
-    return this.lines.flatMap(({ ops }) => ops);
+  /**
+   * Add an operation after all others, on the key of the last one. A write has a new value, and a
+   * read returns a value that was written.
+   * @param {Line} line
+   * @param {boolean} isWrite
+   */
+  _add(line, isWrite) {
+    const lastColumn = Math.max(0, ...this._operations.map(({ to }) => to));
+    const key = this._operations.find(({ to }) => to === lastColumn)?.key ?? USUAL_KEYS[0];
+    const writes = this._operations.filter((operation) => operation.isWrite);
+    let value;
+    if (isWrite) {
+      const highest = Math.max(0, ...writes.map((write) => Number(write.value) || 0));
+      value = String(highest + 1);
+    } else {
+      value = writes.findLast((write) => write.key === key)?.value ?? "nil";
+    }
+
+    const from = Math.max(lastColumn + 1, firstFreeColumn(line));
+    const operation = { client: line.client, isWrite, key, value, isOpen: false, from, to: from };
+    operation.to += minColumns(operation);
+    line.operations.push(operation);
+    this._selectedId = operationId(operation);
+    this._save();
   }
 
-  /** @param {Op} op */
-  name(op) {
-    return `${op.client}@${op.from}`;
+  /** @param {Operation} operation */
+  _remove(operation) {
+    const { operations } = this._lineOf(operation);
+    operations.splice(operations.indexOf(operation), 1);
+    this._save();
   }
 
-  draw() {
-    const focus = focusedElement(this.rows)?.dataset.key;
-    const length = Math.max(40, ...this.ops.map(({ to }) => to + 2));
-    const left = Math.min(...this.ops.map(({ from }) => from), 5);
-    const verdict = this.verdict();
-    const marked = new Set(
-      this.model.get("error") ? [] : verdict?.core.map(([client, at]) => `${client}@${at}`),
-    );
-    setChildren(
-      this.rows,
-      ...this.lines.map((line) =>
-        html(
-          "div",
-          { class: "row" },
-          html("span", { class: "client" }, line.client),
-          html(
-            "div",
-            { class: "line", style: `width:calc(${length - left} * var(--c))` },
-            line.ops.map((op) => this.box(op, line, left, marked)),
-          ),
-          ["W", "R"].map((letter) =>
-            html("button", {
-              type: "button",
-              class: "add",
-              "data-key": `${line.client} ${letter}`,
-              title: letter === "W" ? `${line.client} writes` : `${line.client} reads`,
-              onclick: () => this.add(line, letter),
-            }, letter === "W" ? "+ write" : "+ read")
-          ),
-        )
-      ),
-    );
-    this.drawTools();
-    this.drawModels(verdict);
-    const again = focus &&
-      this.root.querySelector(focus === "op" ? ".op.chosen" : `[data-key="${focus}"]`);
-    if (again) /** @type {HTMLElement} */ (again).focus();
+  /**
+   * Move an operation's ends, unless it would become too short or touch a neighbour.
+   * @param {Operation} operation
+   * @param {number} from
+   * @param {number} to
+   */
+  _move(operation, from, to) {
+    const line = this._lineOf(operation);
+    if (!line) return; // It was deleted during a drag.
+    const index = line.operations.indexOf(operation);
+    const previous = line.operations[index - 1];
+    const next = line.operations[index + 1];
+    const minFrom = previous ? previous.to + 1 : firstFreeColumn(line);
+    const maxTo = next ? next.from - 1 : Infinity;
+    if (from < minFrom || to > maxTo || to - from < minColumns(operation)) return;
+
+    operation.from = from;
+    operation.to = to;
+    this._selectedId = operationId(operation);
+    this._save();
   }
 
-  /** @param {Op} op @param {Line} line @param {number} left @param {Set<string>} marked */
-  box(op, line, left, marked) {
-    const name = this.name(op);
-    const kind = `${op.letter === "R" ? " read" : ""}${marked.has(name) ? " marked" : ""}`;
-    return html("button", {
-      type: "button",
-      "data-key": "op",
-      class: `op${kind}${name === this.chosen ? " chosen" : ""}`,
-      style: `left:calc(${op.from - left} * var(--c));width:calc(${op.to - op.from} * var(--c))`,
-      "aria-label": `${op.client} ${
-        op.letter === "W" ? "writes" : "reads"
-      } ${op.key} = ${op.value}`,
-      title: "Drag it, or drag one end. Keys: ← → move it, Shift+← → resize it, Delete",
-      onpointerdown: (event) => this.drag(event, op, line),
-      onfocus: () => name !== this.chosen && this.choose(name),
-      onkeydown: (event) => this.key(event, op, line),
-    }, word(op));
+  /**
+   * Change an operation's key or value. It grows if necessary, and pushes later ones to the right.
+   * @param {Operation} operation
+   * @param {Partial<Operation>} changes
+   */
+  _edit(operation, changes) {
+    Object.assign(operation, changes);
+    let freeColumn = 0;
+    for (const other of this._lineOf(operation).operations) {
+      const columns = Math.max(other.to - other.from, minColumns(other));
+      other.from = Math.max(other.from, freeColumn);
+      other.to = other.from + columns;
+      freeColumn = other.to + 1;
+    }
+    this._save();
   }
 
-  /** @param {string} name */
-  choose(name) {
-    this.chosen = name;
-    for (const box of this.rows.querySelectorAll(".op")) box.classList.remove("chosen");
-    const place = this.ops.findIndex((op) => this.name(op) === name);
-    this.rows.querySelectorAll(".op")[place]?.classList.add("chosen");
-    this.drawTools();
+  /* --- The pointer and the keyboard --- */
+
+  /**
+   * Select an operation. The boxes are not drawn again, because one of them is getting the focus.
+   * @param {Operation} selected
+   */
+  _select(selected) {
+    this._selectedId = operationId(selected);
+    const boxes = this._rows.querySelectorAll(".op");
+    this._operations.forEach((operation, i) => {
+      boxes[i].classList.toggle("chosen", operationId(operation) === this._selectedId);
+    });
+    this._drawTools();
   }
 
-  /** Moves an operation's ends as far as its neighbours let it. @param {Op} op @param {Line} line @param {number} from
-   * @param {number} to */
-  move(op, line, from, to) {
-    const [least, place] = [word(op).length, line.ops.indexOf(op)];
-    const first = place ? line.ops[place - 1].to + 1 : line.client.length + 2;
-    const last = line.ops[place + 1] ? line.ops[place + 1].from - 1 : Infinity;
-    if (from < first || to > last || to - from < least) return;
-    Object.assign(op, { from, to });
-    this.chosen = this.name(op);
-    this.put();
-  }
-
-  /** @param {PointerEvent} event @param {Op} op @param {Line} line */
-  drag(event, op, line) {
-    this.choose(this.name(op));
+  /**
+   * @param {PointerEvent} event
+   * @param {Operation} operation
+   */
+  _startDrag(event, operation) {
+    this._select(operation);
+    const { from, to } = operation;
+    const startX = event.clientX;
     const box = /** @type {HTMLElement} */ (event.currentTarget).getBoundingClientRect();
-    const column = box.width / (op.to - op.from);
-    const [from, to, at] = [op.from, op.to, event.clientX];
-    const [starts, ends] = [
-      at - box.left > 8,
-      box.right - at > 8,
-    ]; /* does this end stay while the other moves? */
-    const follow = (/** @type {PointerEvent} */ moved) => {
-      const by = Math.round((moved.clientX - at) / column);
-      const [left, right] = [from + (ends ? by : 0), to + (starts ? by : 0)];
-      if (left !== op.from || right !== op.to) this.move(op, line, left, right);
+    const columnWidth = box.width / (to - from);
+    const holdsLeftEnd = startX - box.left <= HANDLE_WIDTH;
+    const holdsRightEnd = box.right - startX <= HANDLE_WIDTH;
+
+    // The box is replaced whenever it moves, so the listeners belong to the window.
+    const follow = (/** @type {PointerEvent} */ { clientX }) => {
+      const shift = Math.round((clientX - startX) / columnWidth);
+      const newFrom = holdsRightEnd ? from : from + shift;
+      const newTo = holdsLeftEnd ? to : to + shift;
+      if (newFrom !== operation.from || newTo !== operation.to) {
+        this._move(operation, newFrom, newTo);
+      }
     };
     const stop = () => {
       removeEventListener("pointermove", follow);
@@ -189,151 +295,223 @@ class Editor {
     addEventListener("pointerup", stop);
   }
 
-  /** @param {KeyboardEvent} event @param {Op} op @param {Line} line */
-  key(event, op, line) {
-    const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-    if (by) this.move(op, line, op.from + (event.shiftKey ? 0 : by), op.to + by);
-    else if (event.key === "Delete" || event.key === "Backspace") this.remove(op, line);
-    else return;
+  /**
+   * @param {KeyboardEvent} event
+   * @param {Operation} operation
+   */
+  _handleKey(event, operation) {
+    const step = ARROW_KEY_STEPS[event.key];
+    if (step) {
+      const from = event.shiftKey ? operation.from : operation.from + step;
+      this._move(operation, from, operation.to + step);
+    } else if (event.key === "Delete" || event.key === "Backspace") {
+      this._remove(operation);
+    } else {
+      return;
+    }
     event.preventDefault();
     event.stopPropagation();
   }
 
-  /** @param {Op} op @param {Line} line */
-  remove(op, line) {
-    line.ops.splice(line.ops.indexOf(op), 1);
-    this.put();
+  /* --- Drawing --- */
+
+  /** Draw everything again. The focus moves to the new element with the same `data-key`. */
+  draw() {
+    const focusKey = focusedElement(this._rows)?.dataset.key;
+    const verdict = this._explainedVerdict();
+    this._drawRows(verdict);
+    this._drawTools();
+    this._drawVerdicts(verdict);
+    if (!focusKey) return;
+
+    const selector = focusKey === "op" ? ".op.chosen" : `[data-key="${focusKey}"]`;
+    /** @type {HTMLElement | null} */
+    const successor = this._root.querySelector(selector);
+    successor?.focus();
   }
 
-  /** A new operation, after all others. @param {Line} line @param {string} letter */
-  add(line, letter) {
-    const last = this.ops.reduce(
-      (one, op) => (one && one.to >= op.to ? one : op),
-      /** @type {Op | null} */ (null),
-    );
-    const key = last?.key ?? "x";
-    const written = this.ops.filter((op) => op.letter === "W").map(({ value }) =>
-      Number(value) || 0
-    );
-    const newest = this.ops.findLast((op) => op.letter === "W" && op.key === key);
-    const value = letter === "W" ? String(Math.max(0, ...written) + 1) : newest?.value ?? "nil";
-    const from = Math.max(last ? last.to + 1 : 0, line.client.length + 2);
-    const op = { client: line.client, letter, key, value, open: "", from, to: from };
-    op.to += word(op).length;
-    line.ops.push(op);
-    this.chosen = this.name(op);
-    this.put();
+  /** Return the verdict whose operations are marked: the selected one, or the first violation. */
+  _explainedVerdict() {
+    const verdicts = this._widget.get("verdicts");
+    return verdicts.find(({ model }) => model === this._selectedModel) ??
+      verdicts.find(({ outcome }) => outcome === "violated");
   }
 
-  /** Changes what an operation says; it grows if it must, and pushes those after it on its line. @param {Op} op
-   * @param {Partial<Op>} change */
-  change(op, change) {
-    Object.assign(op, change);
-    const line = this.lines.find(({ ops }) => ops.includes(op));
-    let free = 0;
-    for (const one of line.ops) {
-      const length = Math.max(one.to - one.from, word(one).length);
-      one.from = Math.max(one.from, free);
-      one.to = one.from + length;
-      free = one.to + 1;
+  /** @param {Verdict | undefined} verdict */
+  _drawRows(verdict) {
+    const firstColumn = Math.min(USUAL_PREFIX_COLUMNS, ...this._operations.map(({ from }) => from));
+    const endColumn = Math.max(MIN_COLUMNS, ...this._operations.map(({ to }) => to + 2));
+    const core = verdict && !this._widget.get("error") ? verdict.core : [];
+    const markedIds = new Set(core.map(([client, from]) => operationId({ client, from })));
+
+    const rows = this._lines.map((line) => {
+      const boxes = line.operations.map((operation) =>
+        this._operationBox(operation, firstColumn, markedIds.has(operationId(operation)))
+      );
+      return html(
+        "div",
+        { class: "row" },
+        html("span", { class: "client" }, line.client),
+        html("div", { class: "line", style: `width:${cssWidth(endColumn - firstColumn)}` }, boxes),
+        this._addButton(line, { isWrite: true }),
+        this._addButton(line, { isWrite: false }),
+      );
+    });
+    setChildren(this._rows, rows);
+  }
+
+  /**
+   * @param {Operation} operation
+   * @param {number} firstColumn The column at the left edge of the drawing.
+   * @param {boolean} isMarked Whether it is part of the violation that is explained.
+   */
+  _operationBox(operation, firstColumn, isMarked) {
+    const { isWrite, key, value, from, to } = operation;
+    const id = operationId(operation);
+    const isSelected = id === this._selectedId;
+    return html("button", {
+      type: "button",
+      "data-key": "op",
+      class: classList("op", !isWrite && "read", isMarked && "marked", isSelected && "chosen"),
+      style: `left:${cssWidth(from - firstColumn)};width:${cssWidth(to - from)}`,
+      "aria-label": `${subjectAndVerb(operation)} ${key} = ${value}`,
+      title: "Drag it, or drag one end. Keys: ← → move it, Shift+← → resize it, Delete",
+      onpointerdown: (event) => this._startDrag(event, operation),
+      onkeydown: (event) => this._handleKey(event, operation),
+      onfocus: () => {
+        if (id !== this._selectedId) this._select(operation);
+      },
+    }, formatOperation(operation));
+  }
+
+  /**
+   * @param {Line} line
+   * @param {{isWrite: boolean}} kind
+   */
+  _addButton(line, { isWrite }) {
+    const title = subjectAndVerb({ client: line.client, isWrite });
+    return html("button", {
+      type: "button",
+      class: "add",
+      "data-key": title,
+      title,
+      onclick: () => this._add(line, isWrite),
+    }, isWrite ? "+ write" : "+ read");
+  }
+
+  _drawTools() {
+    const selected = this._operations.find((operation) =>
+      operationId(operation) === this._selectedId
+    );
+    const tools = selected
+      ? this._operationTools(selected)
+      : html("span", {}, "Click an operation to change it.");
+    setChildren(this._tools, this._addClientButton(), tools);
+  }
+
+  _addClientButton() {
+    if (this._lines.length >= CLIENT_NAMES.length) return null;
+    const taken = this._lines.map(({ client }) => client);
+    const client = CLIENT_NAMES.find((name) => !taken.includes(name));
+    const onclick = () => {
+      this._lines.push({ client, operations: [] });
+      this._save();
+    };
+    return html("button", { type: "button", "data-key": "client", onclick }, "+ client");
+  }
+
+  /** @param {Operation} operation */
+  _operationTools(operation) {
+    return [
+      html("span", {}, subjectAndVerb(operation)),
+      dropdown("Key", USUAL_KEYS, operation.key, (key) => this._edit(operation, { key })),
+      html("span", {}, "="),
+      operation.isWrite ? this._writtenValueInput(operation) : this._readValueDropdown(operation),
+      html("button", { type: "button", onclick: () => this._remove(operation) }, "Delete"),
+    ];
+  }
+
+  /** @param {Operation} write */
+  _writtenValueInput(write) {
+    /** @type {HTMLInputElement} */
+    const input = html("input", {
+      value: write.value,
+      "aria-label": "Value",
+      "data-key": "Value",
+      onchange: () => {
+        if (/^\w+$/.test(input.value)) this._edit(write, { value: input.value });
+      },
+    });
+    return input;
+  }
+
+  /** @param {Operation} read */
+  _readValueDropdown(read) {
+    const writes = this._operations.filter(({ isWrite, key }) => isWrite && key === read.key);
+    const values = ["nil", ...writes.map(({ value }) => value)];
+    return dropdown("Value", values, read.value, (value) => this._edit(read, { value }));
+  }
+
+  /** @param {Verdict | undefined} explained */
+  _drawVerdicts(explained) {
+    const error = this._widget.get("error");
+    if (error) {
+      setChildren(this._verdicts, html("span", {}, "✗"), html("span", {}, error));
+      return;
     }
-    this.put();
-  }
-
-  drawTools() {
-    const op = this.ops.find((one) => this.name(one) === this.chosen);
-    const free = CLIENTS.find((client) => !this.lines.some((line) => line.client === client));
-    const more = free && this.lines.length < 4 &&
+    const rows = this._widget.get("verdicts").map(({ model, outcome, sign, why }) => [
       html("button", {
         type: "button",
-        "data-key": "client",
+        class: outcome,
+        "data-key": model,
+        "aria-pressed": String(model === explained?.model),
         onclick: () => {
-          this.lines.push({ client: free, ops: [] });
-          this.put();
+          this._selectedModel = model;
+          this.draw();
         },
-      }, "+ client");
-    if (!op) {
-      return setChildren(this.tools, more, html("span", {}, "Click an operation to change it."));
-    }
-    const values = [
-      "nil",
-      ...this.ops.filter((one) => one.letter === "W" && one.key === op.key).map((one) => one.value),
-    ];
-    const line = this.lines.find(({ ops }) => ops.includes(op));
-    setChildren(
-      this.tools,
-      more,
-      html("span", {}, `${op.client} ${op.letter === "W" ? "writes" : "reads"}`),
-      pick("Key", [...new Set(["x", "y", "z", op.key])], op.key, (key) => this.change(op, { key })),
-      html("span", {}, "="),
-      op.letter === "R"
-        ? pick(
-          "Value",
-          [...new Set([...values, op.value])],
-          op.value,
-          (value) => this.change(op, { value }),
-        )
-        : html("input", {
-          value: op.value,
-          "aria-label": "Value",
-          "data-key": "Value",
-          onchange: (event) =>
-            /^\w+$/.test(event.target.value) && this.change(op, { value: event.target.value }),
-        }),
-      html("button", { type: "button", onclick: () => this.remove(op, line) }, "Delete"),
-    );
-  }
-
-  /** What the kernel says of the model whose evidence is marked: the one asked for, or the first that forbids this. */
-  verdict() {
-    const all = this.model.get("verdicts");
-    return all.find(({ model }) => model === this.asked) ??
-      all.find(({ outcome }) => outcome === "violated");
-  }
-
-  /** @param {any} shown */
-  drawModels(shown) {
-    const wrong = this.model.get("error");
-    if (wrong) return setChildren(this.models, html("span", {}, "✗"), html("span", {}, wrong));
-    setChildren(
-      this.models,
-      ...this.model.get("verdicts").flatMap(({ model, outcome, sign, why }) => [
-        html("button", {
-          type: "button",
-          class: outcome,
-          "data-key": model,
-          "aria-pressed": String(model === shown?.model),
-          onclick: () => {
-            this.asked = model;
-            this.draw();
-          },
-        }, `${sign} ${model}`),
-        html("span", {}, why),
-      ]),
-    );
+      }, `${sign} ${model}`),
+      html("span", {}, why),
+    ]);
+    setChildren(this._verdicts, rows);
   }
 }
 
-/** @param {string} label @param {string[]} options @param {string} value @param {(value: string) => void} then */
-function pick(label, options, value, then) {
-  const choices = options.map((one) => html("option", { selected: one === value }, one));
-  return html(
+/** @param {number} columns */
+function cssWidth(columns) {
+  return `calc(${columns} * var(--c))`;
+}
+
+/**
+ * @param {string} label
+ * @param {string[]} options The current value is added if it is missing.
+ * @param {string} current
+ * @param {(value: string) => void} onpick
+ */
+function dropdown(label, options, current, onpick) {
+  const values = [...new Set([...options, current])];
+  /** @type {HTMLSelectElement} */
+  const select = html(
     "select",
-    { "aria-label": label, "data-key": label, onchange: (event) => then(event.target.value) },
-    choices,
+    { "aria-label": label, "data-key": label, onchange: () => onpick(select.value) },
+    values.map((value) => html("option", { selected: value === current }, value)),
   );
+  return select;
 }
 
 export default {
+  /** @param {{model: Model, el: HTMLElement}} widget */
   render({ model, el }) {
-    const root = html("div", { class: "labkit-editor", "data-lm-suppress-shortcuts": "true" });
-    root.append(html("style", {}, model.get("_css")));
+    const root = html(
+      "div",
+      { class: "labkit-editor", "data-lm-suppress-shortcuts": "true" },
+      html("style", {}, model.get("_css")),
+    );
     el.append(root);
     const editor = new Editor(model, root);
-    const judged = () => editor.draw();
-    model.on("change:verdicts change:error", judged);
+    const redraw = () => editor.draw();
+    model.on("change:verdicts change:error", redraw);
     return () => {
-      model.off("change:verdicts change:error", judged);
+      model.off("change:verdicts change:error", redraw);
       root.remove();
     };
   },

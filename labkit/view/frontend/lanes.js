@@ -1,267 +1,316 @@
-/* Lines along time: a line for each node or client, time to the right, the cursor across. A view paints bars and
-   signs on it, as SVG; what
-   lies after the cursor is paler. What is painted is wider than what is seen, so that most frames only move it. */
-import { ticks } from "./axis.js";
-import { html, setAttribute, setText, svg } from "./dom.js";
-import { shortName } from "./words.js";
+/* An SVG diagram with a lane for each node or client, time to the right, and the cursor across it.
+   A view supplies the bars and signs in the lanes.
 
-const AXIS_HIGH = 20;
-const PAINTED = 0.4; /* how much more than the window is painted, to its right */
-const SHORTEST = 0.002;
+   The diagram shows a window of time that follows the cursor. The content is painted for a longer
+   period than that, so that most frames only have to move it. */
+import {
+  AXIS_HEIGHT,
+  fitToGutter,
+  gutterWidth,
+  REPAINT_INTERVAL,
+  RIGHT_MARGIN,
+  TICK_SPACING,
+  ticks,
+  zoomButtons,
+} from "./axis.js";
+import { html, setAttribute, setChildren, setText, svg } from "./dom.js";
+import { clamp } from "./numbers.js";
+
+/** @import { Trace } from "./trace.js" */
+/** @import { Child, Scene } from "./types.d.ts" */
+
+/* Sizes in pixels. */
+const TOP_MARGIN = 6;
+const NAME_HEIGHT = 12;
+
+/** The content extends beyond the window's right edge by this fraction of the window. */
+const CONTENT_RESERVE = 0.4;
+const MIN_WINDOW_SECONDS = 0.002;
+/** The window may extend this fraction beyond either end of the run, so that no bar is cut off. */
+const RUN_MARGIN = 0.02;
+
+/* Positions of the cursor, as fractions of the window. During playback the window scrolls to keep
+   the cursor at `SCROLL_AT`. If the cursor leaves to the left, or jumps far to the right, the
+   window jumps too. */
+const SCROLL_AT = 0.9;
+const JUMP_LEFT_BELOW = 0.02;
+const AFTER_JUMP_LEFT = 0.3;
+const JUMP_RIGHT_ABOVE = 1.3;
+const AFTER_JUMP_RIGHT = 0.5;
 
 /**
- * @typedef {object} Area  what there is to paint on
- * @property {number} from  the first moment
- * @property {number} to  the last moment
+ * The period that a view is asked to paint, and its coordinates.
+ * @typedef {object} Area
+ * @property {number} from
+ * @property {number} to
  * @property {(time: number) => number} x
- * @property {(row: number) => number} y  the middle of a line
- * @property {number} high  pixels of a line
+ * @property {(row: number) => number} y The middle of a lane.
+ * @property {number} rowHeight
+ */
+
+/**
+ * @typedef {object} LanesOptions
+ * @property {string} label The diagram's name for screen readers.
+ * @property {() => string[]} rows Returns the name of each lane.
+ * @property {(rowCount: number) => number} rowHeight Returns the height of a lane in pixels.
+ * @property {(width: number) => number} idealSeconds Returns the period to show in so many pixels.
+ * @property {(area: Area) => Child} paint Returns the SVG elements for a period.
+ * @property {() => string} contentKey Identifies what `paint` depends on, apart from the trace.
+ * @property {(time: number) => void} seek
+ * @property {() => void} refresh
+ * @property {(name: string) => void} onrow Called when the name of a lane is clicked.
  */
 
 export class Lanes {
-  /** @param {import("./trace.js").Trace} trace
-   * @param
-   *   {{label: string, rows: () => string[], wish: (pixels: number) => number, paint: (area: Area) => any[], version:
-   *   () => string,
-   * high: (rows: number) => number, seek: (time: number) => void, refresh: () => void, onrow?: (id: string) => void}}
-   * options
-   * `wish`: how many virtual seconds so many pixels should show; `paint`: the elements between two moments;
-   * `version`: differs when the
-   *   same moments look different; `high`: pixels of a line, for a number of lines */
+  /* The layout, in pixels. */
+  _width = 0;
+  _height = 0;
+  _gutter = 0;
+  _rowHeight = 0;
+  _layoutKey = "";
+
+  /* The visible window. */
+  _windowStart = 0;
+  _windowSeconds = 0;
+  /** Whether the window's length was set by zooming or by `showPeriod`. */
+  _hasFixedLength = false;
+  _cursorTime = 0;
+
+  /* What the content was painted from. */
+  _contentStart = 0;
+  _contentKey = "";
+  _traceKey = "";
+  /** In real milliseconds. */
+  _lastPaintTime = 0;
+
+  _content = svg("g");
+  _futureVeil = svg("rect", { class: "lk-lane-veil", y: 0 });
+  /** Hides the content that has scrolled into the gutter. */
+  _gutterCover = svg("rect", { class: "lk-lane-edge", x: 0, y: 0 });
+  _names = svg("g", { class: "lk-lane-names" });
+  _ticks = svg("g", { class: "lk-lane-ticks" });
+  _cursor = svg("line", { class: "lk-lane-cursor", y1: 0 });
+
+  /**
+   * @param {Trace} trace
+   * @param {LanesOptions} options
+   */
   constructor(trace, options) {
-    this.trace = trace;
-    this.options = options;
-    this.content = svg("g");
-    this.names = svg("g", { class: "lk-lane-names" });
-    this.ticks = svg("g", { class: "lk-lane-ticks" });
-    this.veil = svg("rect", { class: "lk-lane-veil", y: 0 });
-    this.edge = svg("rect", { class: "lk-lane-edge", x: 0, y: 0 });
-    this.line = svg("line", { class: "lk-lane-cursor", y1: 0 });
-    this.picture = svg(
+    this._trace = trace;
+    this._options = options;
+    this._picture = svg(
       "svg",
       { role: "img", "aria-label": options.label },
-      this.content,
-      this.veil,
-      this.edge,
-      this.names,
-      this.ticks,
-      this.line,
+      this._content,
+      this._futureVeil,
+      this._gutterCover,
+      this._names,
+      this._ticks,
+      this._cursor,
     );
-    const zoom = (factor, text, title) =>
-      html("button", {
-        type: "button",
-        class: "lk-button lk-tiny",
-        title,
-        "aria-label": title,
-        onclick: () => this.zoom(factor),
-      }, text);
-    this.element = html(
-      "div",
-      { class: "lk-lanes" },
-      this.picture,
-      html(
-        "div",
-        { class: "lk-zoom" },
-        zoom(1.6, "−", "Zoom out"),
-        zoom(1 / 1.6, "+", "Zoom in"),
-      ),
-    );
-    this.start = 0;
-    this.span = 0;
-    this.width = 0;
-    this.key = this.namesKey = this.size = "";
-    this.stamp = 0;
-    this.base = 0;
-    this._pointing();
+    const zoom = html("div", { class: "lk-zoom" }, zoomButtons((factor) => this._zoom(factor)));
+    this.element = html("div", { class: "lk-lanes" }, this._picture, zoom);
+    this._listenToPointer();
   }
 
   /** @param {number} width */
   resize(width) {
-    this.width = this.element.clientWidth || width;
-    this.key = this.namesKey = "";
+    this._width = this.element.clientWidth || width;
+    this._layoutKey = "";
   }
 
-  /** @param {number} factor */
-  zoom(factor) {
-    const middle = this.cursor ?? this.start + this.span / 2;
-    const span = Math.min(
-      Math.max(this.span * factor, SHORTEST),
-      Math.max(this.trace.now * 1.05, 0.1),
-    );
-    this.start = Math.max(0, middle - ((middle - this.start) / this.span) * span);
-    this.span = span;
-    this.chosen = true;
-    this.options.refresh();
+  /**
+   * Set the window to a period, with a margin on both sides.
+   * @param {number} from
+   * @param {number} to
+   */
+  showPeriod(from, to) {
+    this._windowSeconds = Math.max((to - from) * 1.25, MIN_WINDOW_SECONDS);
+    this._windowStart = from - this._windowSeconds * 0.1;
+    this._hasFixedLength = true;
   }
 
-  /** Shows the time from one moment to another, and a little more. @param {number} from @param {number} to */
-  fit(from, to) {
-    const span = Math.max((to - from) * 1.25, SHORTEST);
-    [this.start, this.span, this.chosen] = [from - span * 0.1, span, true];
+  /**
+   * @param {Scene} scene
+   * @param {{followCursor?: boolean}} [options]
+   */
+  draw(scene, { followCursor = true } = {}) {
+    if (!this._width) return;
+    this._cursorTime = scene.time;
+    this._updateLayout();
+    if (followCursor || !this._windowSeconds) this._updateWindow();
+    this._updateContent();
+    setAttribute(this._content, "transform", `translate(${this._x(this._contentStart)} 0)`);
+    this._drawCursor();
+    this._drawTicks();
   }
 
-  get perSecond() {
-    return (this.width - this.gutter - 12) / this.span;
+  get _pixelsPerSecond() {
+    return (this._width - this._gutter - RIGHT_MARGIN) / this._windowSeconds;
   }
 
-  _window(time) {
-    if (!this.chosen) {
-      this.span = Math.min(
-        this.options.wish(this.width - this.gutter),
-        Math.max(this.trace.now * 1.02, 0.05),
-      );
+  /** @param {number} time */
+  _x(time) {
+    return this._gutter + (time - this._windowStart) * this._pixelsPerSecond;
+  }
+
+  /** @param {number} row */
+  _y(row) {
+    return TOP_MARGIN + this._rowHeight * (row + 0.5);
+  }
+
+  /**
+   * Scale the window's length by a factor, keeping the cursor in its place.
+   * @param {number} factor
+   */
+  _zoom(factor) {
+    const maxSeconds = Math.max(this._trace.now * 1.05, 0.1);
+    const seconds = clamp(this._windowSeconds * factor, MIN_WINDOW_SECONDS, maxSeconds);
+    const cursorFraction = (this._cursorTime - this._windowStart) / this._windowSeconds;
+    this._windowStart = Math.max(0, this._cursorTime - cursorFraction * seconds);
+    this._windowSeconds = seconds;
+    this._hasFixedLength = true;
+    this._options.refresh();
+  }
+
+  /** Choose the window's length, and move the window so that it contains the cursor. */
+  _updateWindow() {
+    const { now } = this._trace;
+    if (!this._hasFixedLength) {
+      const ideal = this._options.idealSeconds(this._width - this._gutter);
+      this._windowSeconds = Math.min(ideal, Math.max(now * (1 + RUN_MARGIN), 0.05));
     }
-    if (time < this.start + this.span * 0.02) this.start = time - this.span * 0.3;
-    if (time > this.start + this.span * 0.9) {
-      this.start = time - this.span * (time > this.start + this.span * 1.3 ? 0.5 : 0.9);
-    }
-    this.start = Math.max(
-      -0.02 * this.span,
-      Math.min(this.start, this.trace.now - this.span * 0.9),
-    );
+
+    const time = this._cursorTime;
+    const seconds = this._windowSeconds;
+    let start = this._windowStart;
+    if (time < start + seconds * JUMP_LEFT_BELOW) start = time - seconds * AFTER_JUMP_LEFT;
+    else if (time > start + seconds * JUMP_RIGHT_ABOVE) start = time - seconds * AFTER_JUMP_RIGHT;
+    else if (time > start + seconds * SCROLL_AT) start = time - seconds * SCROLL_AT;
+    const latestStart = now - seconds * SCROLL_AT;
+    this._windowStart = Math.max(-RUN_MARGIN * seconds, Math.min(start, latestStart));
   }
 
-  /** @param {import("./types.d.ts").Scene} scene @param {boolean} [follow] whether what is shown goes along with the
-   * cursor */
-  draw(scene, follow = true) {
-    if (!this.width) return;
-    this._names();
-    if (follow || !this.span) this._window(scene.time);
-    this.cursor = scene.time;
-    this._content();
-    const at = (time) => this.gutter + (time - this.start) * this.perSecond;
-    setAttribute(this.content, "transform", `translate(${at(this.base)} 0)`);
-    const x = Math.max(this.gutter, at(scene.time));
-    this.line.style.display = x > this.width ? "none" : "";
-    setAttribute(this.line, "x1", x);
-    setAttribute(this.line, "x2", x);
-    setAttribute(this.veil, "x", x);
-    setAttribute(this.veil, "width", Math.max(0, this.width - x));
-    this._ticks(at);
-  }
+  /** Size the picture and name its lanes, if the lanes or the width have changed. */
+  _updateLayout() {
+    const rows = this._options.rows();
+    const key = `${rows} ${this._width}`;
+    if (key === this._layoutKey) return;
+    this._layoutKey = key;
+    this._contentKey = "";
 
-  _names() {
-    const rows = this.options.rows();
-    const key = `${rows} ${this.width}`;
-    if (key === this.namesKey) return;
-    this.namesKey = key;
-    this.high = this.options.high(rows.length);
-    this.gutter = Math.min(
-      116,
-      Math.max(52, 22 + 6.3 * Math.max(0, ...rows.map((id) => id.length))),
-    );
-    this.height = 6 + rows.length * this.high + AXIS_HIGH;
-    const bottom = this.height - AXIS_HIGH;
-    setAttribute(this.picture, "viewBox", `0 0 ${this.width} ${this.height}`);
-    setAttribute(this.picture, "height", this.height);
-    for (
-      const [element, name, value] of [
-        [this.veil, "height", bottom],
-        [this.edge, "height", bottom],
-        [
-          this.edge,
-          "width",
-          this.gutter - 4,
-        ],
-        [this.line, "y2", bottom + 2],
-      ]
-    ) setAttribute(element, name, value);
-    const every = Math.ceil(12 / this.high);
-    this.names.replaceChildren(
-      ...rows.map((id, i) => (i % every ? null : svg(
+    this._rowHeight = this._options.rowHeight(rows.length);
+    this._gutter = gutterWidth(rows);
+    const bottom = TOP_MARGIN + rows.length * this._rowHeight;
+    this._height = bottom + AXIS_HEIGHT;
+    setAttribute(this._picture, "viewBox", `0 0 ${this._width} ${this._height}`);
+    setAttribute(this._picture, "height", this._height);
+    setAttribute(this._futureVeil, "height", bottom);
+    setAttribute(this._gutterCover, "height", bottom);
+    setAttribute(this._gutterCover, "width", this._gutter - 4);
+    setAttribute(this._cursor, "y2", bottom + 2);
+
+    const rowsPerName = Math.ceil(NAME_HEIGHT / this._rowHeight);
+    const labels = [];
+    for (let row = 0; row < rows.length; row += rowsPerName) {
+      const name = rows[row];
+      const onclick = () => this._options.onrow(name);
+      labels.push(svg(
         "text",
-        {
-          x: 8,
-          y: this.y(i),
-          dy: "0.35em",
-          onclick: () => this.options.onrow?.(id),
-        },
-        shortName(id, Math.floor((this.gutter - 20) / 6.1)),
-        svg("title", {}, id),
-      ))).filter(Boolean),
-    );
-    this.key = "";
+        { x: 8, y: this._y(row), dy: "0.35em", onclick },
+        fitToGutter(name, this._gutter),
+        svg("title", {}, name),
+      ));
+    }
+    setChildren(this._names, labels);
   }
 
-  y(row) {
-    return 6 + this.high * (row + 0.5);
+  /** Paint the content again if it has changed, or no longer covers the window. */
+  _updateContent() {
+    const contentSeconds = this._windowSeconds * (1 + CONTENT_RESERVE);
+    const coversWindow = this._windowStart >= this._contentStart &&
+      this._windowStart + this._windowSeconds <= this._contentStart + contentSeconds;
+    const contentKey = `${this._windowSeconds} ${this._options.contentKey()}`;
+    const traceKey = `${this._trace.length} ${this._trace.now}`;
+    const isThrottled = performance.now() - this._lastPaintTime < REPAINT_INTERVAL;
+    const needsNewEvents = traceKey !== this._traceKey && !isThrottled;
+    if (contentKey === this._contentKey && coversWindow && !needsNewEvents) return;
+
+    const from = this._windowStart;
+    this._contentStart = from;
+    this._contentKey = contentKey;
+    this._traceKey = traceKey;
+    this._lastPaintTime = performance.now();
+
+    const pixelsPerSecond = this._pixelsPerSecond;
+    const laneLines = this._options.rows().map((_, row) => {
+      const y = this._y(row);
+      const x2 = contentSeconds * pixelsPerSecond;
+      return svg("line", { class: "lk-lane", x1: 0, x2, y1: y, y2: y });
+    });
+    const shapes = this._options.paint({
+      from,
+      to: from + contentSeconds,
+      x: (time) => (time - from) * pixelsPerSecond,
+      y: (row) => this._y(row),
+      rowHeight: this._rowHeight,
+    });
+    setChildren(this._content, laneLines, shapes);
   }
 
-  _content() {
-    const { version, paint } = this.options;
-    const key = `${this.span} ${this.width} ${this.namesKey} ${version()}`;
-    const size = `${this.trace.length} ${this.trace.now}`;
-    const left = this.start < this.base ||
-      this.start + this.span > this.base + this.span * (1 + PAINTED);
-    const stamp = performance.now();
-    if (key === this.key && !left && (size === this.size || stamp - this.stamp < 90)) return;
-    [this.key, this.size, this.stamp, this.base] = [key, size, stamp, this.start];
-    const perSecond = this.perSecond;
-    const lines = this.options.rows().map((_, i) =>
-      svg("line", {
-        class: "lk-lane",
-        x1: 0,
-        x2: this.span * (1 + PAINTED) * perSecond,
-        y1: this.y(i),
-        y2: this.y(i),
-      })
-    );
-    this.content.replaceChildren(
-      ...lines,
-      ...paint({
-        from: this.base,
-        to: this.base + this.span * (1 + PAINTED),
-        x: (time) => (time - this.base) * perSecond,
-        y: (row) => this.y(row),
-        high: this.high,
-      }).flat(Infinity).filter(Boolean),
-    );
+  _drawCursor() {
+    const x = Math.max(this._gutter, this._x(this._cursorTime));
+    this._cursor.style.display = x > this._width ? "none" : "";
+    setAttribute(this._cursor, "x1", x);
+    setAttribute(this._cursor, "x2", x);
+    setAttribute(this._futureVeil, "x", x);
+    setAttribute(this._futureVeil, "width", Math.max(0, this._width - x));
   }
 
-  _ticks(at) {
+  /** Label the time axis. This runs in every frame, so it reuses the elements. */
+  _drawTicks() {
+    const windowEnd = this._windowStart + this._windowSeconds;
+    const maxTicks = (this._width - this._gutter) / TICK_SPACING;
+    const labels = this._ticks.children;
     let used = 0;
-    for (
-      const { time, text } of ticks(
-        this.start,
-        this.start + this.span,
-        (this.width - this.gutter) / 110,
-      )
-    ) {
-      const x = at(time);
-      if (x < this.gutter - 8 || x > this.width - 26) continue;
-      if (!this.ticks.children[used]) this.ticks.append(svg("text"));
-      const tick = this.ticks.children[used];
-      setAttribute(tick, "x", x);
-      setAttribute(tick, "y", this.height - 6);
-      setText(tick, text);
+    for (const { time, text } of ticks(this._windowStart, windowEnd, maxTicks)) {
+      const x = this._x(time);
+      const fits = x >= this._gutter - 8 && x <= this._width - 26;
+      if (!fits) continue;
+      if (used === labels.length) this._ticks.append(svg("text"));
+      setAttribute(labels[used], "x", x);
+      setAttribute(labels[used], "y", this._height - 6);
+      setText(labels[used], text);
       used += 1;
     }
-    while (this.ticks.children.length > used) this.ticks.lastChild.remove();
+    while (labels.length > used) this._ticks.lastChild.remove();
   }
 
-  _pointing() {
-    let dragging = false;
-    const seek = (event) => {
-      const x = event.clientX - this.picture.getBoundingClientRect().left;
-      this.options.seek(
-        this.start +
-          (Math.min(Math.max(x, this.gutter), this.width - 12) - this.gutter) / this.perSecond,
-      );
-    };
-    this.picture.addEventListener("pointerdown", (event) => {
-      if (
-        event.button || /** @type {Element} */ (event.target).closest(".lk-goes, .lk-lane-names")
-      ) return;
-      dragging = true;
-      this.picture.setPointerCapture(event.pointerId);
-      seek(event);
+  /** A click or a drag moves the cursor, unless it begins on something that is clickable itself. */
+  _listenToPointer() {
+    const picture = this._picture;
+    let isDragging = false;
+    picture.addEventListener("pointerdown", (event) => {
+      const target = /** @type {Element} */ (event.target);
+      if (event.button !== 0 || target.closest(".lk-goes, .lk-lane-names")) return;
+      isDragging = true;
+      picture.setPointerCapture(event.pointerId);
+      this._seekToPointer(event);
     });
-    this.picture.addEventListener("pointermove", (event) => dragging && seek(event));
-    this.picture.addEventListener("pointerup", () => {
-      dragging = false;
+    picture.addEventListener("pointermove", (event) => {
+      if (isDragging) this._seekToPointer(event);
     });
-    this.picture.addEventListener("pointercancel", () => {
-      dragging = false;
-    });
+    for (const type of ["pointerup", "pointercancel"]) {
+      picture.addEventListener(type, () => {
+        isDragging = false;
+      });
+    }
+  }
+
+  /** @param {PointerEvent} event */
+  _seekToPointer(event) {
+    const pointerX = event.clientX - this._picture.getBoundingClientRect().left;
+    const x = clamp(pointerX, this._gutter, this._width - RIGHT_MARGIN);
+    this._options.seek(this._windowStart + (x - this._gutter) / this._pixelsPerSecond);
   }
 }

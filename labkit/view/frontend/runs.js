@@ -1,106 +1,124 @@
-/* The tree of runs: each a line from where it forked to where it has come, in the order in which they were begun. */
+/* The list of a tree's runs. Each has a bar from its fork to the time it has reached. */
 import { button, focusedElement, html, setChildren } from "./dom.js";
 import { formatSeconds } from "./words.js";
 
-/** @typedef {{run: number, parent: number | null, at: number, count: number, what: string, now?: number}} RunEntry */
+/** @import { RunTree } from "./tree.js" */
+/** @import { RunEntry } from "./types.d.ts" */
+
+const INDENT_PIXELS = 12;
+const MAX_INDENT_DEPTH = 6;
+/** This keeps the bar of a new fork visible. */
+const MIN_BAR_PERCENT = 0.6;
 
 export class RunStrip {
-  /** @param
-   * {{runs: RunEntry[], current: number, show: (run: number) => void, compare: (run: number | null) => void,
-   *   compared: number | null}}
-   * session */
-  constructor(session) {
-    this.session = session;
-    this.element = html("div", {
-      class: "lk-runs lk-panel",
-      role: "group",
-      "aria-label": "Runs",
-      hidden: true,
-    });
-    this.key = "";
+  element = html("div", {
+    class: "lk-runs lk-panel",
+    role: "group",
+    "aria-label": "Runs",
+    hidden: true,
+  });
+  _drawnKey = "";
+
+  /** @param {RunTree} tree */
+  constructor(tree) {
+    this._tree = tree;
   }
 
-  /** @param {RunEntry} entry */
-  static title({ run, what }) {
-    return run ? `${run} · ${what}` : "the first run";
-  }
-
+  /** Show the next run, or after the last one the first. */
   next() {
-    const { runs, current } = this.session;
-    if (runs.length > 1) this.session.show((current + 1) % runs.length);
-  }
-
-  /** The runs as a tree, children under their parents. @returns {{entry: RunEntry, depth: number}[]} */
-  _rows() {
-    const rows = [];
-    const add = (run, depth) => {
-      rows.push({ entry: this.session.runs[run], depth });
-      for (const other of this.session.runs) if (other.parent === run) add(other.run, depth + 1);
-    };
-    add(0, 0);
-    return rows;
+    const { runs, current } = this._tree;
+    if (runs.length > 1) this._tree.show((current + 1) % runs.length);
   }
 
   draw() {
-    const { runs, current, compared } = this.session;
+    const { runs, current, compared } = this._tree;
     this.element.hidden = runs.length < 2;
-    if (runs.length < 2) return;
-    const end = Math.max(1e-6, ...runs.map(({ now, at }) => Math.max(now ?? 0, at)));
+    if (this.element.hidden) return;
     const key = JSON.stringify([runs, current, compared]);
-    if (key === this.key) return;
-    this.key = key;
-    const held = this.element.contains(focusedElement(this.element))
-      ? focusedElement(this.element).getAttribute("data-run")
-      : null;
-    setChildren(
-      this.element,
-      this._rows().map(({ entry, depth }) => {
-        const { run, parent, at, what, now } = entry;
-        const shown = run === current;
-        const from = (100 * (run ? at : 0)) / end;
-        const to = Math.max(from + 0.6, (100 * Math.max(now ?? at, at)) / end);
-        const title = run
-          ? `From ${formatSeconds(at)} of ${parent ? `run ${parent}` : "the first run"}: ${what}`
-          : "The original run";
-        return html(
-          "div",
-          { class: "lk-run" },
-          html(
-            "button",
-            {
-              type: "button",
-              class: "lk-run-button",
-              "data-run": run,
-              "aria-pressed": String(shown),
-              title,
-              onclick: () => this.session.show(run),
-            },
-            html(
-              "span",
-              { style: `padding-left:${Math.min(depth, 6) * 12}px` },
-              run ? `↳ ${formatSeconds(at)}  ${what}` : "the first run",
-            ),
-            html(
-              "i",
-              { class: "lk-lane" },
-              html("i", { style: `left:${from.toFixed(2)}%;width:${(to - from).toFixed(2)}%` }),
-            ),
-          ),
-          shown ? html("span", { class: "lk-here-word" }, "shown") : button({
-            text: compared === run ? "Compared" : "Compare",
-            kind: "lk-tiny",
-            title: `Compare with the current run: ${RunStrip.title(entry)}`,
-            onclick: () => this.session.compare(compared === run ? null : run),
-          }),
-        );
-      }),
-    );
-    if (held !== null) {
-      /** @type {HTMLElement | null} */ (this.element.querySelector(`[data-run="${held}"]`))?.focus(
-        {
-          preventScroll: true,
-        },
-      );
+    if (key === this._drawnKey) return;
+    this._drawnKey = key;
+
+    const focused = focusedElement(this.element);
+    const focusedRun = this.element.contains(focused) ? focused.dataset.run : undefined;
+    const endTime = Math.max(1e-6, ...runs.map(timeReached));
+    setChildren(this.element, this._subtreeRows(runs[0], 0, endTime));
+    if (focusedRun !== undefined) {
+      /** @type {HTMLElement | null} */
+      const newButton = this.element.querySelector(`[data-run="${focusedRun}"]`);
+      newButton?.focus({ preventScroll: true });
     }
   }
+
+  /**
+   * Return the row of a run, followed by those of its descendants.
+   * @param {RunEntry} entry
+   * @param {number} depth
+   * @param {number} endTime The time at the right end of the bars.
+   * @returns {HTMLElement[]}
+   */
+  _subtreeRows(entry, depth, endTime) {
+    const row = html(
+      "div",
+      { class: "lk-run" },
+      this._runButton(entry, depth, endTime),
+      this._compareButton(entry),
+    );
+    const children = this._tree.runs.filter(({ parent }) => parent === entry.run);
+    return [row, ...children.flatMap((child) => this._subtreeRows(child, depth + 1, endTime))];
+  }
+
+  /**
+   * @param {RunEntry} entry
+   * @param {number} depth
+   * @param {number} endTime
+   */
+  _runButton(entry, depth, endTime) {
+    const { run, parent, at, what } = entry;
+    let text = "the first run";
+    let title = "The original run";
+    if (run > 0) {
+      const parentName = parent === 0 ? "the first run" : `run ${parent}`;
+      text = `↳ ${formatSeconds(at)}  ${what}`;
+      title = `From ${formatSeconds(at)} of ${parentName}: ${what}`;
+    }
+
+    const indent = Math.min(depth, MAX_INDENT_DEPTH) * INDENT_PIXELS;
+    const left = (100 * at) / endTime;
+    const width = Math.max(MIN_BAR_PERCENT, (100 * timeReached(entry)) / endTime - left);
+    const bar = html("i", { style: `left:${left.toFixed(2)}%;width:${width.toFixed(2)}%` });
+    return html(
+      "button",
+      {
+        type: "button",
+        class: "lk-run-button",
+        "data-run": run,
+        "aria-pressed": String(run === this._tree.current),
+        title,
+        onclick: () => this._tree.show(run),
+      },
+      html("span", { style: `padding-left:${indent}px` }, text),
+      html("i", { class: "lk-lane" }, bar),
+    );
+  }
+
+  /**
+   * Return the button that compares a run with the current one, or a label if it is that one.
+   * @param {RunEntry} entry
+   */
+  _compareButton({ run, what }) {
+    if (run === this._tree.current) return html("span", { class: "lk-here-word" }, "shown");
+    const isCompared = run === this._tree.compared;
+    const name = run === 0 ? "the first run" : `${run} · ${what}`;
+    return button({
+      text: isCompared ? "Compared" : "Compare",
+      title: `Compare with the current run: ${name}`,
+      kind: "lk-tiny",
+      onclick: () => this._tree.compare(isCompared ? null : run),
+    });
+  }
+}
+
+/** @param {RunEntry} entry */
+function timeReached({ now, at }) {
+  return Math.max(now ?? 0, at);
 }

@@ -1,194 +1,101 @@
-/* What the space-time diagram paints on its canvas: of any part of the time that it shows, so that new events cost no
-   more than themselves. */
-import { clockOf, Happenings, pastOf, relation } from "./causality.js";
+/* Paints the space-time diagram on a canvas. Any period can be painted by itself, so that new
+   events do not require the older ones to be painted again. */
+import { CausalGraph, pastOf, relation, vectorClock } from "./causality.js";
 import { gather } from "./gather.js";
+import { appendTo } from "./indexes.js";
+import { clamp, upperBound } from "./numbers.js";
 import { flightEnd } from "./scene.js";
-import { isLeaderRole, upperBound } from "./trace.js";
+import { isLeaderRole } from "./trace.js";
 
-export const MESSAGES_DRAWN_AT_MOST = 700; /* in a window */
-const EVENTS_MARKED_AT_MOST = 260;
-const CLOCKS_AT_MOST = 70;
-const NODES_WITH_CLOCKS = 7;
-const MOMENT_SIGNS = { crash: "×", error: "!", restart: "↑", pause: "‖", resume: "▸" };
+/** @import { LightCone, Relation } from "./causality.js" */
+/** @import { Trace } from "./trace.js" */
+/** @import { Glyph, Mark, Palette, RoleSpan } from "./types.d.ts" */
+
+/* With more than these in the visible window, symbols and vector clocks would be illegible. */
+const MAX_EVENT_SYMBOLS = 260;
+const MAX_CLOCK_LABELS = 70;
+const MAX_NODES_FOR_CLOCKS = 7;
+const MIN_ROW_HEIGHT_FOR_CLOCKS = 22;
+const CLOCK_CHARACTER_WIDTH = 5.3;
+
+/** A symbol this far outside a period, as a fraction of the window, may still reach into it. */
+export const SYMBOL_OVERHANG = 0.02;
+const FULL_CIRCLE = 2 * Math.PI;
+
+/** @type {Record<string, string>} */
+const FAULT_SIGNS = { crash: "×", error: "!", restart: "↑", pause: "‖", resume: "▸" };
+/** @type {Record<Relation, string>} Keys of the palette. */
+const RELATION_COLOURS = { here: "fault", past: "blue", future: "green", concurrent: "muted" };
 
 /**
- * @typedef {object} Sheet  what is painted on
- * @property {CanvasRenderingContext2D} ctx
- * @property {import("./trace.js").Trace} trace
+ * Where things are in the diagram. All lengths are in CSS pixels.
+ * @typedef {object} Geometry
+ * @property {Trace} trace
  * @property {(time: number) => number} x
- * @property {string[]} rows
- * @property {Map<string, number>} rowOf  the height of each line, in pixels from the top
- * @property {number} rowHeight
- * @property {number} left  pixels, where the time begins
- * @property {number} bottom  pixels, where the lines end
- * @property {number} scale  pixels of the screen in one
- * @property {number} span  seconds in the window
- * @property {number} stride  one of so many messages is drawn
- * @property {boolean} dense  messages are drawn paler
- * @property {Object<string, string>} ink
- * @property {Map<string, import("./types.d.ts").Glyph>} glyphs
- * @property {Set<number>} strong  messages that are drawn strongly
- * @property {import("./causality.js").Light | null} light
- * @property {{seq: number} | null} mark  the violation at this moment
+ * @property {Map<string, number>} rowY The y of each node's line, from top to bottom.
+ * @property {number} stride Only every `stride`-th message is drawn.
  */
 
-/** How many messages are sent between two times. @param {import("./trace.js").Trace} trace @param {number} from
- * @param {number} to */
-export function sentBetween({ sends, time }, from, to) {
-  return upperBound(sends, to, (seq) => time[seq]) - upperBound(sends, from, (seq) => time[seq]);
-}
+/**
+ * @typedef {object} PaintOptions
+ * @property {CanvasRenderingContext2D} ctx
+ * @property {number} rowHeight
+ * @property {number} left Where the lines begin.
+ * @property {number} bottom Where the rows end.
+ * @property {number} pixelRatio Device pixels per CSS pixel.
+ * @property {number} windowSeconds The length of the visible period.
+ * @property {boolean} isDense Whether there are so many messages that they are drawn paler.
+ * @property {Palette} palette
+ * @property {Map<string, Glyph>} glyphs
+ * @property {Set<number>} highlighted The messages to draw in bold, by the seq of their send.
+ * @property {LightCone | null} cone The causal past and future to show.
+ * @property {Mark | null} mark The mark at the cursor.
+ */
 
-/** Paints all between two times. @param {Sheet} sheet @param {number} from @param {number} to */
-export function paintSpan(sheet, from, to) {
-  const { ctx, x, bottom, scale } = sheet;
-  const [left, right] = [
-    Math.floor(x(from) * scale) / scale,
-    Math.ceil(x(to) * scale) / scale,
-  ]; /* whole pixels: else the edge is seen */
+/** @typedef {Geometry & PaintOptions} Sheet All that is needed for painting. */
+/** @typedef {{x1: number, y1: number, x2: number, y2: number}} Line */
+/** @typedef {Line & {seq: number, lost: boolean}} MessageLine */
+
+/**
+ * Paint a period, replacing what was there.
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ */
+export function paintPeriod(sheet, from, to) {
+  const { ctx, x, pixelRatio } = sheet;
+  // Unless the edges lie on device pixels, a seam shows between two periods.
+  const left = Math.floor(x(from) * pixelRatio) / pixelRatio;
+  const right = Math.ceil(x(to) * pixelRatio) / pixelRatio;
   ctx.save();
   ctx.beginPath();
-  ctx.rect(left, 0, right - left, bottom + 40);
+  ctx.rect(left, 0, right - left, ctx.canvas.height);
   ctx.clip();
-  ctx.clearRect(left, 0, right - left, bottom + 40);
+  ctx.clearRect(left, 0, right - left, ctx.canvas.height);
   ctx.textBaseline = "middle";
-  if (sheet.light) paintLight(sheet, to);
+
+  if (sheet.cone) paintCone(sheet, to);
   paintPartitions(sheet, from, to);
-  paintRoles(sheet, from, to);
+  paintNodeLines(sheet, from, to);
   paintMessages(sheet, from, to);
-  if (sheet.light) paintEvents(sheet, from, to);
-  paintMoments(sheet, from, to);
+  if (sheet.cone) paintEvents(sheet, from, to);
+  paintFaults(sheet, from, to);
+  paintMarks(sheet, from, to);
   ctx.restore();
 }
 
-/** What an event could know, to its left, and what could know of it, to its right. @param {Sheet} sheet @param
- * {number} to */
-function paintLight({ ctx, trace, x, rowOf, rowHeight, left, ink, light }, to) {
-  const half = Math.min(9, rowHeight * 0.4);
-  for (const [id, seq] of light.past) {
-    if (!rowOf.has(id)) continue;
-    ctx.globalAlpha = 0.2;
-    ctx.fillStyle = ink.blue;
-    ctx.fillRect(left, rowOf.get(id) - half, x(trace.time[seq]) - left, 2 * half);
-  }
-  ctx.setLineDash([4, 3]);
-  ctx.lineWidth = 1;
-  for (const [id, seq] of light.future) {
-    if (!rowOf.has(id)) continue;
-    ctx.fillStyle = ctx.strokeStyle = ink.green;
-    ctx.globalAlpha = 0.15;
-    ctx.fillRect(
-      x(trace.time[seq]),
-      rowOf.get(id) - half,
-      x(to) + 9 - x(trace.time[seq]),
-      2 * half,
-    );
-    ctx.globalAlpha = 0.8;
-    ctx.strokeRect(
-      x(trace.time[seq]),
-      rowOf.get(id) - half,
-      x(to) + 9 - x(trace.time[seq]),
-      2 * half,
-    );
-  }
-  ctx.setLineDash([]);
-  ctx.globalAlpha = 1;
-}
-
-/** @param {Sheet} sheet @param {number} from @param {number} to */
-function paintPartitions({ ctx, trace, x, bottom, ink }, from, to) {
-  const { moments, kind, time } = trace;
-  if (!moments.length) return;
-  const first = Math.max(0, upperBound(moments, from, (moment) => time[moment.seq]) - 1);
-  let open = null;
-  for (let i = first; i >= 0; i -= 1) {
-    if (kind[moments[i].seq] === "heal") break;
-    if (kind[moments[i].seq] === "partition") {
-      open = moments[i].seq;
-      break;
-    }
-  }
-  const paint = (begin, end) => {
-    ctx.fillStyle = ink.fault;
-    ctx.globalAlpha = 0.08;
-    ctx.fillRect(x(begin), 2, x(end) - x(begin), bottom - 4);
-    ctx.globalAlpha = 1;
-  };
-  for (let i = first; i < moments.length && time[moments[i].seq] < to; i += 1) {
-    const { seq } = moments[i];
-    if (kind[seq] === "partition" && open === null) open = seq;
-    if (kind[seq] === "heal" && open !== null) {
-      paint(time[open], time[seq]);
-      open = null;
-    }
-  }
-  if (open !== null) paint(time[open], trace.now);
-}
-
-/** Roles as thick spans, a crash as a gap. @param {Sheet} sheet @param {number} from @param {number} to */
-function paintRoles({ ctx, trace, x, rows, rowOf, rowHeight, left, span, ink }, from, to) {
-  const colors = { down: ink.fault, leader: ink.blue, candidate: ink.amber, member: ink.line };
-  const widths = {
-    down: 1.2,
-    leader: Math.min(6, rowHeight * 0.5),
-    candidate: Math.min(4.5, rowHeight * 0.4),
-    member: 1.4,
-  };
-  const dashes = { down: [1.5, 5], candidate: [4, 2.5] };
-  /** @type {Map<string, number[][]>} */
-  const lines = new Map();
-  for (const id of rows) {
-    const spans = trace.roleSpans.get(id);
-    const y = rowOf.get(id);
-    for (
-      let i = spans ? Math.max(0, upperBound(spans, from, (one) => one.time) - 1) : 0;
-      spans && i < spans.length && spans[i].time < to;
-      i += 1
-    ) {
-      const { role, up } = spans[i];
-      const look = !up
-        ? "down"
-        : isLeaderRole(role)
-        ? "leader"
-        : role === "candidate"
-        ? "candidate"
-        : "member";
-      if (!lines.has(look)) lines.set(look, []);
-      lines.get(look).push([
-        x(Math.max(spans[i].time, from - span)),
-        x(Math.min(spans[i + 1]?.time ?? trace.now, to)),
-        y,
-      ]);
-    }
-  }
-  for (const [look, parts] of lines) {
-    strokeLines(
-      ctx,
-      colors[look],
-      widths[look],
-      dashes[look] ?? [],
-      parts.map(([x1, x2, y]) => [x1, y, x2, y]),
-    );
-  }
-  strokeLines(
-    ctx,
-    ink.line,
-    1,
-    [2, 3],
-    rows.filter((row) => !trace.roleSpans.has(row)).map((
-      row,
-    ) => [left, rowOf.get(row), x(trace.now), rowOf.get(row)]),
-  );
-}
-
-/** @param {CanvasRenderingContext2D} ctx @param {string} color @param {number} width @param {number[]} dash @param
- * {number[][]} lines */
-function strokeLines(ctx, color, width, dash, lines) {
+/**
+ * @param {CanvasRenderingContext2D} ctx
+ * @param {Line[]} lines
+ * @param {{colour: string, width: number, dash?: number[]}} style
+ */
+export function strokeLines(ctx, lines, { colour, width, dash = [] }) {
   if (!lines.length) return;
-  ctx.strokeStyle = color;
+  ctx.strokeStyle = colour;
   ctx.lineWidth = width;
   ctx.setLineDash(dash);
   ctx.beginPath();
-  for (const [x1, y1, x2, y2] of lines) {
+  for (const { x1, y1, x2, y2 } of lines) {
     ctx.moveTo(x1, y1);
     ctx.lineTo(x2, y2);
   }
@@ -196,190 +103,398 @@ function strokeLines(ctx, color, width, dash, lines) {
   ctx.setLineDash([]);
 }
 
-/** The messages on their way at some time between two, as lines. @param
- * {Pick<Sheet, "trace" | "x" | "rowOf" | "stride">} sheet @param {number} from @param {number} to */
-export function messagesIn({ trace, x, rowOf, stride }, from, to) {
+/**
+ * Shade the part of each node's line that lies in the causal past, and the part in the future.
+ * @param {Sheet} sheet
+ * @param {number} to
+ */
+function paintCone({ ctx, trace, x, rowY, rowHeight, left, palette, cone }, to) {
+  const height = Math.min(18, rowHeight * 0.8);
+  ctx.globalAlpha = 0.2;
+  ctx.fillStyle = palette.blue;
+  for (const [id, seq] of cone.past) {
+    if (!rowY.has(id)) continue;
+    ctx.fillRect(left, rowY.get(id) - height / 2, x(trace.time[seq]) - left, height);
+  }
+
+  const right = x(to) + 9; // The right border must lie outside the painted period.
+  ctx.fillStyle = palette.green;
+  ctx.strokeStyle = palette.green;
+  ctx.lineWidth = 1;
+  ctx.setLineDash([4, 3]);
+  for (const [id, seq] of cone.future) {
+    if (!rowY.has(id)) continue;
+    const start = x(trace.time[seq]);
+    const top = rowY.get(id) - height / 2;
+    ctx.globalAlpha = 0.15;
+    ctx.fillRect(start, top, right - start, height);
+    ctx.globalAlpha = 0.8;
+    ctx.strokeRect(start, top, right - start, height);
+  }
+  ctx.setLineDash([]);
+  ctx.globalAlpha = 1;
+}
+
+/**
+ * Tint the background while the network is partitioned.
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ */
+function paintPartitions({ ctx, trace, x, bottom, palette }, from, to) {
+  ctx.fillStyle = palette.fault;
+  ctx.globalAlpha = 0.08;
+  for (const { start, end } of partitionPeriods(trace, from, to)) {
+    ctx.fillRect(x(start), 2, x(end) - x(start), bottom - 4);
+  }
+  ctx.globalAlpha = 1;
+}
+
+/**
+ * Return the partitioned periods that may overlap a period.
+ * @param {Trace} trace
+ * @param {number} from
+ * @param {number} to
+ */
+function partitionPeriods({ moments, time, now }, from, to) {
+  // Begin at the last partition or heal before the period.
+  let first = Math.max(0, upperBound(moments, from, ({ seq }) => time[seq]) - 1);
+  while (first > 0 && !isPartitionOrHeal(moments[first].kind)) first -= 1;
+
+  const periods = [];
+  let start = null;
+  for (let i = first; i < moments.length && time[moments[i].seq] < to; i += 1) {
+    const { seq, kind } = moments[i];
+    if (kind === "partition") start ??= time[seq];
+    if (kind === "heal" && start !== null) {
+      periods.push({ start, end: time[seq] });
+      start = null;
+    }
+  }
+  if (start !== null) periods.push({ start, end: now });
+  return periods;
+}
+
+/** @param {string} kind */
+function isPartitionOrHeal(kind) {
+  return kind === "partition" || kind === "heal";
+}
+
+/**
+ * Paint each node's line in the style of its role, and a dotted line for each client.
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ */
+function paintNodeLines(sheet, from, to) {
+  const { ctx, trace, x, rowY, rowHeight, left, windowSeconds, palette } = sheet;
+  const styles = {
+    down: { colour: palette.fault, width: 1.2, dash: [1.5, 5] },
+    leader: { colour: palette.blue, width: Math.min(6, rowHeight * 0.5) },
+    candidate: { colour: palette.amber, width: Math.min(4.5, rowHeight * 0.4), dash: [4, 2.5] },
+    member: { colour: palette.line, width: 1.4 },
+    client: { colour: palette.line, width: 1, dash: [2, 3] },
+  };
+
+  /** @type {Map<keyof typeof styles, Line[]>} */
+  const linesByLook = new Map();
+  for (const [id, y] of rowY) {
+    const spans = trace.roleSpans.get(id);
+    if (!spans) {
+      appendTo(linesByLook, "client", { x1: left, y1: y, x2: x(trace.now), y2: y });
+      continue;
+    }
+    const first = Math.max(0, upperBound(spans, from, (span) => span.time) - 1);
+    for (let i = first; i < spans.length && spans[i].time < to; i += 1) {
+      const start = Math.max(spans[i].time, from - windowSeconds);
+      const end = Math.min(spans[i + 1]?.time ?? trace.now, to);
+      appendTo(linesByLook, lookOf(spans[i]), { x1: x(start), y1: y, x2: x(end), y2: y });
+    }
+  }
+  for (const [look, lines] of linesByLook) strokeLines(ctx, lines, styles[look]);
+}
+
+/** @param {RoleSpan} span */
+function lookOf({ role, up }) {
+  if (!up) return "down";
+  if (isLeaderRole(role)) return "leader";
+  return role === "candidate" ? "candidate" : "member";
+}
+
+/**
+ * Return a line for each drawn message that is in flight at some time in a period.
+ * @param {Geometry} geometry
+ * @param {number} from
+ * @param {number} to
+ * @returns {MessageLine[]}
+ */
+export function messageLines({ trace, x, rowY, stride }, from, to) {
   const { sends, time, node, peer } = trace;
   const first = upperBound(sends, from - trace.longestFlight, (seq) => time[seq]);
-  const last = upperBound(sends, to, (seq) => time[seq]);
+  const stop = upperBound(sends, to, (seq) => time[seq]);
   const lines = [];
-  for (let i = Math.ceil(first / stride) * stride; i < last; i += stride) {
+  // Starting at a multiple of the stride selects the same messages for every period.
+  for (let i = Math.ceil(first / stride) * stride; i < stop; i += stride) {
     const seq = sends[i];
-    const [y1, y2] = [rowOf.get(node[seq]), rowOf.get(peer[seq])];
-    if (y1 === undefined || y2 === undefined) continue;
-    const { end, stop, lost } = flightEnd(trace, seq);
-    if (end >= from) {
-      lines.push({ seq, x1: x(time[seq]), y1, x2: x(end), y2: y1 + (y2 - y1) * stop, lost });
-    }
+    const senderY = rowY.get(node[seq]);
+    const receiverY = rowY.get(peer[seq]);
+    if (senderY === undefined || receiverY === undefined) continue;
+    const { end, stop: fractionCovered, lost } = flightEnd(trace, seq);
+    if (end < from) continue;
+    const endY = senderY + (receiverY - senderY) * fractionCovered;
+    lines.push({ seq, lost, x1: x(time[seq]), y1: senderY, x2: x(end), y2: endY });
   }
   return lines;
 }
 
-/** @param {Sheet} sheet @param {number} from @param {number} to */
+/**
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ */
 function paintMessages(sheet, from, to) {
-  const { ctx, trace, ink, glyphs, strong, light, dense } = sheet;
-  const all = messagesIn(sheet, from, to);
-  const looks = new Map();
-  for (const line of all) {
+  const { ctx, trace, palette, glyphs, highlighted, cone } = sheet;
+  const lines = messageLines(sheet, from, to);
+
+  // Lines of the same style are stroked as one path, which is much faster than one by one.
+  /** @type {Map<string, MessageLine[]>} */
+  const linesByStyle = new Map();
+  for (const line of lines) {
     const { color, hollow } = glyphs.get(trace.name(line.seq));
-    const part = !light
-      ? ""
-      : relation(trace, light, line.seq) === "future" || line.seq === light.seq
-      ? "future"
-      : line.seq <= light.past.get(trace.node[line.seq]) &&
-          trace.match[line.seq] >= 0 &&
-          trace.match[line.seq] <= light.past.get(trace.peer[line.seq])
-      ? "past"
-      : "apart";
-    const look = `${color} ${hollow ? "-" : ""} ${part}`;
-    if (!looks.has(look)) looks.set(look, []);
-    looks.get(look).push([line.x1, line.y1, line.x2, line.y2]);
+    const causalRelation = cone && messageRelation(trace, cone, line.seq);
+    appendTo(linesByStyle, `${color} ${hollow} ${causalRelation}`, line);
   }
-  for (const [look, lines] of looks) {
-    const [color, hollow, part] = look.split(" ");
-    ctx.globalAlpha = part === "apart" ? 0.16 : part ? 0.95 : dense ? 0.5 : 0.85;
-    strokeLines(
-      ctx,
-      ink[color],
-      part === "past" || part === "future" ? 1.8 : 1.1,
-      hollow ? [5, 2] : [],
-      lines,
-    );
+  for (const group of linesByStyle.values()) {
+    const { opacity, ...style } = messageStyle(sheet, group[0].seq);
+    ctx.globalAlpha = opacity;
+    strokeLines(ctx, group, style);
   }
   ctx.globalAlpha = 1;
-  strokeLines(
-    ctx,
-    ink.fault,
-    1.3,
-    [],
-    all.filter(({ lost }) => lost).flatMap((
-      { x2, y2 },
-    ) => [[x2 - 3, y2 - 3, x2 + 3, y2 + 3], [x2 + 3, y2 - 3, x2 - 3, y2 + 3]]),
-  );
-  for (const { seq, x1, y1, x2, y2 } of all) {
-    if (!strong.has(seq)) continue;
-    const color = ink[glyphs.get(trace.name(seq)).color];
-    strokeLines(ctx, color, 3, [], [[x1, y1, x2, y2]]);
-    ctx.fillStyle = color;
-    ctx.beginPath();
-    ctx.arc(x2, y2, 3.5, 0, 7);
+
+  const crosses = lines.filter(({ lost }) => lost).flatMap(({ x2: x, y2: y }) => [
+    { x1: x - 3, y1: y - 3, x2: x + 3, y2: y + 3 },
+    { x1: x + 3, y1: y - 3, x2: x - 3, y2: y + 3 },
+  ]);
+  strokeLines(ctx, crosses, { colour: palette.fault, width: 1.3 });
+
+  for (const line of lines) {
+    if (!highlighted.has(line.seq)) continue;
+    const colour = palette[glyphs.get(trace.name(line.seq)).color];
+    strokeLines(ctx, [line], { colour, width: 3 });
+    ctx.fillStyle = colour;
+    circlePath(ctx, line.x2, line.y2, 3.5);
     ctx.fill();
   }
 }
 
-/** The events with where they stand to the one that is lit: a square before it, a diamond after it, hollow if
- * neither; and their clocks, where there is room. */
-function paintEvents({ ctx, trace, x, rows, rowOf, rowHeight, span, ink, light }, from, to) {
-  const { of } = gather(trace, Happenings);
+/**
+ * @param {Sheet} sheet
+ * @param {number} send
+ */
+function messageStyle({ trace, palette, glyphs, cone, isDense }, send) {
+  const { color, hollow } = glyphs.get(trace.name(send));
+  const style = { colour: palette[color], width: 1.1, dash: hollow ? [5, 2] : [] };
+  if (!cone) return { ...style, opacity: isDense ? 0.5 : 0.85 };
+  if (messageRelation(trace, cone, send) === "concurrent") return { ...style, opacity: 0.16 };
+  return { ...style, width: 1.8, opacity: 0.95 };
+}
+
+/**
+ * Return how a message is related to an event. It is in the past only if its arrival is too.
+ * @param {Trace} trace
+ * @param {LightCone} cone
+ * @param {number} send
+ * @returns {Relation}
+ */
+function messageRelation(trace, cone, send) {
+  const ofSend = relation(trace, cone, send);
+  if (ofSend === "here" || ofSend === "future") return "future";
+  const arrival = trace.match[send];
+  const hasArrived = arrival >= 0 && arrival <= (cone.past.get(trace.peer[send]) ?? -1);
+  return ofSend === "past" && hasArrived ? "past" : "concurrent";
+}
+
+/**
+ * Paint a symbol for each event that shows its causal relation, and its vector clock if there is
+ * room.
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ */
+function paintEvents(sheet, from, to) {
+  const { trace, rowHeight, windowSeconds, cone } = sheet;
+  const windows = (to - from) / windowSeconds;
+  let events = representativeEvents(sheet, from, to);
+  if (events.length > MAX_EVENT_SYMBOLS * windows) {
+    events = events.filter((seq) => seq === cone.seq);
+  }
+  for (const seq of events) paintEventSymbol(sheet, seq);
+
+  const hasRoomForClocks = trace.nodes.length <= MAX_NODES_FOR_CLOCKS &&
+    rowHeight >= MIN_ROW_HEIGHT_FOR_CLOCKS &&
+    events.length <= MAX_CLOCK_LABELS * windows;
+  if (hasRoomForClocks) paintClocks(sheet, events);
+}
+
+/**
+ * Choose one event for each node and instant in a period: the centre of the light cone, or else
+ * the last event inside the cone, or else the last event.
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ * @returns {number[]}
+ */
+function representativeEvents({ trace, rowY, cone }, from, to) {
   const { time } = trace;
-  const here = light.seq;
-  /** @type {Map<string, number>} of all at one node and instant: the one that is lit, else the last that is before or
-   * after it, else the last */
-  const shown = new Map();
-  for (const id of rows) {
-    const seqs = of.get(id) ?? [];
-    for (
-      let i = upperBound(seqs, from, (seq) => time[seq]);
-      i < seqs.length && time[seqs[i]] <= to;
-      i += 1
-    ) {
-      const key = `${id} ${time[seqs[i]]}`;
-      const before = shown.get(key);
-      if (
-        before !== here &&
-        (before === undefined || relation(trace, light, before) === "apart" ||
-          relation(trace, light, seqs[i]) !== "apart")
-      ) shown.set(key, seqs[i]);
+  const { eventsByNode } = gather(trace, CausalGraph);
+  const ranks = { concurrent: 0, past: 1, future: 1, here: 2 };
+  const rank = (/** @type {number} */ seq) => ranks[relation(trace, cone, seq)];
+
+  /** @type {Map<string, number>} */
+  const bestByPoint = new Map();
+  for (const id of rowY.keys()) {
+    const seqs = eventsByNode.get(id) ?? [];
+    const first = upperBound(seqs, from, (seq) => time[seq]);
+    const stop = upperBound(seqs, to, (seq) => time[seq]);
+    for (const seq of seqs.slice(first, stop)) {
+      const point = `${id} ${time[seq]}`;
+      const best = bestByPoint.get(point);
+      if (best === undefined || rank(seq) >= rank(best)) bestByPoint.set(point, seq);
     }
   }
-  const share = (to - from) / span;
-  const marked = [...shown.values()].filter((seq) =>
-    shown.size <= EVENTS_MARKED_AT_MOST * share || seq === here
-  );
-  const r = Math.min(4, Math.max(2, rowHeight * 0.16));
-  for (const seq of marked) {
-    const stands = relation(trace, light, seq);
-    const [ex, ey] = [x(time[seq]), rowOf.get(trace.node[seq])];
+  return [...bestByPoint.values()];
+}
+
+/**
+ * Paint a square for the past, a diamond for the future, a hollow circle for a concurrent event,
+ * and a ringed dot for the centre of the cone.
+ * @param {Sheet} sheet
+ * @param {number} seq
+ */
+function paintEventSymbol({ ctx, trace, x, rowY, rowHeight, palette, cone }, seq) {
+  const causalRelation = relation(trace, cone, seq);
+  const cx = x(trace.time[seq]);
+  const cy = rowY.get(trace.node[seq]);
+  const radius = clamp(rowHeight * 0.16, 2, 4);
+  ctx.fillStyle = palette[RELATION_COLOURS[causalRelation]];
+  ctx.strokeStyle = ctx.fillStyle;
+
+  if (causalRelation === "past") {
     ctx.beginPath();
-    ctx.fillStyle = ctx.strokeStyle = {
-      here: ink.fault,
-      past: ink.blue,
-      future: ink.green,
-      apart: ink.muted,
-    }[stands];
+    ctx.rect(cx - radius, cy - radius, 2 * radius, 2 * radius);
+    ctx.fill();
+  } else if (causalRelation === "future") {
+    const reach = 1.5 * radius;
+    ctx.beginPath();
+    ctx.moveTo(cx, cy - reach);
+    ctx.lineTo(cx + reach, cy);
+    ctx.lineTo(cx, cy + reach);
+    ctx.lineTo(cx - reach, cy);
+    ctx.fill();
+  } else if (causalRelation === "concurrent") {
+    ctx.fillStyle = palette.panel;
     ctx.lineWidth = 1.2;
-    if (stands === "past") ctx.rect(ex - r, ey - r, 2 * r, 2 * r);
-    else if (stands === "future") {
-      for (const [dx, dy] of [[0, -1.5], [1.5, 0], [0, 1.5], [-1.5, 0]]) {
-        ctx.lineTo(ex + dx * r, ey + dy * r);
-      }
-      ctx.closePath();
-    } else ctx.arc(ex, ey, stands === "here" ? r + 2 : r * 0.9, 0, 7);
-    if (stands === "apart") {
-      ctx.fillStyle = ink.panel;
-      ctx.fill();
-      ctx.stroke();
-    } else ctx.fill();
-    if (stands !== "here") continue;
-    ctx.lineWidth = 2;
-    ctx.beginPath();
-    ctx.arc(ex, ey, r + 5, 0, 7);
+    circlePath(ctx, cx, cy, radius * 0.9);
+    ctx.fill();
     ctx.stroke();
-  }
-  if (
-    trace.nodes.length > NODES_WITH_CLOCKS || rowHeight < 22 ||
-    marked.length > CLOCKS_AT_MOST * share
-  ) return;
-  ctx.font = "10px system-ui, sans-serif";
-  const free = new Map();
-  for (const seq of marked) {
-    const clock = clockOf(trace, pastOf(trace, seq));
-    const text = trace.nodes.map((id) => clock.get(id) ?? 0).join(" ");
-    const [ex, ey] = [x(time[seq]) + 4, rowOf.get(trace.node[seq]) - Math.min(10, rowHeight * 0.4)];
-    if (ex < (free.get(ey) ?? -Infinity)) continue;
-    free.set(ey, ex + text.length * 5.3 + 6);
-    ctx.fillStyle = ink.panel;
-    ctx.globalAlpha = 0.75;
-    ctx.fillRect(ex - 1, ey - 6, text.length * 5.3 + 2, 12);
-    ctx.globalAlpha = 1;
-    ctx.fillStyle = relation(trace, light, seq) === "apart" ? ink.muted : ink.text;
-    ctx.fillText(text, ex, ey);
+  } else {
+    circlePath(ctx, cx, cy, radius + 2);
+    ctx.fill();
+    ctx.lineWidth = 2;
+    circlePath(ctx, cx, cy, radius + 5);
+    ctx.stroke();
   }
 }
 
-/** @param {Sheet} sheet @param {number} from @param {number} to */
-function paintMoments({ ctx, trace, x, rowOf, rowHeight, bottom, span, ink, mark }, from, to) {
+/**
+ * Label events with their vector clocks. A label that would overlap the previous one is left out.
+ * @param {Sheet} sheet
+ * @param {number[]} events In order of time within each row.
+ */
+function paintClocks({ ctx, trace, x, rowY, rowHeight, palette, cone }, events) {
+  ctx.font = "10px system-ui, sans-serif";
+  /** @type {Map<string, number>} For each row, the x from which it is free of labels. */
+  const freeFrom = new Map();
+  for (const seq of events) {
+    const id = trace.node[seq];
+    const left = x(trace.time[seq]) + 4;
+    if (left < (freeFrom.get(id) ?? -Infinity)) continue;
+
+    const clock = vectorClock(trace, pastOf(trace, seq));
+    const text = trace.nodes.map((node) => clock.get(node) ?? 0).join(" ");
+    const width = text.length * CLOCK_CHARACTER_WIDTH;
+    freeFrom.set(id, left + width + 6);
+
+    const y = rowY.get(id) - Math.min(10, rowHeight * 0.4);
+    ctx.fillStyle = palette.panel;
+    ctx.globalAlpha = 0.75;
+    ctx.fillRect(left - 1, y - 6, width + 2, 12);
+    ctx.globalAlpha = 1;
+    ctx.fillStyle = relation(trace, cone, seq) === "concurrent" ? palette.muted : palette.text;
+    ctx.fillText(text, left, y);
+  }
+}
+
+/**
+ * Paint a vertical line for each partition and heal, and a sign for each fault of a node.
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ */
+function paintFaults(sheet, from, to) {
+  const { ctx, trace, x, rowY, rowHeight, bottom, windowSeconds, palette } = sheet;
   const { moments, time, node } = trace;
+  const overhang = windowSeconds * SYMBOL_OVERHANG;
+  const first = upperBound(moments, from - overhang, ({ seq }) => time[seq]);
+  const stop = upperBound(moments, to + overhang, ({ seq }) => time[seq]);
+  const radius = clamp(rowHeight * 0.34, 4, 8);
+
   ctx.textAlign = "center";
-  const r = Math.min(8, Math.max(4, rowHeight * 0.34));
-  const near = span * 0.02;
-  for (
-    let i = upperBound(moments, from - near, (moment) => time[moment.seq]);
-    i < moments.length && time[moments[i].seq] <= to + near;
-    i += 1
-  ) {
-    const { seq, kind } = moments[i];
-    const at = x(time[seq]);
-    if (kind === "partition" || kind === "heal") {
-      strokeLines(ctx, ink.fault, 1.2, kind === "heal" ? [2, 4] : [5, 3], [[at, 2, at, bottom]]);
-    } else if (MOMENT_SIGNS[kind] && rowOf.has(node[seq])) {
-      ctx.fillStyle = ink.panel;
-      ctx.strokeStyle = kind === "restart" || kind === "resume" ? ink.green : ink.fault;
+  for (const { seq, kind } of moments.slice(first, stop)) {
+    const cx = x(time[seq]);
+    if (isPartitionOrHeal(kind)) {
+      const style = { colour: palette.fault, width: 1.2, dash: kind === "heal" ? [2, 4] : [5, 3] };
+      strokeLines(ctx, [{ x1: cx, y1: 2, x2: cx, y2: bottom }], style);
+    } else if (FAULT_SIGNS[kind] && rowY.has(node[seq])) {
+      const cy = rowY.get(node[seq]);
+      const colour = kind === "restart" || kind === "resume" ? palette.green : palette.fault;
+      ctx.fillStyle = palette.panel;
+      ctx.strokeStyle = colour;
       ctx.lineWidth = 1.4;
-      ctx.beginPath();
-      ctx.arc(at, rowOf.get(node[seq]), r, 0, 7);
+      circlePath(ctx, cx, cy, radius);
       ctx.fill();
       ctx.stroke();
-      ctx.fillStyle = ctx.strokeStyle;
-      ctx.font = `bold ${Math.round(r * 1.6)}px system-ui, sans-serif`;
-      ctx.fillText(MOMENT_SIGNS[kind], at, rowOf.get(node[seq]) + 0.5);
+      ctx.fillStyle = colour;
+      ctx.font = `bold ${Math.round(radius * 1.6)}px system-ui, sans-serif`;
+      ctx.fillText(FAULT_SIGNS[kind], cx, cy + 0.5);
     }
   }
-  for (const one of trace.marks) {
-    if (one.time < from - near || one.time > to + near) continue;
-    ctx.strokeStyle = ink.fault;
-    ctx.lineWidth = one.seq === mark?.seq ? 2.5 : 1.5;
-    ctx.strokeRect(x(one.time) - 3, 1.5, 6, bottom - 3);
+}
+
+/**
+ * Frame the instant of each violation or other mark.
+ * @param {Sheet} sheet
+ * @param {number} from
+ * @param {number} to
+ */
+function paintMarks({ ctx, trace, x, bottom, windowSeconds, palette, mark }, from, to) {
+  const overhang = windowSeconds * SYMBOL_OVERHANG;
+  ctx.strokeStyle = palette.fault;
+  for (const { seq, time } of trace.marks) {
+    if (time < from - overhang || time > to + overhang) continue;
+    ctx.lineWidth = seq === mark?.seq ? 2.5 : 1.5;
+    ctx.strokeRect(x(time) - 3, 1.5, 6, bottom - 3);
   }
-  ctx.textAlign = "left";
+}
+
+/**
+ * Make a circle the current path.
+ * @param {CanvasRenderingContext2D} ctx
+ * @param {number} x
+ * @param {number} y
+ * @param {number} radius
+ */
+function circlePath(ctx, x, y, radius) {
+  ctx.beginPath();
+  ctx.arc(x, y, radius, 0, FULL_CIRCLE);
 }

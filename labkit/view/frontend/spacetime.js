@@ -1,512 +1,731 @@
-/* The space-time diagram: a line a node, an arrow a message, time to the right; the causal past and future of an
-   event, lit up. On a canvas:
-   what lies around the window is painted on a layer once, and only new events and what comes into sight are painted
-   after that. */
-import { ticks } from "./axis.js";
-import { isEvent, lightUp } from "./causality.js";
-import { html, setAttribute, setChildren, setText } from "./dom.js";
-import { MESSAGES_DRAWN_AT_MOST, messagesIn, paintSpan, sentBetween } from "./spacepaint.js";
-import { clip, describeEvent, messageFields, plural, repr, shortName } from "./words.js";
+/* The space-time diagram: a line for each node, an arrow for each message, and time to the right.
+   It can highlight the causal past and future of an event.
 
-const LINES_AT_MOST = 40;
-const AXIS = 20;
-const CLIENTS_AT_MOST = 6;
-const SPARE = 0.35; /* how much more than the window is painted, to its right */
-const DENSE = 300; /* messages in the window; so many are drawn paler */
-const GROWS_EVERY = 90; /* milliseconds between two paintings of new events */
-const REWRITES = new Set(["retime", "wait"]); /* events that change how earlier ones are drawn */
+   The diagram shows a window of time that follows the cursor. Its content is painted on a hidden
+   canvas, the layer, which is wider than the window. Most frames only copy a part of the layer to
+   the screen; painting is needed only for new events and for what comes into sight. */
+import {
+  AXIS_HEIGHT,
+  fitToGutter,
+  gutterWidth,
+  REPAINT_INTERVAL,
+  RIGHT_MARGIN,
+  TICK_SPACING,
+  ticks,
+  zoomButtons,
+} from "./axis.js";
+import { isNodeEvent, lightUp } from "./causality.js";
+import { html, setAttribute, setChildren, setText } from "./dom.js";
+import { clamp, upperBound } from "./numbers.js";
+import { messageLines, paintPeriod, strokeLines, SYMBOL_OVERHANG } from "./spacepaint.js";
+import { clip, describeEvent, messageFields, plural, repr } from "./words.js";
+
+/** @import { LightCone } from "./causality.js" */
+/** @import { Geometry, Line } from "./spacepaint.js" */
+/** @import { Trace } from "./trace.js" */
+/** @import { Emphasis, Handlers, Palette, Point, Scene } from "./types.d.ts" */
+
+const MAX_NODE_ROWS = 40;
+const MAX_CLIENT_ROWS = 6;
+const MAX_CLOCK_ENTRIES = 12;
+
+/* Sizes in pixels. */
+const MIN_HEIGHT = 90;
+const TOP_MARGIN = 8;
+const FONT_SIZE = 11;
+const FONT = `${FONT_SIZE}px system-ui, sans-serif`;
+/** The pointer picks a message within this distance. */
+const PICK_DISTANCE = 6;
+const TOOLTIP_WIDTH = 250;
+/** A higher ratio of device pixels would cost painting time for little gain. */
+const MAX_PIXEL_RATIO = 2;
+
+/** The layer extends beyond the window's right edge by this fraction of the window. */
+const LAYER_RESERVE = 0.35;
+/** These events change how an earlier message is drawn. */
+const RETROACTIVE_KINDS = new Set(["retime", "wait"]);
+
+/* Numbers of messages in the window. It is sized so that they can be told apart. If the reader
+   zooms out, they become paler, and finally only a sample of them is drawn. They stay pale until
+   there are clearly fewer, so that the diagram does not flicker. */
+const IDEAL_MESSAGES = 220;
+const START_DENSE_MESSAGES = 300;
+const STOP_DENSE_MESSAGES = 180;
+const MAX_DRAWN_MESSAGES = 700;
+/** If not all nodes have a row, about this fraction of the messages is between nodes that do. */
+const DRAWN_FRACTION_OF_LARGE_CLUSTER = 0.05;
+
+/** The rate of messages is estimated from the latest sends, if there are enough of them. */
+const RATE_SAMPLE_SIZE = 400;
+const MIN_RATE_SAMPLE_SIZE = 20;
+/** The window is at least as long as this many flights, so that arrows are steep enough. */
+const MIN_FLIGHTS_PER_WINDOW = 6;
+const MIN_AUTOMATIC_WINDOW_SECONDS = 0.25;
+const MIN_ZOOMED_WINDOW_SECONDS = 0.005;
+/** The window is resized only when its ideal length has changed by this factor, about 2. */
+const RESIZE_FACTOR = Math.exp(0.7);
+
+/* Positions of the cursor, as fractions of the window. During playback the window scrolls to keep
+   the cursor at `SCROLL_AT`. If the cursor leaves to the left, or jumps far to the right, the
+   window jumps too. */
+const SCROLL_AT = 0.86;
+const JUMP_LEFT_BELOW = 0.04;
+const AFTER_JUMP_LEFT = 0.35;
+const JUMP_RIGHT_ABOVE = 1.2;
+const AFTER_JUMP_RIGHT = 0.5;
 
 export class SpaceTime {
-  /** @param {import("./trace.js").Trace} trace
-   * @param {{onseek: (time: number) => void, onmessage: (seq: number) => void, palette: () => Object<string, string>,
-   *   onhover: () => void, onzoom: () => void}} handlers */
+  /* The layout, in CSS pixels. */
+  _width = 0;
+  _height = 0;
+  _gutter = 0;
+  _rowHeight = 0;
+  _pixelRatio = 1;
+  /** @type {Map<string, number>} The y of each row. */
+  _rowY = new Map();
+  /** @type {string | null} In a large cluster, this decides which nodes have a row. */
+  _selectedNode = null;
+
+  /* The visible window. */
+  _windowStart = 0;
+  _windowSeconds = 0;
+  _idealWindowSeconds = 0;
+  _isZoomed = false;
+  _cursorTime = 0;
+
+  /* The layer, and what it was painted from. */
+  _layer = document.createElement("canvas");
+  /** The time at the layer's left edge. */
+  _layerStart = 0;
+  /** Identifies all that affects the layer's appearance, apart from the trace and the window. */
+  _appearanceKey = "";
+  _paintedEvents = 0;
+  _paintedUntil = 0;
+  /** In real milliseconds. */
+  _lastPaintTime = 0;
+  _stride = 1;
+  _isDense = false;
+
+  _namesLayer = document.createElement("canvas");
+  _namesKey = "";
+
+  _showsCauses = false;
+  /** @type {LightCone | null} */
+  _cone = null;
+  _coneKey = "";
+  /** @type {number | null} The send of the message under the pointer. */
+  _hovered = null;
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
   constructor(trace, handlers) {
-    this.trace = trace;
-    this.handlers = handlers;
-    this.canvas = html("canvas", {
+    this._trace = trace;
+    this._handlers = handlers;
+    this._canvas = html("canvas", {
       role: "img",
       "aria-label": "Space-time diagram: one line per node, one arrow per message",
     });
-    this.tip = html("div", { class: "lk-tip", hidden: true });
-    this.causes = html("button", {
+    this._causesButton = html("button", {
       type: "button",
       class: "lk-button lk-tiny",
       "aria-pressed": "false",
-      title:
-        "Highlight the causal past and future of the event at the cursor, or of the selected message (C)",
+      title: "Highlight the causal past and future of the event at the cursor, " +
+        "or of the selected message (C)",
       onclick: () => this.toggleCauses(),
     }, "Causes");
-    const zoom = (factor, text, title) =>
-      html("button", {
-        type: "button",
-        class: "lk-button lk-tiny",
-        title,
-        "aria-label": title,
-        onclick: () => this._zoom(factor),
-      }, text);
-    this.zoom = html(
-      "div",
-      { class: "lk-zoom" },
-      this.causes,
-      zoom(1.6, "−", "Zoom out"),
-      zoom(1 / 1.6, "+", "Zoom in"),
-    );
-    this.told = html("p", { class: "lk-note lk-causes", "aria-live": "polite", hidden: true });
+    this._tooltip = html("div", { class: "lk-tip", hidden: true });
+    this._causesNote = html("p", {
+      class: "lk-note lk-causes",
+      "aria-live": "polite",
+      hidden: true,
+    });
+    const zoom = zoomButtons((factor) => this._zoom(factor));
     this.element = html(
       "div",
       { class: "lk-spacetime lk-panel" },
-      this.canvas,
-      this.zoom,
-      this.tip,
-      this.told,
+      this._canvas,
+      html("div", { class: "lk-zoom" }, this._causesButton, zoom),
+      this._tooltip,
+      this._causesNote,
     );
-    this.layer = document.createElement("canvas");
-    this.namesLayer = document.createElement("canvas");
-    this.span = 0;
-    this.start = 0;
-    /** @type {number | undefined} the time at the left edge of the layer */ this.base = undefined;
-    this.look = "";
-    this.seen = 0; /* events that are painted */
-    this.seenNow = 0;
-    this.stride = 1; /* one of so many messages is drawn */
-    this.dense = false;
-    this.stamp = 0;
-    /** @type {import("./causality.js").Light | null} */ this.light = null;
-    this._pointing();
+    this._listenToPointer();
   }
 
   toggleCauses() {
-    this.lighting = !this.lighting;
-    setAttribute(this.causes, "aria-pressed", String(this.lighting));
-    this.handlers.onhover();
-  }
-
-  /** The event that is lit: the message that was chosen, at its sending or, when the cursor is there, its arrival;
-   * else what happens at the cursor.
-   * @param {import("./types.d.ts").Scene} scene @param {number | null} selected @returns {number} -1 if there is none */
-  _litEvent({ step: [from, to] }, selected) {
-    const { trace } = this;
-    if (
-      selected !== null && !(to > from && (trace.match[from] === selected || from === selected))
-    ) {
-      return trace.kind[selected] === "send" ? selected : -1;
-    }
-    for (let seq = from; seq < to; seq += 1) if (isEvent(trace, seq)) return seq;
-    return -1;
-  }
-
-  /** @param {import("./types.d.ts").Scene} scene @param {number | null} selected @param {boolean} playing */
-  _causes(scene, selected, playing) {
-    const seq = this.lighting && !playing ? this._litEvent(scene, selected) : -1;
-    this.told.hidden = !this.lighting;
-    const { trace } = this;
-    const key = `${seq} ${trace.length} ${this.lighting}`;
-    if (key === this.causesKey) return;
-    this.causesKey = key;
-    this.light = seq < 0 ? null : lightUp(trace, seq);
-    if (!this.light) {
-      setText(
-        this.told,
-        !this.lighting
-          ? ""
-          : playing
-          ? "Pause to see an event's causal past and future."
-          : "There is no node event here: step to an event, or select a message.",
-      );
-      return;
-    }
-    const { counts, clock } = this.light;
-    const words = describeEvent(trace, seq);
-    const ids = [...trace.nodes, ...trace.clients].filter((id) => clock.has(id));
-    const clocks = ids.slice(0, 12).map((id) => `${id} ${clock.get(id)}`).join(", ") +
-      (ids.length > 12 ? `, and ${ids.length - 12} more` : "");
-    setChildren(
-      this.told,
-      html("b", {}, `${words.startsWith(trace.node[seq]) ? "" : `${trace.node[seq]} `}${words}`),
-      " · ",
-      `■ ${
-        plural(counts.past, "event")
-      } in its past · ◆ ${counts.future} in its future · ○ ${counts.apart} concurrent · vector clock: ${clocks}`,
-    );
+    this._showsCauses = !this._showsCauses;
+    setAttribute(this._causesButton, "aria-pressed", this._showsCauses);
+    this._handlers.refresh();
   }
 
   /** @param {number} width */
   resize(width) {
-    this.rows = [...this._lines(), ...this.trace.clients.slice(0, CLIENTS_AT_MOST)];
-    const rows = this.rows.length;
-    const rowHeight = rows <= 7 ? 25 : rows <= 16 ? 15 : rows <= 30 ? 8 : 5;
-    this.width = width;
-    this.gutter = Math.min(
-      116,
-      Math.max(52, 22 + 6.3 * Math.max(...this.rows.map((id) => id.length))),
-    );
-    this.height = Math.max(90, rows * rowHeight + AXIS + 12);
-    this.rowHeight = (this.height - AXIS - 8) / Math.max(1, rows);
-    const scale = Math.min(2, globalThis.devicePixelRatio || 1);
-    this.canvas.width = Math.round(width * scale);
-    this.canvas.height = Math.round(this.height * scale);
-    this.canvas.style.height = `${this.height}px`;
-    this.scale = scale;
-    const ctx = this.canvas.getContext("2d");
-    ctx.font =
-      "11px system-ui, sans-serif"; /* here and not in each frame: it makes the browser compute the page's styles */
+    const rows = [...this._nodesWithRows(), ...this._trace.clients.slice(0, MAX_CLIENT_ROWS)];
+    const rowsHeight = rows.length * preferredRowHeight(rows.length);
+    this._width = width;
+    this._height = Math.max(MIN_HEIGHT, TOP_MARGIN + rowsHeight + 4 + AXIS_HEIGHT);
+    this._gutter = gutterWidth(rows);
+    this._rowHeight = (this._height - AXIS_HEIGHT - TOP_MARGIN) / Math.max(1, rows.length);
+    this._rowY = new Map(rows.map((id, i) => [id, TOP_MARGIN + this._rowHeight * (i + 0.5)]));
+
+    this._pixelRatio = Math.min(MAX_PIXEL_RATIO, globalThis.devicePixelRatio || 1);
+    this._canvas.width = Math.round(width * this._pixelRatio);
+    this._canvas.height = Math.round(this._height * this._pixelRatio);
+    this._canvas.style.height = `${this._height}px`;
+    // Setting the font makes the browser compute the page's styles, so no frame should do it.
+    const ctx = this._canvas.getContext("2d");
+    ctx.font = FONT;
     ctx.textBaseline = "middle";
-    this.rowOf = new Map(this.rows.map((id, i) => [id, 8 + this.rowHeight * (i + 0.5)]));
   }
 
-  /** The nodes that have a line. Of very many some: the one that was chosen, those that it spoke with, and the
-   * first. */
-  _lines() {
-    const { nodes, sends, node, peer } = this.trace;
-    if (nodes.length <= LINES_AT_MOST) return nodes;
-    const kept = new Set(this.chosenNode ? [this.chosenNode] : []);
-    for (
-      let i = sends.length - 1;
-      this.chosenNode && i >= 0 && kept.size < LINES_AT_MOST / 2;
-      i -= 1
-    ) {
-      if (node[sends[i]] === this.chosenNode) kept.add(peer[sends[i]]);
-      else if (peer[sends[i]] === this.chosenNode) kept.add(node[sends[i]]);
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  draw(scene, emphasis) {
+    if (!this._width) return;
+    const { selected, playing } = emphasis;
+    const selectedMessage = selected?.type === "message" ? Number(selected.id) : null;
+    const palette = this._handlers.palette();
+
+    this._updateRows(selected?.type === "node" ? selected.id : null);
+    this._cursorTime = scene.time;
+    if (!this._isZoomed) this._chooseWindowLength();
+    this._followCursor();
+    this._updateCauses(scene, selectedMessage, playing);
+    this._updateLayer(scene, emphasis, selectedMessage, palette);
+
+    const ctx = this._scaledContext(this._canvas);
+    ctx.clearRect(0, 0, this._width, this._height);
+    this._copyLayer(ctx);
+    ctx.drawImage(this._rowNames(palette), 0, 0, this._gutter, this._height);
+    this._drawTicks(ctx, palette);
+    this._drawCursor(ctx, palette);
+  }
+
+  /* --- Rows --- */
+
+  /**
+   * Lay out the rows again if a node or a client has appeared, or the selection changes them.
+   * @param {string | null} selectedNode
+   */
+  _updateRows(selectedNode) {
+    const { nodes, clients } = this._trace;
+    const showsOtherNodes = selectedNode !== this._selectedNode && nodes.length > MAX_NODE_ROWS;
+    this._selectedNode = selectedNode;
+    const rowCount = Math.min(nodes.length, MAX_NODE_ROWS) +
+      Math.min(clients.length, MAX_CLIENT_ROWS);
+    if (showsOtherNodes || this._rowY.size < rowCount) {
+      this._appearanceKey = "";
+      this.resize(this._width);
+    }
+  }
+
+  /**
+   * Return the nodes that get a row. In a large cluster, up to half of the rows go to the selected
+   * node and its latest peers, and the others to the first nodes.
+   */
+  _nodesWithRows() {
+    const { nodes, sends, node, peer } = this._trace;
+    if (nodes.length <= MAX_NODE_ROWS) return nodes;
+
+    const chosen = new Set();
+    const selected = this._selectedNode;
+    if (selected) {
+      chosen.add(selected);
+      for (let i = sends.length - 1; i >= 0 && chosen.size < MAX_NODE_ROWS / 2; i -= 1) {
+        const seq = sends[i];
+        if (node[seq] === selected) chosen.add(peer[seq]);
+        else if (peer[seq] === selected) chosen.add(node[seq]);
+      }
     }
     for (const id of nodes) {
-      if (kept.size >= LINES_AT_MOST) break;
-      kept.add(id);
+      if (chosen.size >= MAX_NODE_ROWS) break;
+      chosen.add(id);
     }
-    return nodes.filter((id) => kept.has(id));
+    return nodes.filter((id) => chosen.has(id));
   }
 
+  /* --- The window and its coordinates --- */
+
+  /**
+   * Scale the window's length by a factor, keeping the cursor in its place.
+   * @param {number} factor
+   */
   _zoom(factor) {
-    const middle = this.cursor ?? this.start + this.span / 2;
-    const span = Math.min(Math.max(this.span * factor, 0.005), Math.max(this.trace.now * 1.05, 1));
-    this.start = Math.max(0, middle - ((middle - this.start) / this.span) * span);
-    this.span = span;
-    this.chosen = true;
-    this.handlers.onzoom();
+    const maxSeconds = Math.max(this._trace.now * 1.05, 1);
+    const seconds = clamp(this._windowSeconds * factor, MIN_ZOOMED_WINDOW_SECONDS, maxSeconds);
+    const cursorFraction = (this._cursorTime - this._windowStart) / this._windowSeconds;
+    this._windowStart = Math.max(0, this._cursorTime - cursorFraction * seconds);
+    this._windowSeconds = seconds;
+    this._isZoomed = true;
+    this._handlers.refresh();
   }
 
-  /** Keeps the cursor in the window, which holds about as many messages as can be told apart. */
-  _window(time) {
-    const { now, sends, time: times } = this.trace;
-    if (!this.chosen) {
-      const recent = sends.slice(-400);
-      const busy = recent.length > 20
-        ? (times[recent[recent.length - 1]] - times[recent[0]]) / recent.length
-        : 0;
-      const wish = Math.max(busy * 220, this.trace.longestFlight * 6, 0.25);
-      if (!this.span || Math.abs(Math.log(wish / this.wish)) > 0.7) {
-        this.wish = wish;
-        this.span = Math.min(wish, Math.max(now, 1));
-      } else if (this.span < this.wish) this.span = Math.min(this.wish, Math.max(now, 1));
+  /** Make the window as long as suits the recent rate of messages, but no longer than the run. */
+  _chooseWindowLength() {
+    const { now, sends, time, longestFlight } = this._trace;
+    const sample = sends.slice(-RATE_SAMPLE_SIZE);
+    let secondsPerMessage = 0;
+    if (sample.length > MIN_RATE_SAMPLE_SIZE) {
+      secondsPerMessage = (time[sample.at(-1)] - time[sample[0]]) / sample.length;
     }
-    if (time < this.start + this.span * 0.04) this.start = Math.max(0, time - this.span * 0.35);
-    if (time > this.start + this.span * 0.86) {
-      this.start = time - this.span * (time > this.start + this.span * 1.2 ? 0.5 : 0.86);
-    }
-    this.start = Math.max(0, Math.min(this.start, now - this.span * 0.86));
-  }
-
-  /** Where a time stands on the layer. */
-  x(time) {
-    return this.gutter + (time - this.base) * this.perSecond;
-  }
-
-  /** The time at a place of the visible canvas. */
-  timeAt(x) {
-    return this.start + (x - this.gutter) / this.perSecond;
-  }
-
-  get perSecond() {
-    return (this.width - this.gutter - 12) / this.span;
-  }
-
-  /** How far the visible window has moved over the layer, in whole pixels of the screen: between them all would be
-   * blurred. */
-  get shift() {
-    return Math.round((this.start - this.base) * this.perSecond * this.scale) / this.scale;
-  }
-
-  /** Until when the layer is drawn: a little past the window, so that a frame only moves it. */
-  get horizon() {
-    return this.base + this.span * (1 + SPARE);
-  }
-
-  /** @param {import("./types.d.ts").Scene} scene
-   * @param
-   *   {{selected: number | null, node?: string | null, playing: boolean, marked: Set<number>, glyphs: Map<string,
-   *   import("./types.d.ts").Glyph>}}
-   *   emphasis */
-  draw(scene, emphasis) {
-    if (!this.width) return;
-    const chosen = emphasis.node ?? null;
-    const other = chosen !== this.chosenNode && this.trace.nodes.length > LINES_AT_MOST;
-    this.chosenNode = chosen;
-    if (
-      other ||
-      this.rows.length <
-        Math.min(this.trace.clients.length, CLIENTS_AT_MOST) +
-          Math.min(this.trace.nodes.length, LINES_AT_MOST)
-    ) {
-      this.look = "";
-      this.resize(this.width);
-    }
-    this._window(scene.time);
-    this.cursor = scene.time;
-    this._causes(scene, emphasis.selected, emphasis.playing);
-    const ink = this.handlers.palette();
-    this._layer(scene, emphasis, ink);
-    const ctx = this.canvas.getContext("2d");
-    ctx.setTransform(this.scale, 0, 0, this.scale, 0, 0);
-    ctx.clearRect(0, 0, this.width, this.height);
-    const left = this.gutter - 6;
-    const from = (left + this.shift) * this.scale;
-    const wide = (this.width - left) * this.scale;
-    ctx.drawImage(
-      this.layer,
-      from,
-      0,
-      wide,
-      this.canvas.height,
-      left,
-      0,
-      this.width - left,
-      this.height,
+    const ideal = Math.max(
+      secondsPerMessage * IDEAL_MESSAGES,
+      longestFlight * MIN_FLIGHTS_PER_WINDOW,
+      MIN_AUTOMATIC_WINDOW_SECONDS,
     );
-    this._axis(ctx, ink);
-    const x = this.x(scene.time) - this.shift;
-    ctx.globalAlpha = 0.62;
-    ctx.fillStyle = ink.panel;
-    ctx.fillRect(x, 0, this.width - x, this.height - AXIS);
-    ctx.globalAlpha = 1;
-    ctx.strokeStyle = ink.text;
-    ctx.lineWidth = 1.6;
-    ctx.beginPath();
-    ctx.moveTo(x, 2);
-    ctx.lineTo(x, this.height - AXIS + 2);
-    ctx.stroke();
+    const previous = this._idealWindowSeconds;
+    if (ideal > previous * RESIZE_FACTOR || ideal < previous / RESIZE_FACTOR) {
+      this._idealWindowSeconds = ideal;
+    }
+    this._windowSeconds = Math.min(this._idealWindowSeconds, Math.max(now, 1));
   }
 
-  /** Paints on the layer what is not there yet: all of it when it looks different, what has come into sight when the
-   * window has moved on, and new
-   * events a few times a second. @param {import("./types.d.ts").Scene} scene @param {any} emphasis @param
-   * {Object<string, string>} ink */
-  _layer(scene, { selected, marked, glyphs, playing }, ink) {
-    const { trace } = this;
-    const look = [
-      this.span,
-      this.width,
-      this.height,
-      this.scale,
-      ink.text,
-      selected,
-      this.hovered,
-      [...marked],
+  /** Move the window so that it contains the cursor. */
+  _followCursor() {
+    const time = this._cursorTime;
+    const seconds = this._windowSeconds;
+    let start = this._windowStart;
+    if (time < start + seconds * JUMP_LEFT_BELOW) start = time - seconds * AFTER_JUMP_LEFT;
+    else if (time > start + seconds * JUMP_RIGHT_ABOVE) start = time - seconds * AFTER_JUMP_RIGHT;
+    else if (time > start + seconds * SCROLL_AT) start = time - seconds * SCROLL_AT;
+    const latestStart = this._trace.now - seconds * SCROLL_AT;
+    this._windowStart = Math.max(0, Math.min(start, latestStart));
+  }
+
+  get _windowEnd() {
+    return this._windowStart + this._windowSeconds;
+  }
+
+  /** The time at the layer's right edge. */
+  get _layerEnd() {
+    return this._layerStart + this._windowSeconds * (1 + LAYER_RESERVE);
+  }
+
+  get _pixelsPerSecond() {
+    return (this._width - this._gutter - RIGHT_MARGIN) / this._windowSeconds;
+  }
+
+  /** How far the window has moved over the layer. It moves by device pixels, to stay sharp. */
+  get _scrollOffset() {
+    const offset = (this._windowStart - this._layerStart) * this._pixelsPerSecond;
+    return Math.round(offset * this._pixelRatio) / this._pixelRatio;
+  }
+
+  /** @param {number} time */
+  _layerX(time) {
+    return this._gutter + (time - this._layerStart) * this._pixelsPerSecond;
+  }
+
+  /** @param {number} time */
+  _screenX(time) {
+    return this._layerX(time) - this._scrollOffset;
+  }
+
+  /** @param {number} screenX */
+  _timeAt(screenX) {
+    return this._windowStart + (screenX - this._gutter) / this._pixelsPerSecond;
+  }
+
+  /** @returns {Geometry} The positions on the layer. */
+  _geometry() {
+    return {
+      trace: this._trace,
+      x: (time) => this._layerX(time),
+      rowY: this._rowY,
+      stride: this._stride,
+    };
+  }
+
+  /**
+   * Return a canvas's context, set up for coordinates in CSS pixels.
+   * @param {HTMLCanvasElement} canvas
+   */
+  _scaledContext(canvas) {
+    const ctx = canvas.getContext("2d");
+    ctx.setTransform(this._pixelRatio, 0, 0, this._pixelRatio, 0, 0);
+    return ctx;
+  }
+
+  /* --- The causal past and future --- */
+
+  /**
+   * @param {Scene} scene
+   * @param {number | null} selectedMessage
+   * @param {boolean} playing
+   */
+  _updateCauses(scene, selectedMessage, playing) {
+    const trace = this._trace;
+    const seq = this._showsCauses && !playing ? focusedEvent(trace, scene, selectedMessage) : null;
+    this._causesNote.hidden = !this._showsCauses;
+    const key = `${seq} ${trace.length} ${this._showsCauses}`;
+    if (key === this._coneKey) return;
+    this._coneKey = key;
+
+    this._cone = seq === null ? null : lightUp(trace, seq);
+    const note = this._causesNote;
+    if (this._cone) setChildren(note, describeCone(trace, this._cone));
+    else if (!this._showsCauses) setText(note, "");
+    else if (playing) setText(note, "Pause to see an event's causal past and future.");
+    else setText(note, "There is no node event here: step to an event, or select a message.");
+  }
+
+  /* --- The layer --- */
+
+  /**
+   * Paint what the layer lacks: everything if its appearance has changed, what comes into sight if
+   * the window has moved on, and new events a few times a second.
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   * @param {number | null} selectedMessage
+   * @param {Palette} palette
+   */
+  _updateLayer(scene, { marked, glyphs, playing }, selectedMessage, palette) {
+    const trace = this._trace;
+    const highlighted = [selectedMessage, this._hovered, ...marked.flights];
+    const appearanceKey = [
+      this._windowSeconds,
+      this._width,
+      this._height,
+      this._pixelRatio,
+      palette.text,
+      highlighted,
       scene.mark?.seq,
       trace.marks.length,
-      this.light?.seq,
-      this.light && trace.length,
+      this._cone?.seq,
+      this._cone && trace.length,
     ].join();
-    const stamp = performance.now();
-    const past = this.start + this.span > this.horizon;
-    const grown = trace.length !== this.seen || trace.now !== this.seenNow;
-    if (
-      look === this.look && !past && !(this.start < this.base) &&
-      (!grown || (playing && stamp - this.stamp < GROWS_EVERY))
-    ) return;
-    const share = trace.nodes.length > LINES_AT_MOST
-      ? 0.05
-      : 1; /* most messages are then between nodes without a line */
-    const count = sentBetween(trace, this.start - trace.longestFlight, this.start + this.span) *
-      share;
-    const stride = Math.max(1, Math.ceil(count / MESSAGES_DRAWN_AT_MOST));
-    const dense = count > (this.dense ? 0.6 : 1) * DENSE;
-    const rewritten = trace.kind.slice(this.seen).some((kind) => REWRITES.has(kind));
-    const whole = look !== this.look || this.start < this.base || this.start > this.horizon ||
-      rewritten ||
-      dense !== this.dense || stride > this.stride || stride < this.stride / 2;
-    let from = Math.min(this.seenNow, this.horizon);
-    if (whole) {
-      const pixels = this.perSecond * this.scale;
-      [this.base, this.stride, this.dense] = [
-        Math.floor(this.start * pixels) / pixels,
-        stride,
-        dense,
-      ]; /* a message looks the same wherever it is painted */
-      this.layer.width = Math.round(this.width * (1 + SPARE) * this.scale);
-      this.layer.height = this.canvas.height;
-      from = this.base;
-    } else if (past) from = Math.min(from, this._scroll());
-    [this.look, this.seen, this.seenNow, this.stamp] = [look, trace.length, trace.now, stamp];
-    const ctx = this.layer.getContext("2d");
-    ctx.setTransform(this.scale, 0, 0, this.scale, 0, 0);
-    if (from >= this.horizon) return;
-    paintSpan(
-      {
-        ctx,
-        trace,
-        x: (time) => this.x(time),
-        rows: this.rows,
-        rowOf: this.rowOf,
-        rowHeight: this.rowHeight,
-        left: this.gutter,
-        bottom: this.height - AXIS,
-        scale: this.scale,
-        span: this.span,
-        stride: this.stride,
-        dense,
-        ink,
-        glyphs,
-        strong: new Set([...marked, selected, this.hovered]),
-        light: this.light,
-        mark: scene.mark,
-      },
-      from - (whole ? this.span * 0.02 : 4 / this.perSecond),
-      this.horizon,
-    );
-  }
+    const isOutdated = appearanceKey !== this._appearanceKey ||
+      this._windowStart < this._layerStart;
+    const mustScroll = this._windowEnd > this._layerEnd;
+    const hasGrown = trace.length !== this._paintedEvents || trace.now !== this._paintedUntil;
+    const isThrottled = playing && performance.now() - this._lastPaintTime < REPAINT_INTERVAL;
+    if (!isOutdated && !mustScroll && (!hasGrown || isThrottled)) return;
 
-  /** Moves what is painted to the left, by whole pixels, to where the window is. @returns {number} the time from
-   * which on there is room */
-  _scroll() {
-    const right = this.horizon;
-    const pixels = Math.round(this.shift * this.scale);
-    const ctx = this.layer.getContext("2d");
-    ctx.setTransform(1, 0, 0, 1, 0, 0);
-    ctx.globalCompositeOperation = "copy";
-    ctx.drawImage(this.layer, -pixels, 0);
-    ctx.globalCompositeOperation = "source-over";
-    this.base += pixels / this.scale / this.perSecond;
-    return right;
-  }
-
-  /** The names of the rows, drawn once: text is the slowest thing to draw. @returns {HTMLCanvasElement} */
-  _names(ink) {
-    const key =
-      `${this.gutter} ${this.height} ${this.scale} ${ink.muted} ${this.rows.length} ${this.chosenNode}`;
-    if (key === this.namesKey) return this.namesLayer;
-    this.namesKey = key;
-    this.namesLayer.width = Math.round(this.gutter * this.scale);
-    this.namesLayer.height = this.canvas.height;
-    const ctx = this.namesLayer.getContext("2d");
-    ctx.setTransform(this.scale, 0, 0, this.scale, 0, 0);
-    ctx.font = "11px system-ui, sans-serif";
-    ctx.textBaseline = "middle";
-    ctx.fillStyle = ink.muted;
-    const every = Math.ceil(11 / this.rowHeight);
-    this.rows.forEach((id, i) => {
-      if (i % every === 0) {
-        ctx.fillText(shortName(id, Math.floor((this.gutter - 20) / 6.1)), 8, this.rowOf.get(id));
-      }
-    });
-    return this.namesLayer;
-  }
-
-  _axis(ctx, ink) {
-    ctx.drawImage(this._names(ink), 0, 0, this.gutter, this.height);
-    ctx.fillStyle = ink.muted;
-    ctx.textAlign = "center";
-    for (
-      const { time, text } of ticks(
-        this.start,
-        this.start + this.span,
-        (this.width - this.gutter) / 110,
-      )
-    ) {
-      const x = this.x(time) - this.shift;
-      ctx.strokeStyle = ink.line;
-      ctx.lineWidth = 1;
-      ctx.beginPath();
-      ctx.moveTo(x, this.height - AXIS);
-      ctx.lineTo(x, this.height - AXIS + 4);
-      ctx.stroke();
-      const half = text.length * 3;
-      if (x + half < this.width - 2 && x - half > this.gutter - 30) {
-        ctx.fillText(text, x, this.height - 8);
-      }
+    const density = this._messageDensity();
+    let from;
+    if (isOutdated || !this._canExtendLayer(density)) {
+      this._resetLayer(density);
+      from = this._layerStart - this._windowSeconds * SYMBOL_OVERHANG;
+    } else {
+      const validUntil = Math.min(this._paintedUntil, this._layerEnd);
+      if (mustScroll) this._scrollLayer();
+      // Overlap the old content by a few pixels, which symbols at its edge may have cut off.
+      from = validUntil < this._layerEnd ? validUntil - 4 / this._pixelsPerSecond : null;
     }
-    ctx.textAlign = "left";
-  }
+    this._appearanceKey = appearanceKey;
+    this._paintedEvents = trace.length;
+    this._paintedUntil = trace.now;
+    this._lastPaintTime = performance.now();
+    if (from === null) return;
 
-  /** The message under the pointer. @returns {number | null} */
-  _nearest(seenX, y) {
-    const x = seenX + this.shift;
-    let best = null;
-    let least = 6;
-    if (this.base === undefined) return null;
-    const near = 6 / this.perSecond;
-    const time = this.timeAt(seenX);
-    for (
-      const { seq, x1, y1, x2, y2 } of messagesIn(
-        {
-          trace: this.trace,
-          x: (at) => this.x(at),
-          rowOf: this.rowOf,
-          stride: this.stride,
-        },
-        time - near,
-        time + near,
-      )
-    ) {
-      const along = ((x - x1) * (x2 - x1) + (y - y1) * (y2 - y1)) /
-        ((x2 - x1) ** 2 + (y2 - y1) ** 2 || 1);
-      const k = Math.min(1, Math.max(0, along));
-      const distance = Math.hypot(x - x1 - k * (x2 - x1), y - y1 - k * (y2 - y1));
-      if (distance < least) [best, least] = [seq, distance];
-    }
-    return best;
-  }
-
-  _pointing() {
-    let dragging = false;
-    const at = (event) => {
-      const box = this.canvas.getBoundingClientRect();
-      return [event.clientX - box.left, event.clientY - box.top];
+    const sheet = {
+      ...this._geometry(),
+      ctx: this._scaledContext(this._layer),
+      rowHeight: this._rowHeight,
+      left: this._gutter,
+      bottom: this._height - AXIS_HEIGHT,
+      pixelRatio: this._pixelRatio,
+      windowSeconds: this._windowSeconds,
+      isDense: this._isDense,
+      palette,
+      glyphs,
+      highlighted: new Set(highlighted),
+      cone: this._cone,
+      mark: scene.mark,
     };
-    this.canvas.addEventListener("pointerdown", (event) => {
-      if (event.button) return;
-      const [x, y] = at(event);
-      const seq = this._nearest(x, y);
-      if (seq !== null) this.handlers.onmessage(seq);
-      else {
-        dragging = true;
-        this.canvas.setPointerCapture(event.pointerId);
-        this.handlers.onseek(this.timeAt(x));
-      }
-    });
-    this.canvas.addEventListener("pointermove", (event) => {
-      const [x, y] = at(event);
-      if (dragging) {
-        this.handlers.onseek(this.timeAt(Math.min(Math.max(x, this.gutter), this.width - 12)));
-      } else this._hover(this._nearest(x, y), x, y);
-    });
-    this.canvas.addEventListener("pointerup", () => {
-      dragging = false;
-    });
-    this.canvas.addEventListener("pointercancel", () => {
-      dragging = false;
-    });
-    this.canvas.addEventListener("pointerleave", () => this._hover(null, 0, 0));
+    paintPeriod(sheet, from, this._layerEnd);
   }
 
-  _hover(seq, x, y) {
-    this.canvas.style.cursor = seq === null ? "col-resize" : "pointer";
-    this.tip.hidden = seq === null;
-    if (seq !== null) {
-      const { trace } = this;
-      const values = messageFields(trace.data[seq]).map(([name, value]) =>
-        `${name}=${clip(repr(value), 40)}`
-      ).join("  ");
-      this.tip.replaceChildren(
-        html("b", {}, trace.name(seq)),
-        ` ${trace.node[seq]} → ${trace.peer[seq]} `,
-        html("div", {}, clip(values, 160)),
-      );
-      this.tip.style.left = `${Math.min(x + 12, Math.max(0, this.width - 250))}px`;
-      this.tip.style.top = y > this.height / 2 ? "" : `${y + 14}px`;
-      this.tip.style.bottom = y > this.height / 2 ? `${this.height - y + 10}px` : "";
-    }
-    if (seq !== this.hovered) {
-      this.hovered = seq;
-      this.handlers.onhover();
+  /** Decide how to thin out the messages in the window. */
+  _messageDensity() {
+    const { sends, time, nodes, longestFlight } = this._trace;
+    const first = upperBound(sends, this._windowStart - longestFlight, (seq) => time[seq]);
+    const stop = upperBound(sends, this._windowEnd, (seq) => time[seq]);
+    let count = stop - first;
+    if (nodes.length > MAX_NODE_ROWS) count *= DRAWN_FRACTION_OF_LARGE_CLUSTER;
+    return {
+      stride: Math.max(1, Math.ceil(count / MAX_DRAWN_MESSAGES)),
+      isDense: count > (this._isDense ? STOP_DENSE_MESSAGES : START_DENSE_MESSAGES),
+    };
+  }
+
+  /**
+   * Return whether what is already on the layer can be kept.
+   * @param {{stride: number, isDense: boolean}} density
+   */
+  _canExtendLayer({ stride, isDense }) {
+    if (this._windowStart > this._layerEnd || isDense !== this._isDense) return false;
+    if (stride > this._stride || stride < this._stride / 2) return false;
+    const newKinds = this._trace.kind.slice(this._paintedEvents);
+    return !newKinds.some((kind) => RETROACTIVE_KINDS.has(kind));
+  }
+
+  /**
+   * Clear the layer, and let it begin at the window.
+   * @param {{stride: number, isDense: boolean}} density
+   */
+  _resetLayer({ stride, isDense }) {
+    // If it begins on a device pixel, a message looks the same however the layer was positioned.
+    const devicePixelsPerSecond = this._pixelsPerSecond * this._pixelRatio;
+    const startPixel = Math.floor(this._windowStart * devicePixelsPerSecond);
+    this._layerStart = startPixel / devicePixelsPerSecond;
+    this._stride = stride;
+    this._isDense = isDense;
+    this._layer.width = Math.round(this._width * (1 + LAYER_RESERVE) * this._pixelRatio);
+    this._layer.height = this._canvas.height;
+  }
+
+  /** Move the layer's content to the left, so that it begins at the window again. */
+  _scrollLayer() {
+    const devicePixels = Math.round(this._scrollOffset * this._pixelRatio);
+    const ctx = this._layer.getContext("2d");
+    ctx.resetTransform();
+    ctx.globalCompositeOperation = "copy";
+    ctx.drawImage(this._layer, -devicePixels, 0);
+    ctx.globalCompositeOperation = "source-over";
+    this._layerStart += devicePixels / this._pixelRatio / this._pixelsPerSecond;
+  }
+
+  /* --- What is drawn in every frame --- */
+
+  /** @param {CanvasRenderingContext2D} ctx */
+  _copyLayer(ctx) {
+    const left = this._gutter - 6; // A symbol at the window's start reaches into the gutter.
+    const width = this._width - left;
+    const source = /** @type {const} */ ([
+      (left + this._scrollOffset) * this._pixelRatio,
+      0,
+      width * this._pixelRatio,
+      this._canvas.height,
+    ]);
+    ctx.drawImage(this._layer, ...source, left, 0, width, this._height);
+  }
+
+  /**
+   * Return a canvas with the names of the rows. It is cached, because text is slow to draw.
+   * @param {Palette} palette
+   */
+  _rowNames(palette) {
+    const layout = [this._gutter, this._height, this._pixelRatio, this._rowY.size];
+    const key = `${layout} ${palette.muted} ${this._selectedNode}`;
+    if (key === this._namesKey) return this._namesLayer;
+    this._namesKey = key;
+
+    this._namesLayer.width = Math.round(this._gutter * this._pixelRatio);
+    this._namesLayer.height = this._canvas.height;
+    const ctx = this._scaledContext(this._namesLayer);
+    ctx.font = FONT;
+    ctx.textBaseline = "middle";
+    ctx.fillStyle = palette.muted;
+    const rowsPerName = Math.ceil(FONT_SIZE / this._rowHeight);
+    [...this._rowY].forEach(([id, y], row) => {
+      if (row % rowsPerName === 0) ctx.fillText(fitToGutter(id, this._gutter), 8, y);
+    });
+    return this._namesLayer;
+  }
+
+  /**
+   * @param {CanvasRenderingContext2D} ctx
+   * @param {Palette} palette
+   */
+  _drawTicks(ctx, palette) {
+    const top = this._height - AXIS_HEIGHT;
+    const maxTicks = (this._width - this._gutter) / TICK_SPACING;
+    ctx.fillStyle = palette.muted;
+    ctx.textAlign = "center";
+    for (const { time, text } of ticks(this._windowStart, this._windowEnd, maxTicks)) {
+      const x = this._screenX(time);
+      const tick = { x1: x, y1: top, x2: x, y2: top + 4 };
+      strokeLines(ctx, [tick], { colour: palette.line, width: 1 });
+      const halfWidth = text.length * 3;
+      const fits = x - halfWidth > this._gutter - 30 && x + halfWidth < this._width - 2;
+      if (fits) ctx.fillText(text, x, this._height - 8);
     }
   }
+
+  /**
+   * Draw the cursor, and veil what lies after it.
+   * @param {CanvasRenderingContext2D} ctx
+   * @param {Palette} palette
+   */
+  _drawCursor(ctx, palette) {
+    const x = this._screenX(this._cursorTime);
+    const bottom = this._height - AXIS_HEIGHT;
+    ctx.globalAlpha = 0.62;
+    ctx.fillStyle = palette.panel;
+    ctx.fillRect(x, 0, this._width - x, bottom);
+    ctx.globalAlpha = 1;
+    const line = { x1: x, y1: 2, x2: x, y2: bottom + 2 };
+    strokeLines(ctx, [line], { colour: palette.text, width: 1.6 });
+  }
+
+  /* --- The pointer --- */
+
+  /** A click on a message selects it. A click or a drag anywhere else moves the cursor. */
+  _listenToPointer() {
+    const canvas = this._canvas;
+    let isDragging = false;
+    canvas.addEventListener("pointerdown", (event) => {
+      if (event.button !== 0) return;
+      const point = this._pointOf(event);
+      const send = this._messageAt(point);
+      if (send !== null) {
+        this._handlers.select({ type: "message", id: send });
+        return;
+      }
+      isDragging = true;
+      canvas.setPointerCapture(event.pointerId);
+      this._handlers.seek(this._timeAt(point.x));
+    });
+    canvas.addEventListener("pointermove", (event) => {
+      const point = this._pointOf(event);
+      if (isDragging) {
+        const x = clamp(point.x, this._gutter, this._width - RIGHT_MARGIN);
+        this._handlers.seek(this._timeAt(x));
+        return;
+      }
+      const send = this._messageAt(point);
+      if (send !== null) this._fillTooltip(send, point);
+      this._setHovered(send);
+    });
+    for (const type of ["pointerup", "pointercancel"]) {
+      canvas.addEventListener(type, () => {
+        isDragging = false;
+      });
+    }
+    canvas.addEventListener("pointerleave", () => this._setHovered(null));
+  }
+
+  /**
+   * @param {PointerEvent} event
+   * @returns {Point}
+   */
+  _pointOf(event) {
+    const { left, top } = this._canvas.getBoundingClientRect();
+    return { x: event.clientX - left, y: event.clientY - top };
+  }
+
+  /**
+   * Return the send of the message that is closest to a point, or null if none is close.
+   * @param {Point} point On the visible canvas.
+   */
+  _messageAt({ x, y }) {
+    if (!this._windowSeconds) return null; // Nothing has been drawn yet.
+    const time = this._timeAt(x);
+    const tolerance = PICK_DISTANCE / this._pixelsPerSecond;
+    const onLayer = { x: x + this._scrollOffset, y };
+
+    let closest = null;
+    let closestDistance = PICK_DISTANCE;
+    for (const line of messageLines(this._geometry(), time - tolerance, time + tolerance)) {
+      const distance = distanceToSegment(onLayer, line);
+      if (distance < closestDistance) {
+        closest = line.seq;
+        closestDistance = distance;
+      }
+    }
+    return closest;
+  }
+
+  /** @param {number | null} send */
+  _setHovered(send) {
+    this._canvas.style.cursor = send === null ? "col-resize" : "pointer";
+    this._tooltip.hidden = send === null;
+    if (send === this._hovered) return;
+    this._hovered = send;
+    this._handlers.refresh();
+  }
+
+  /**
+   * Describe a message in the tooltip, and place that beside the pointer.
+   * @param {number} send
+   * @param {Point} pointer
+   */
+  _fillTooltip(send, { x, y }) {
+    const trace = this._trace;
+    const fields = messageFields(trace.data[send])
+      .map(([name, value]) => `${name}=${clip(repr(value), 40)}`)
+      .join("  ");
+    setChildren(
+      this._tooltip,
+      html("b", {}, trace.name(send)),
+      ` ${trace.node[send]} → ${trace.peer[send]} `,
+      html("div", {}, clip(fields, 160)),
+    );
+
+    const { style } = this._tooltip;
+    const isAbovePointer = y > this._height / 2;
+    style.left = `${Math.min(x + 12, Math.max(0, this._width - TOOLTIP_WIDTH))}px`;
+    style.top = isAbovePointer ? "" : `${y + 14}px`;
+    style.bottom = isAbovePointer ? `${this._height - y + 10}px` : "";
+  }
+}
+
+/**
+ * Return a row's height in pixels. It shrinks with their number, so that the diagram stays compact.
+ * @param {number} rowCount
+ */
+function preferredRowHeight(rowCount) {
+  if (rowCount <= 7) return 25;
+  if (rowCount <= 16) return 15;
+  if (rowCount <= 30) return 8;
+  return 5;
+}
+
+/**
+ * Choose the event whose causes are shown. It is the send of the selected message, unless the
+ * cursor's step begins with that message. Otherwise it is the first node event of that step.
+ * @param {Trace} trace
+ * @param {Scene} scene
+ * @param {number | null} selectedMessage
+ * @returns {number | null}
+ */
+function focusedEvent(trace, { step: [from, to] }, selectedMessage) {
+  if (selectedMessage !== null) {
+    const isAtCursor = to > from &&
+      (from === selectedMessage || trace.match[from] === selectedMessage);
+    if (!isAtCursor) return trace.kind[selectedMessage] === "send" ? selectedMessage : null;
+  }
+  for (let seq = from; seq < to; seq += 1) {
+    if (isNodeEvent(trace, seq)) return seq;
+  }
+  return null;
+}
+
+/**
+ * Describe an event, the sizes of its past and future, and its vector clock.
+ * @param {Trace} trace
+ * @param {LightCone} cone
+ */
+function describeCone(trace, { seq, counts, clock }) {
+  const node = trace.node[seq];
+  let event = describeEvent(trace, seq);
+  if (!event.startsWith(node)) event = `${node} ${event}`;
+
+  const ids = [...trace.nodes, ...trace.clients].filter((id) => clock.has(id));
+  const entries = ids.slice(0, MAX_CLOCK_ENTRIES).map((id) => `${id} ${clock.get(id)}`);
+  if (ids.length > MAX_CLOCK_ENTRIES) entries.push(`and ${ids.length - MAX_CLOCK_ENTRIES} more`);
+
+  const facts = [
+    `■ ${plural(counts.past, "event")} in its past`,
+    `◆ ${counts.future} in its future`,
+    `○ ${counts.concurrent} concurrent`,
+    `vector clock: ${entries.join(", ")}`,
+  ];
+  return [html("b", {}, event), ` · ${facts.join(" · ")}`];
+}
+
+/**
+ * @param {Point} point
+ * @param {Line} segment
+ */
+function distanceToSegment({ x, y }, { x1, y1, x2, y2 }) {
+  const dx = x2 - x1;
+  const dy = y2 - y1;
+  const projection = ((x - x1) * dx + (y - y1) * dy) / (dx ** 2 + dy ** 2 || 1);
+  const fraction = clamp(projection, 0, 1);
+  return Math.hypot(x - x1 - fraction * dx, y - y1 - fraction * dy);
 }

@@ -1,190 +1,268 @@
-/* Who knows what, and since when: for one attribute or one type of message, every rumour with the nodes that it
-   reached. */
-import { gather } from "./gather.js";
-import { upperBound } from "./trace.js";
+/* Tracks how rumours spread: which node knows what, since when, and from whom. */
+import { attributeName } from "./gather.js";
+import { addTo, countHappened, getOrCreate } from "./indexes.js";
+import { upperBound } from "./numbers.js";
 import { repr } from "./words.js";
 
+/** @import { Trace } from "./trace.js" */
+/** @import { Value } from "./types.d.ts" */
+
+/** A topic that begins with this names a type of message. Any other topic names an attribute. */
+export const MESSAGE_PREFIX = "> ";
+
+/** These attributes belong to elections. They are neither rumours nor replicated values. */
+const ELECTION_ATTRIBUTES = new Set(["role", "term", "voted_for"]);
+
 /**
- * @typedef {object} Knowing
- * @property {number[]} seqs  when it was learnt, forgotten, learnt again ...: even places learnt, odd places forgotten
- * @property {string | null} from  who told it; null if nobody did
- * @property {number} round  how many hops from the origin
+ * One node's knowledge of one rumour.
+ * @typedef {object} Knowledge
+ * @property {number[]} seqs The events at which it learnt and forgot the rumour, alternately.
+ * @property {string | null} source The node from which it first learnt it, if any.
+ * @property {number} round How many hops it is from the rumour's origin.
  */
+
 /**
  * @typedef {object} Rumour
  * @property {string} key
  * @property {string} text
- * @property {Map<string, Knowing>} by  node -> since when it knows, in the order of learning
+ * @property {Map<string, Knowledge>} byNode The nodes that have known it, in the order of learning.
  */
 
-/** Follows one attribute: of a list or a set the items are rumours, of a number every value that it reaches, of
- * anything else each value. */
+/**
+ * The rumours of one topic. What counts as a rumour depends on the topic:
+ *
+ * - A type of message is one rumour, which a node knows once it has sent or received one.
+ * - Each item of a list, and each key of a dictionary, is a rumour.
+ * - Each value that a number takes is a rumour. A node knows its own value and all smaller ones.
+ * - Any other value is a rumour, except for None and False.
+ */
 export class Spread {
-  /** @param {string} attribute  or the name of a type of message after "> " */
-  constructor(attribute) {
-    this.attribute = attribute;
-    this.type = attribute.startsWith("> ") ? attribute.slice(2) : null;
-    /** @type {Map<string, Rumour>} in order of first appearance */
-    this.rumours = new Map();
-    /** @type {Map<string, {from: string, seq: number}>} node -> who sent what it received last */
-    this.told = new Map();
-    /** @type {Map<string, Set<string>>} node -> the rumours that it knows */
-    this.held = new Map();
-    /** @type {number[]} */ this.numbers = [];
-    /** @type {Map<string, number>} node -> its number */ this.now = new Map();
+  /** @type {Map<string, Rumour>} By key, in order of appearance. */
+  rumours = new Map();
+
+  /** @type {Map<string, number>} For each node, the seq of its latest delivery. */
+  _lastDelivery = new Map();
+  /** @type {Map<string, Set<string>>} For each node, the keys of the rumours that it knows now. */
+  _knownKeys = new Map();
+  /** @type {number[]} The values that a numeric attribute has taken, in ascending order. */
+  _numbers = [];
+  /** @type {Map<string, number>} For each node, its current value of a numeric attribute. */
+  _currentNumber = new Map();
+
+  /** @param {string} topic */
+  constructor(topic) {
+    const isMessage = topic.startsWith(MESSAGE_PREFIX);
+    this._messageType = isMessage ? topic.slice(MESSAGE_PREFIX.length) : null;
+    this._attribute = isMessage ? null : topic;
   }
 
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
   take(trace, seq) {
     const id = trace.node[seq];
     const kind = trace.kind[seq];
-    if (!trace.roleSpans.has(id)) return;
-    if (kind === "deliver") this.told.set(id, { from: trace.peer[seq], seq });
-    if (this.type !== null) {
-      if ((kind === "deliver" || kind === "send") && trace.name(seq) === this.type) {
-        this._learn(trace, seq, id, this.type, this.type);
-      }
-    } else if (kind === "state" && this.attribute in trace.data[seq]) {
-      this._state(trace, seq, id, trace.data[seq][this.attribute]);
+    if (!trace.roleSpans.has(id)) return; // It is a client, or the network.
+    if (kind === "deliver") this._lastDelivery.set(id, seq);
+
+    if (kind === "crash") {
+      for (const key of [...this._keysKnownTo(id)]) this._forget(trace, seq, key);
+      this._currentNumber.delete(id);
+    } else if (kind === "deliver" || kind === "send") {
+      if (trace.name(seq) === this._messageType) this._learn(trace, seq, this._messageType);
+    } else if (kind === "state" && this._attribute !== null && this._attribute in trace.data[seq]) {
+      const value = trace.data[seq][this._attribute];
+      if (typeof value === "number") this._takeNumber(trace, seq, value);
+      else this._takeItems(trace, seq, itemsOf(value));
     }
-    if (kind !== "crash") return;
-    for (const key of [...this._held(id)]) this._forget(seq, id, key);
-    this.now.delete(id);
   }
 
-  _held(id) {
-    if (!this.held.has(id)) this.held.set(id, new Set());
-    return this.held.get(id);
+  /** @param {string} id */
+  _keysKnownTo(id) {
+    return getOrCreate(this._knownKeys, id, () => new Set());
   }
 
-  _state(trace, seq, id, value) {
-    const held = this._held(id);
-    if (typeof value === "number") {
-      this._number(trace, seq, id, value);
+  /**
+   * Record that a node now knows these items.
+   * @param {Trace} trace
+   * @param {number} seq
+   * @param {Value[]} items
+   */
+  _takeItems(trace, seq, items) {
+    const knownKeys = this._keysKnownTo(trace.node[seq]);
+    const keys = new Set();
+    for (const item of items) {
+      const key = typeof item === "string" ? item : JSON.stringify(item);
+      keys.add(key);
+      if (!knownKeys.has(key)) this._learn(trace, seq, key, this._textOf(item));
+    }
+    if (knownKeys.size === keys.size) return;
+    for (const key of [...knownKeys]) {
+      if (!keys.has(key)) this._forget(trace, seq, key);
+    }
+  }
+
+  /** @param {Value} item */
+  _textOf(item) {
+    if (item === true) return this._attribute;
+    return typeof item === "string" ? item : repr(item);
+  }
+
+  /**
+   * Record that a node's number has changed: it learns or forgets all values in between.
+   * @param {Trace} trace
+   * @param {number} seq
+   * @param {number} value
+   */
+  _takeNumber(trace, seq, value) {
+    const id = trace.node[seq];
+    const previous = this._currentNumber.get(id) ?? -Infinity;
+    this._currentNumber.set(id, value);
+    this._addNumber(value);
+
+    const first = upperBound(this._numbers, Math.min(previous, value));
+    const stop = upperBound(this._numbers, Math.max(previous, value));
+    for (const number of this._numbers.slice(first, stop)) {
+      if (value > previous) this._learn(trace, seq, String(number));
+      else this._forget(trace, seq, String(number));
+    }
+  }
+
+  /**
+   * Create the rumour for a number, if it is new. Whoever knew the next higher one knew this too.
+   * @param {number} value
+   */
+  _addNumber(value) {
+    const index = upperBound(this._numbers, value);
+    if (this._numbers[index - 1] === value) return;
+    const higher = this.rumours.get(String(this._numbers[index]));
+    this._numbers.splice(index, 0, value);
+
+    const key = String(value);
+    const byNode = new Map();
+    for (const [id, knowledge] of higher?.byNode ?? []) {
+      byNode.set(id, { ...knowledge, seqs: [...knowledge.seqs] });
+      const knownKeys = this._keysKnownTo(id);
+      if (knownKeys.has(higher.key)) knownKeys.add(key);
+    }
+    this.rumours.set(key, { key, text: `${this._attribute} ${value}`, byNode });
+  }
+
+  /**
+   * Record that the node of an event knows a rumour from then on.
+   * @param {Trace} trace
+   * @param {number} seq
+   * @param {string} key
+   * @param {string} [text] The rumour's text, if it is new.
+   */
+  _learn(trace, seq, key, text = key) {
+    const id = trace.node[seq];
+    const knownKeys = this._keysKnownTo(id);
+    if (knownKeys.has(key)) return;
+    knownKeys.add(key);
+
+    const { byNode } = getOrCreate(this.rumours, key, () => ({ key, text, byNode: new Map() }));
+    if (byNode.has(id)) {
+      byNode.get(id).seqs.push(seq);
       return;
     }
-    const items = Array.isArray(value)
-      ? value
-      : value && typeof value === "object" && !value.$
-      ? Object.keys(value)
-      : value == null || value === false
-      ? []
-      : [value];
-    const keys = new Map(
-      items.map((item) => [typeof item === "string" ? item : JSON.stringify(item), item]),
-    );
-    for (const [key, item] of keys) {
-      if (!held.has(key)) {
-        this._learn(
-          trace,
-          seq,
-          id,
-          key,
-          typeof item === "string" ? item : item === true ? this.attribute : repr(item),
-        );
-      }
-    }
-    if (held.size > keys.size) {
-      for (const key of [...held]) if (!keys.has(key)) this._forget(seq, id, key);
+    const sender = this._senderInSameStep(trace, seq);
+    if (byNode.has(sender)) {
+      byNode.set(id, { seqs: [seq], source: sender, round: byNode.get(sender).round + 1 });
+    } else {
+      byNode.set(id, { seqs: [seq], source: null, round: 0 });
     }
   }
 
-  /** Who has a number has every smaller one too. */
-  _number(trace, seq, id, value) {
-    const before = this.now.get(id) ?? -Infinity;
-    this.now.set(id, value);
-    const place = upperBound(this.numbers, value);
-    if (this.numbers[place - 1] !== value) {
-      this.numbers.splice(place, 0, value);
-      const higher = this.rumours.get(String(this.numbers[place + 1]));
-      const by = new Map(
-        [...higher?.by ?? []].map((
-          [node, { seqs, ...rest }],
-        ) => [node, { seqs: [...seqs], ...rest }]),
-      );
-      for (const node of by.keys()) {
-        if (this._held(node).has(higher.key)) this._held(node).add(String(value));
-      }
-      this.rumours.set(String(value), {
-        key: String(value),
-        text: `${this.attribute} ${value}`,
-        by,
-      });
-    }
-    const [low, high] = [Math.min(before, value), Math.max(before, value)];
-    for (
-      let i = upperBound(this.numbers, low);
-      i < this.numbers.length && this.numbers[i] <= high;
-      i += 1
-    ) {
-      const key = String(this.numbers[i]);
-      if (value > before) this._learn(trace, seq, id, key, key);
-      else if (this._held(id).has(key)) this._forget(seq, id, key);
-    }
+  /**
+   * Record that the node of an event no longer knows a rumour.
+   * @param {Trace} trace
+   * @param {number} seq
+   * @param {string} key
+   */
+  _forget(trace, seq, key) {
+    const id = trace.node[seq];
+    const wasKnown = this._keysKnownTo(id).delete(key);
+    if (wasKnown) this.rumours.get(key).byNode.get(id).seqs.push(seq);
   }
 
-  _learn(trace, seq, id, key, text) {
-    const held = this._held(id);
-    if (held.has(key)) return;
-    held.add(key);
-    if (!this.rumours.has(key)) this.rumours.set(key, { key, text, by: new Map() });
-    const { by } = this.rumours.get(key);
-    if (by.has(id)) {
-      by.get(id).seqs.push(seq);
-      return;
-    }
-    const told = this.told.get(id);
-    const heard = told && told.seq >= trace.steps[upperBound(trace.steps, seq) - 1]
-      ? told.from
-      : null;
-    const from = heard !== null && by.has(heard) ? heard : null;
-    by.set(id, { seqs: [seq], from, round: from === null ? 0 : by.get(from).round + 1 });
-  }
-
-  _forget(seq, id, key) {
-    this._held(id).delete(key);
-    this.rumours.get(key).by.get(id).seqs.push(seq);
+  /**
+   * Return the sender of the message whose delivery caused an event, or null if none did.
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  _senderInSameStep(trace, seq) {
+    const delivery = this._lastDelivery.get(trace.node[seq]) ?? -1;
+    const [stepStart] = trace.stepAt(seq + 1);
+    return delivery >= stepStart ? trace.peer[delivery] : null;
   }
 }
 
-/** The attributes that could carry rumours: to how many nodes each has spread, and whether it is a list. */
-export class Carriers {
-  constructor() {
-    /** @type {Map<string, {nodes: Set<string>, list: boolean, changes: number}>} */
-    this.all = new Map();
-  }
+/**
+ * Return the rumours in a value that is not a number.
+ * @param {Value} value
+ * @returns {Value[]}
+ */
+function itemsOf(value) {
+  if (value == null || value === false) return [];
+  if (Array.isArray(value)) return value;
+  if (typeof value === "object" && !value.$) return Object.keys(value);
+  return [value];
+}
 
+/**
+ * Return whether a node knows a rumour after `count` events.
+ * @param {Knowledge | undefined} knowledge
+ * @param {number} count
+ */
+export function knows(knowledge, count) {
+  return knowledge !== undefined && countHappened(knowledge.seqs, count) % 2 === 1;
+}
+
+/** How the nodes use their attributes, so that a view can guess which one the reader wants. */
+export class AttributeUsage {
+  /** @type {Map<string, number>} For each attribute, how often it was given a value. */
+  changeCounts = new Map();
+  /** @type {Set<string>} The attributes that have held a list. */
+  lists = new Set();
+  /** @type {Map<string, Set<string>>} For each attribute, the nodes that have had it. */
+  _holders = new Map();
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
   take(trace, seq) {
     if (trace.kind[seq] !== "state") return;
     for (const [name, value] of Object.entries(trace.data[seq])) {
       if (value == null) continue;
-      if (!this.all.has(name)) this.all.set(name, { nodes: new Set(), list: false, changes: 0 });
-      const one = this.all.get(name);
-      one.nodes.add(trace.node[seq]);
-      one.changes += 1;
-      one.list ||= Array.isArray(value);
+      getOrCreate(this._holders, name, () => new Set()).add(trace.node[seq]);
+      addTo(this.changeCounts, name);
+      if (Array.isArray(value)) this.lists.add(name);
     }
   }
-}
 
-const spreadKinds = new Map();
-
-/** @param {import("./trace.js").Trace} trace @param {string} attribute @returns {Spread} */
-export function spreadOf(trace, attribute) {
-  if (!spreadKinds.has(attribute)) {
-    spreadKinds.set(
-      attribute,
-      class extends Spread {
-        constructor() {
-          super(attribute);
-        }
-      },
+  /** Return the attributes that several nodes have, apart from those of elections. */
+  shared() {
+    const names = [...this._holders.keys()];
+    return names.filter((name) =>
+      this._holders.get(name).size > 1 && !ELECTION_ATTRIBUTES.has(name)
     );
   }
-  return gather(trace, spreadKinds.get(attribute));
 }
 
-/** Whether a node knows at a moment. @param {Knowing | undefined} knowing @param {number} count events that have
- * happened */
-export function knows(knowing, count) {
-  return knowing !== undefined && upperBound(knowing.seqs, count - 1) % 2 === 1;
+/**
+ * Return the attribute with a given meaning among some attributes, or null if no node has one.
+ * @param {Trace} trace
+ * @param {string[]} names
+ * @param {string} meaning Such as "rumour"; see gather.js.
+ */
+export function attributeWithMeaning(trace, names, meaning) {
+  const candidates = Object.fromEntries(names.map((name) => [name, true]));
+  for (const id of trace.nodes) {
+    const name = attributeName(trace, id, candidates, meaning);
+    if (name !== null) return name;
+  }
+  return null;
 }

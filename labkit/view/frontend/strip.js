@@ -1,215 +1,277 @@
-/* A strip: something over the time of the whole run, with the cursor on it. What is drawn is kept until it differs;
-   the cursor moves. */
+/* Strip charts: small charts over the time of the whole run, with the cursor on them. */
 import { ticks } from "./axis.js";
 import { html, setAttribute, setChildren, setText, svg } from "./dom.js";
 
+/** @import { Trace } from "./trace.js" */
+
+/* Sizes in pixels. */
+const DEFAULT_WIDTH = 300;
+const MIN_WIDTH = 60;
+const MIN_TABLE_STRIP_WIDTH = 90;
+const TICK_SPACING = 76;
+/** A tick that is closer to the right edge has no room for its label. */
+const TICK_LABEL_WIDTH = 30;
+/** A value above zero is raised by this much if it would otherwise look like zero. */
+const MIN_VISIBLE_HEIGHT = 1.5;
+/** Symbols snap to a grid of this size, which limits their number. */
+const SYMBOL_GRID = 3;
+/** The widths of a table below which it gets narrower columns, or stacks the name and the value. */
+const MEDIUM_TABLE_WIDTH = 820;
+const NARROW_TABLE_WIDTH = 520;
+
 /**
  * @typedef {object} Shape
- * @property {string} kind  its looks: a class
- * @property {string} d  a path
+ * @property {string} kind Its CSS classes.
+ * @property {string} d Its SVG path.
  */
 
+/**
+ * Return the time at the right edge of a strip. It is never zero, so one can divide by it.
+ * @param {Trace} trace
+ */
+function endTime(trace) {
+  return Math.max(trace.now, 1e-6);
+}
+
+/** One chart. Its shapes are kept until they change, so most frames only move the cursor. */
 export class Strip {
-  /** @param {{height?: number, onseek: (time: number) => void}} options `height` in pixels; a click seeks the time
-   * under it */
-  constructor({ height = 24, onseek }) {
+  width = 0;
+  _endTime = 1;
+  /** Identifies the shapes that are drawn. */
+  _shapesKey = "";
+
+  /**
+   * @param {object} options
+   * @param {number} options.height In pixels.
+   * @param {(time: number) => void} options.onseek Receives the time under a click.
+   */
+  constructor({ height, onseek }) {
     this.height = height;
-    this.end = 1;
-    this.drawing = svg("g");
-    this.veil = svg("rect", { class: "lk-veil", y: 0, height });
-    this.cursor = svg("line", { class: "lk-cursor", y1: 0, y2: height });
+    this._shapes = svg("g");
+    this._futureVeil = svg("rect", { class: "lk-veil", y: 0, height });
+    this._cursor = svg("line", { class: "lk-cursor", y1: 0, y2: height });
     this.element = svg(
       "svg",
       { class: "lk-strip", height, role: "img" },
-      this.drawing,
-      this.veil,
-      this.cursor,
+      this._shapes,
+      this._futureVeil,
+      this._cursor,
     );
     this.element.addEventListener("click", (event) => {
       const { left, width } = this.element.getBoundingClientRect();
-      onseek(((event.clientX - left) / width) * this.end);
+      onseek(((event.clientX - left) / width) * this._endTime);
     });
-    this.resize(300);
+    this.resize(DEFAULT_WIDTH);
   }
 
   /** @param {number} width */
   resize(width) {
-    this.width = Math.max(60, Math.round(width));
+    this.width = Math.max(MIN_WIDTH, Math.round(width));
     setAttribute(this.element, "width", this.width);
     setAttribute(this.element, "viewBox", `0 0 ${this.width} ${this.height}`);
-    this.key = "";
   }
 
   /** @param {number} time */
   x(time) {
-    return (time / this.end) * this.width;
+    return (time / this._endTime) * this.width;
   }
 
-  /** @param {number} value @param {number} most  the value at the top */
-  y(value, most) {
-    return this.height - 1 - (value / (most || 1)) * (this.height - 3);
+  /**
+   * @param {number} value
+   * @param {number} maxValue The value at the top of the strip.
+   */
+  y(value, maxValue) {
+    return this.height - 1 - (value / (maxValue || 1)) * (this.height - 3);
   }
 
-  /** @param {{now: number, length: number}} trace @param {number} time of the cursor @param {string} key of what is
-   * drawn: as long as it is the same, nothing is drawn anew
-   * @param {() => Shape[]} make @param {string} said  it in words */
-  draw(trace, time, key, make, said) {
-    const whole = `${trace.length} ${trace.now} ${this.width} ${key}`;
-    if (whole !== this.key) {
-      this.key = whole;
-      this.end = Math.max(trace.now, 1e-6);
-      setChildren(
-        this.drawing,
-        make().filter(({ d }) => d).map(({ kind, d }) => svg("path", { class: kind, d })),
-      );
+  /**
+   * @param {Trace} trace
+   * @param {number} time The cursor's time.
+   * @param {object} content
+   * @param {() => Shape[]} content.shapes Called only if the trace, the width or `key` has changed.
+   * @param {string} [content.key] Identifies whatever else the shapes depend on.
+   * @param {string} content.label A description for screen readers.
+   */
+  draw(trace, time, { shapes, key = "", label }) {
+    const shapesKey = `${trace.length} ${trace.now} ${this.width} ${key}`;
+    if (shapesKey !== this._shapesKey) {
+      this._shapesKey = shapesKey;
+      this._endTime = endTime(trace);
+      const visible = shapes().filter(({ d }) => d);
+      setChildren(this._shapes, visible.map(({ kind, d }) => svg("path", { class: kind, d })));
     }
+
     const x = Math.min(this.width - 0.8, this.x(time)).toFixed(1);
-    setAttribute(this.cursor, "x1", x);
-    setAttribute(this.cursor, "x2", x);
-    setAttribute(this.veil, "x", x);
-    setAttribute(this.veil, "width", Math.max(0, this.width - Number(x)).toFixed(1));
-    setAttribute(this.element, "aria-label", said);
+    setAttribute(this._cursor, "x1", x);
+    setAttribute(this._cursor, "x2", x);
+    setAttribute(this._futureVeil, "x", x);
+    setAttribute(this._futureVeil, "width", Math.max(0, this.width - Number(x)).toFixed(1));
+    setAttribute(this.element, "aria-label", label);
   }
 
-  /** Steps: one value for each window of a length, as a line or filled down to the base. @param {number[]} values
-   * @param {number} wide seconds of a window
-   * @param {number} most @param {boolean} [filled] @returns {string} */
-  steps(values, wide, most, filled = true) {
+  /**
+   * Return the path of the area under a step function.
+   * @param {number[]} values One for each time bin.
+   * @param {number} binSeconds
+   * @param {number} maxValue The value at the top of the strip.
+   */
+  areaPath(values, binSeconds, maxValue) {
     if (!values.length) return "";
-    const parts = [];
-    let last = "";
+    let path = `M0 ${this.height}`;
+    let previousLevel = "";
     values.forEach((value, i) => {
-      const y = this.y(value, most) -
-        (value > 0 && filled && this.y(value, most) > this.height - 2.5 ? 1.5 : 0);
+      let y = this.y(value, maxValue);
+      if (value > 0 && y > this.height - 1 - MIN_VISIBLE_HEIGHT) y -= MIN_VISIBLE_HEIGHT;
       const level = y.toFixed(1);
-      if (level !== last) {
-        parts.push(
-          i
-            ? `H${this.x(i * wide).toFixed(1)}V${level}`
-            : filled
-            ? `M0 ${this.height}V${level}`
-            : `M0 ${level}`,
-        );
-      }
-      last = level;
+      if (level === previousLevel) return;
+      if (i > 0) path += `H${this.x(i * binSeconds).toFixed(1)}`;
+      path += `V${level}`;
+      previousLevel = level;
     });
-    const right = Math.min(this.width, this.x(values.length * wide)).toFixed(1);
-    return `${parts.join("")}H${right}${filled ? `V${this.height}Z` : ""}`;
+    const right = Math.min(this.width, this.x(values.length * binSeconds));
+    return `${path}H${right.toFixed(1)}V${this.height}Z`;
   }
 
-  /** Short upright lines at these times. @param {number[]} times @param {number} [from] @param {number} [to] pixels
-   * from the top */
-  ticks(times, from = 2, to = this.height - 2) {
-    const places = new Set(times.map((time) => this.x(time).toFixed(0)));
-    return [...places].map((x) => `M${x} ${from}V${to}`).join("");
-  }
-
-  /** Crosses, or what else is drawn at a place. @param {number[]} times @param {(x: number) => string} sign */
-  signs(times, sign) {
-    const places = new Set(times.map((time) => Math.round(this.x(time) / 3) * 3));
-    return [...places].map(sign).join("");
+  /**
+   * Return a path with a symbol, such as a cross, at each of some times.
+   * @param {number[]} times
+   * @param {(x: number) => string} symbolPath
+   */
+  symbolsPath(times, symbolPath) {
+    const xs = new Set(times.map((time) => Math.round(this.x(time) / SYMBOL_GRID) * SYMBOL_GRID));
+    return [...xs].map(symbolPath).join("");
   }
 }
 
-/** The time below the strips. */
+/** The time axis below one or more strips. */
 export class StripAxis {
-  constructor() {
-    this.element = html("div", { class: "lk-strip-axis", "aria-hidden": "true" });
-  }
+  element = html("div", { class: "lk-strip-axis", "aria-hidden": "true" });
+  _drawnKey = "";
 
-  /** @param {number} end  seconds @param {number} width  pixels */
-  draw(end, width) {
+  /**
+   * @param {Trace} trace
+   * @param {number} width The width of the strips.
+   */
+  draw(trace, width) {
+    const end = endTime(trace);
     const key = `${end} ${width}`;
-    if (key === this.key) return;
-    this.key = key;
-    const labels = ticks(0, end, width / 76).map(({ time, text }) => ({
-      text,
-      x: (time / end) * width,
-    }));
-    setChildren(
-      this.element,
-      labels.filter(({ x }) => x < width - 30).map(({ text, x }) =>
-        html("span", { style: `left:${x.toFixed(0)}px` }, text)
-      ),
-    );
+    if (key === this._drawnKey) return;
+    this._drawnKey = key;
+
+    const labels = [];
+    for (const { time, text } of ticks(0, end, width / TICK_SPACING)) {
+      const x = (time / end) * width;
+      if (x >= width - TICK_LABEL_WIDTH) break;
+      labels.push(html("span", { style: `left:${x.toFixed(0)}px` }, text));
+    }
+    setChildren(this.element, labels);
   }
 }
 
-/** Lines of a name, words, and a strip over time, all of one width. */
-export class Strips {
-  /** @param {{label: string, tall?: number, onseek: (time: number) => void, onname?: (id: string) => void}} options
-   * `tall`: pixels of a strip */
-  constructor({ label, tall = 24, onseek, onname }) {
-    this.options = { tall, onseek, onname };
-    this.axis = new StripAxis();
-    this.body = html("div", { class: "lk-strips-body" });
+/**
+ * @typedef {object} StripRow
+ * @property {HTMLElement} element
+ * @property {HTMLElement} name The cell that says what the row is about.
+ * @property {HTMLElement} value The cell for the value at the cursor.
+ * @property {Strip} strip
+ */
+
+/** A table whose rows have a name, a value and a strip, above a common time axis. */
+export class StripTable {
+  /** @type {Map<string, StripRow>} */
+  rows = new Map();
+  _axis = new StripAxis();
+  _body = html("div", { class: "lk-strips-body" });
+  _stripWidth = DEFAULT_WIDTH;
+
+  /**
+   * @param {object} options
+   * @param {string} options.label The table's name for screen readers.
+   * @param {(time: number) => void} options.onseek
+   * @param {(key: string) => void} [options.onname] If given, the names are buttons.
+   */
+  constructor({ label, onseek, onname }) {
+    this._onseek = onseek;
+    this._onname = onname;
     this.element = html(
       "div",
       { class: "lk-strips", tabindex: 0, role: "region", "aria-label": label },
-      this.body,
-      this.axis.element,
+      this._body,
+      this._axis.element,
     );
-    /** @type {Map<string, {element: HTMLElement, name: HTMLElement, words: HTMLElement, strip: Strip, tall:
-     * number}>} */
-    this.lines = new Map();
-    this.strip = 300;
   }
 
   /** @param {number} width */
   resize(width) {
-    const narrow = width < 520;
-    const [name, words] = narrow ? [138, 0] : width < 820 ? [136, 176] : [160, 230];
-    this.strip = Math.max(90, width - name - words - (narrow ? 30 : 40));
-    this.element.classList.toggle("lk-strips-narrow", narrow);
+    const { name, value, gaps } = columnWidths(width);
+    this._stripWidth = Math.max(MIN_TABLE_STRIP_WIDTH, width - name - value - gaps);
+    this.element.classList.toggle("lk-strips-narrow", width < NARROW_TABLE_WIDTH);
     this.element.style.setProperty("--lk-name", `${name}px`);
-    this.element.style.setProperty("--lk-words", `${words}px`);
-    for (const { strip } of this.lines.values()) strip.resize(this.strip);
+    this.element.style.setProperty("--lk-words", `${value}px`);
+    for (const { strip } of this.rows.values()) strip.resize(this._stripWidth);
   }
 
-  /** Makes the lines with these keys, in this order, and no others. @param {string[]} keys @param {number} [tall] */
-  fit(keys, tall = this.options.tall) {
-    for (const [key, line] of this.lines) {
-      if (keys.includes(key) && line.tall === tall) continue;
-      line.element.remove();
-      this.lines.delete(key);
+  /**
+   * Show exactly the rows with these keys, in this order. Existing rows are reused.
+   * @param {string[]} keys
+   * @param {number} stripHeight In pixels.
+   */
+  setRows(keys, stripHeight) {
+    for (const [key, row] of this.rows) {
+      if (keys.includes(key) && row.strip.height === stripHeight) continue;
+      row.element.remove();
+      this.rows.delete(key);
     }
     keys.forEach((key, i) => {
-      if (!this.lines.has(key)) this.lines.set(key, this._line(key, tall));
-      const { element } = this.lines.get(key);
-      if (this.body.children[i] !== element) {
-        this.body.insertBefore(element, this.body.children[i] ?? null);
-      }
+      if (!this.rows.has(key)) this.rows.set(key, this._createRow(key, stripHeight));
+      const { element } = this.rows.get(key);
+      const occupant = this._body.children[i] ?? null;
+      if (occupant !== element) this._body.insertBefore(element, occupant);
     });
   }
 
-  _line(key, tall) {
-    const { onseek, onname } = this.options;
-    const strip = new Strip({ height: tall, onseek });
-    strip.resize(this.strip);
-    const name = onname
-      ? html("button", { type: "button", class: "lk-line-name", onclick: () => onname(key) })
-      : html("div", { class: "lk-line-name" });
-    const words = html("div", { class: "lk-line-words" });
-    return {
-      element: html("div", { class: "lk-line", "data-line": key }, name, words, strip.element),
-      name,
-      words,
-      strip,
-      tall,
-    };
+  /** @param {Trace} trace */
+  drawAxis(trace) {
+    this._axis.draw(trace, this._stripWidth);
   }
 
-  /** @param {number} end */
-  drawAxis(end) {
-    this.axis.draw(end, this.strip);
+  /**
+   * @param {string} key
+   * @param {number} height
+   * @returns {StripRow}
+   */
+  _createRow(key, height) {
+    const strip = new Strip({ height, onseek: this._onseek });
+    strip.resize(this._stripWidth);
+    const name = this._onname
+      ? html("button", { type: "button", class: "lk-line-name", onclick: () => this._onname(key) })
+      : html("div", { class: "lk-line-name" });
+    const value = html("div", { class: "lk-line-words" });
+    const element = html("div", { class: "lk-line", "data-line": key }, name, value, strip.element);
+    return { element, name, value, strip };
   }
 }
 
-/** Two lines of a name: what it is, and a word below. @param {HTMLElement} element @param {string} name @param
- * {string} sub */
-export function nameLine(element, name, sub) {
-  if (element.children.length !== 2) setChildren(element, html("b"), html("small"));
-  setText(element.children[0], name);
-  setText(element.children[1], sub);
-  setAttribute(element, "title", sub ? `${name}: ${sub}` : name);
+/**
+ * Return the pixels that a table needs besides its strips.
+ * @param {number} tableWidth
+ */
+function columnWidths(tableWidth) {
+  if (tableWidth < NARROW_TABLE_WIDTH) return { name: 138, value: 0, gaps: 30 };
+  if (tableWidth < MEDIUM_TABLE_WIDTH) return { name: 136, value: 176, gaps: 40 };
+  return { name: 160, value: 230, gaps: 40 };
+}
+
+/**
+ * Show a name and a subtitle in the first cell of a row.
+ * @param {StripRow} row
+ * @param {string} name
+ * @param {string} subtitle
+ */
+export function setRowName(row, name, subtitle) {
+  const cell = row.name;
+  if (cell.children.length !== 2) setChildren(cell, html("b"), html("small"));
+  setText(cell.children[0], name);
+  setText(cell.children[1], subtitle);
+  setAttribute(cell, "title", subtitle ? `${name}: ${subtitle}` : name);
 }

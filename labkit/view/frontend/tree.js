@@ -1,45 +1,105 @@
-/* Several runs, each but the first forked from another: one of them is shown, and a second may stand beside it. */
+/* A tree of runs, in which each run but the first was forked from another. One run is shown in the
+   player, and a second may be shown beside it. */
 import { focusedElement } from "./dom.js";
 import { Player } from "./player.js";
 
+/** @import { PlayerOptions } from "./player.js" */
+/** @import { Trace } from "./trace.js" */
+/** @import { Bookmark, RunEntry } from "./types.d.ts" */
+
+/**
+ * The base class for the runs of a live view and for those of a recording. A subclass implements
+ * `_begin`, and calls `_open` to show the first run.
+ */
 export class RunTree {
-  /** @param {HTMLElement} root @param {import("./runs.js").RunEntry[]} runs */
+  /** The number of the run that is shown. */
+  current = 0;
+  /** @type {number | null} The number of the run that is shown beside it. */
+  compared = null;
+  /** @type {Player} The player of the current run. */
+  player = null;
+  /** @type {Bookmark[]} The bookmarks of all runs. */
+  bookmarks = [];
+  /** @type {Map<number, Trace>} */
+  _traces = new Map();
+
+  /**
+   * @param {HTMLElement} root The element that the player fills.
+   * @param {RunEntry[]} runs By number.
+   */
   constructor(root, runs) {
     this.root = root;
     this.runs = runs;
-    /** @type {import("./types.d.ts").Bookmark[]} */
-    this.bookmarks = [];
-    this.current = 0;
-    /** @type {number | null} */ this.compared = null;
-    /** @type {Map<number, import("./trace.js").Trace>} */
-    this.traces = new Map();
-    /** @type {Player} */ this.player = undefined;
   }
 
-  /** The trace of a run: of one not seen yet, what is known of it. @param {number} run @returns
-   * {import("./trace.js").Trace} */
+  /**
+   * Return a run's trace, as far as it is known.
+   * @param {number} run
+   */
   trace(run) {
-    if (!this.traces.has(run)) this.traces.set(run, this._begin(run));
-    return this.traces.get(run);
+    if (!this._traces.has(run)) this._traces.set(run, this._begin(run));
+    return this._traces.get(run);
   }
 
-  /** @param {number} _run @returns {import("./trace.js").Trace} */
-  _begin(_run) {
-    throw new Error("a tree knows its traces");
+  /**
+   * Show another run, with the same settings, and at the same moment if it has got that far.
+   * @param {number} run
+   * @param {object} [position]
+   * @param {number} [position.time]
+   * @param {number} [position.count] How many events have happened at that time.
+   * @param {boolean} [position.toEnd] Whether to go to the run's end instead.
+   */
+  show(run, { time = this.player.time, count, toEnd = false } = {}) {
+    if (run === this.current && !toEnd) return;
+    const focused = focusedElement(this.root);
+    const hadFocus = this.root.contains(focused);
+    // An event count means the same in the other run only among the events that both share.
+    const shared = run === this.current ? 0 : this._sharedCount(this.current, run);
+    if (shared > 0 && this.player.count <= shared) count ??= this.player.count;
+
+    const { speed, paceFactor, selected, unit } = this.player;
+    const views = this.player.frame.names;
+    this.player.dispose();
+    const player = this._open(run, { speed, views });
+    player.unit = unit;
+    player.paceFactor = paceFactor;
+    player.select(selected);
+    if (toEnd) player.goNow();
+    else player.seek(time, count);
+
+    this.compare(this.compared === run ? null : this.compared);
+    if (hadFocus) this._restoreFocus(focused);
   }
 
-  /** What a player of this run is made with. @param {number} _run @returns {Object<string, any>} */
-  _options(_run) {
-    return {};
+  /**
+   * Show a second run beside the current one.
+   * @param {number | null} run Null ends the comparison.
+   */
+  compare(run) {
+    this.compared = run;
+    if (run === null) {
+      this.player.compare(null);
+      return;
+    }
+    this._fetch(run);
+    const other = this.trace(run);
+    this.player.compare(other, {
+      name: this._heading(run),
+      own: this._heading(this.current),
+      shared: Math.min(
+        this._sharedCount(this.current, run),
+        other.length,
+        this.player.trace.length,
+      ),
+    });
   }
 
-  /** A run is shown no more. @param {number} _run */
-  _leave(_run) {}
-
-  /** All of a run is wanted. @param {number} _run */
-  _fetch(_run) {}
-
-  /** @param {number} run @param {Object<string, any>} options  of the player @returns {Player} */
+  /**
+   * Create the player for a run.
+   * @param {number} run
+   * @param {PlayerOptions} options
+   * @returns {Player}
+   */
   _open(run, options) {
     this._leave(this.current);
     this.current = run;
@@ -53,64 +113,80 @@ export class RunTree {
     return this.player;
   }
 
-  /** Shows another run, at the same moment if it has come that far. @param {number} run @param
-   * {{time?: number, count?: number, toEnd?: boolean}} [where] */
-  show(run, { time = this.player.time, count, toEnd = false } = {}) {
-    if (run === this.current && !toEnd) return;
-    const { speed, paceFactor, selected, unit, trace, count: before } = this.player;
-    const within = this.root.contains(focusedElement(this.root));
-    const held = focusedElement(this.root)?.getAttribute("data-run");
-    const last = this.current;
-    const { names } = this.player.frame;
-    this.player.dispose();
-    const player = this._open(run, { speed, views: names });
-    player.unit = unit;
-    player.paceFactor = paceFactor;
-    player.select(selected);
-    const shared = trace !== player.trace && this._shared(last, run);
-    if (toEnd) player.goNow();
-    else player.seek(time, count ?? (shared && before <= shared ? before : undefined));
-    if (this.compared === run) this.compared = null;
-    this.compare(this.compared);
-    if (within) {
-      player.draw(true);
-      const line = /** @type {HTMLElement | null} */ (held
-        ? this.root.querySelector(`[data-run="${run}"]`)
-        : null);
-      (line ?? player.root).focus({ preventScroll: true });
-    }
+  /**
+   * Give the focus to the new player: to its run's button, if a run's button had the focus before.
+   * @param {HTMLElement} previous
+   */
+  _restoreFocus(previous) {
+    this.player.draw(true); // This creates the buttons.
+    /** @type {HTMLElement | null} */
+    const runButton = this.root.querySelector(`[data-run="${this.current}"]`);
+    const target = runButton && previous.hasAttribute("data-run") ? runButton : this.player.root;
+    target.focus({ preventScroll: true });
   }
 
-  /** How many events two runs share. @param {number} a @param {number} b */
-  _shared(a, b) {
-    const way = new Map();
-    for (let run = a, count = Infinity; run !== null; run = this.runs[run].parent) {
-      way.set(run, count);
-      count = Math.min(count, this.runs[run].count);
-    }
-    for (let run = b, count = Infinity; run !== null; run = this.runs[run].parent) {
-      if (way.has(run)) return Math.min(count, way.get(run));
-      count = Math.min(count, this.runs[run].count);
+  /** @param {number} run */
+  _heading(run) {
+    return run === 0 ? "the first run" : `run ${run}: ${this.runs[run].what}`;
+  }
+
+  /**
+   * Return how many events two runs share, by way of their closest common ancestor.
+   * @param {number} run
+   * @param {number} otherRun
+   */
+  _sharedCount(run, otherRun) {
+    const ancestors = this._ancestors(run);
+    for (const [ancestor, shared] of this._ancestors(otherRun)) {
+      if (ancestors.has(ancestor)) return Math.min(shared, ancestors.get(ancestor));
     }
     return 0;
   }
 
-  /** Puts another run beside the one that is shown. @param {number | null} run */
-  compare(run) {
-    this.compared = run;
-    if (run === null) this.player.compare(null);
-    else {
-      this._fetch(run);
-      const name = (one) => (one ? `run ${one}: ${this.runs[one].what}` : "the first run");
-      this.player.compare(this.trace(run), {
-        name: name(run),
-        own: name(this.current),
-        shared: Math.min(
-          this._shared(this.current, run),
-          this.trace(run).length,
-          this.player.trace.length,
-        ),
-      });
+  /**
+   * Return a run and its ancestors, closest first, with how many events each shares with it.
+   * @param {number} run
+   * @returns {Map<number, number>}
+   */
+  _ancestors(run) {
+    const ancestors = new Map();
+    let shared = Infinity;
+    for (let ancestor = run; ancestor !== null; ancestor = this.runs[ancestor].parent) {
+      ancestors.set(ancestor, shared);
+      shared = Math.min(shared, this.runs[ancestor].count);
     }
+    return ancestors;
   }
+
+  /* --- For subclasses to override --- */
+
+  /**
+   * Create a run's trace, with the events that are known so far.
+   * @param {number} _run
+   * @returns {Trace}
+   */
+  _begin(_run) {
+    throw new Error("a subclass of RunTree must implement this method");
+  }
+
+  /**
+   * Return additional options for a run's player.
+   * @param {number} _run
+   * @returns {PlayerOptions}
+   */
+  _options(_run) {
+    return {};
+  }
+
+  /**
+   * Called when a run is no longer the current one.
+   * @param {number} _run
+   */
+  _leave(_run) {}
+
+  /**
+   * Called when all events of a run are needed for a comparison.
+   * @param {number} _run
+   */
+  _fetch(_run) {}
 }

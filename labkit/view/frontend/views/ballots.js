@@ -1,273 +1,334 @@
-/* Ballots of Paxos: a column for each ballot, a line for each process: who promised, who accepted what, and what was
-   chosen by it. */
+/* The ballots of Paxos, with a column for each ballot and a row for each node: who promised, who
+   accepted which value, and whether that value was chosen. */
 import { html } from "../dom.js";
+import { classList, hiddenColumns } from "../format.js";
 import { gather, readAttribute } from "../gather.js";
 import { Grid } from "../grid.js";
+import { currentIndex, updatedAttributes } from "../indexes.js";
 import { clip, formatSeconds, plural, repr } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Cell, Row } from "../grid.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Handlers, Scene, SceneNode, Value, Values, View } from "../types.d.ts" */
+
+const COLUMN_WIDTH = 118;
+const BALLOTS_IN_TEXT = 3;
+const MEANINGS = ["promised", "accepted", "value", "tried", "chosen"];
+
+/** @typedef {{number: Value, value: Value}} Proposal */
 
 /**
  * @typedef {object} Ballot
- * @property {any} number
- * @property {number} seq  of the first event in it
+ * @property {Value} number
+ * @property {number} seq Its first event.
  * @property {string | null} proposer
- * @property {Map<string, {seq: number, had: {number: any, value: any} | null}>} promised and the proposal that each
- *   had accepted before
- * @property {Map<string, {seq: number, value: any}>} accepted
+ * @property {Map<string, {seq: number, prior: Proposal | null}>} promises By node, with the
+ *   proposal that the node had accepted before.
+ * @property {Map<string, {seq: number, value: Value}>} accepts By node, in order of time.
  */
 
-const shown = (value) => (typeof value === "string" ? value : repr(value));
-const real = (number) => number !== null && number !== undefined && number !== 0 && number !== -1;
-
-/** Ballot numbers may be pairs of a round and a node. */
-function before(one, other) {
-  if (!Array.isArray(one) || !Array.isArray(other)) return one < other;
-  const i = one.findIndex((part, k) => part !== other[k]);
-  return i >= 0 && (i >= other.length || one[i] < other[i]);
-}
-
-/** Every ballot, from the public attributes promised, accepted_n, accepted_value, tried and chosen. */
-class Ballots {
-  constructor() {
-    /** @type {Ballot[]} by number */ this.all = [];
-    this.by = new Map();
-    this.now = new Map();
-    /** @type {{node: string, value: any, seq: number}[]} who learned what, and when */ this
-      .learned = [];
-    this.any = false;
-  }
-
-  _ballot(number, seq) {
-    const key = JSON.stringify(number);
-    if (!this.by.has(key)) {
-      const made = { number, seq, proposer: null, promised: new Map(), accepted: new Map() };
-      const place = this.all.findIndex((other) => before(number, other.number));
-      this.all.splice(place < 0 ? this.all.length : place, 0, made);
-      this.by.set(key, made);
-    }
-    return this.by.get(key);
-  }
-
-  take(trace, seq) {
-    const id = trace.node[seq];
-    if (trace.kind[seq] === "crash") this.now.delete(id);
-    if (trace.kind[seq] !== "state") return;
-    const old = this.now.get(id) ?? {};
-    const now = { ...old };
-    const data = trace.data[seq];
-    for (const what of ["promised", "accepted", "value", "tried", "chosen"]) {
-      const value = readAttribute(trace, id, data, what);
-      if (value !== undefined) now[what] = value;
-    }
-    this.now.set(id, now);
-    if (now.promised === undefined && now.accepted === undefined) return;
-    const news = (what) =>
-      real(now[what]) && JSON.stringify(now[what]) !== JSON.stringify(old[what]);
-    if (news("tried")) this._ballot(now.tried, seq).proposer ??= id;
-    const had = real(old.accepted) ? { number: old.accepted, value: old.value } : null;
-    if (news("promised")) {
-      const ballot = this._ballot(now.promised, seq);
-      if (!ballot.promised.has(id)) ballot.promised.set(id, { seq, had });
-    }
-    if (news("accepted")) {
-      const ballot = this._ballot(now.accepted, seq);
-      if (!ballot.accepted.has(id)) ballot.accepted.set(id, { seq, value: now.value });
-    }
-    if (
-      now.chosen !== null && now.chosen !== undefined &&
-      JSON.stringify(now.chosen) !== JSON.stringify(old.chosen)
-    ) {
-      this.learned.push({ node: id, value: now.chosen, seq });
-    }
-    this.any ||= this.all.length > 0;
-  }
-}
-
-/** Where a ballot stands when so many events have happened. @param {Ballot} ballot @param {number} count @param
- * {number} majority */
-function standing(ballot, count, majority) {
-  const accepts = [...ballot.accepted.values()].filter(({ seq }) => seq < count);
-  const promises =
-    [...ballot.promised].filter(([id, { seq }]) =>
-      seq < count && !(ballot.accepted.get(id)?.seq === seq)
-    ).length;
-  const chosen = accepts.length >= majority;
-  return {
-    promises,
-    accepts: accepts.length,
-    value: accepts[0]?.value,
-    chosen,
-    at: chosen ? accepts.map(({ seq }) => seq).sort((a, b) => a - b)[majority - 1] : null,
-  };
-}
+/**
+ * A ballot at one moment.
+ * @typedef {object} Progress
+ * @property {boolean} hasBegun
+ * @property {number} promises
+ * @property {number} accepts
+ * @property {Value} value The value that it proposes, or undefined until a node has accepted it.
+ * @property {boolean} isChosen
+ */
 
 /** @type {View} */
 export const ballotsView = {
   name: "ballots",
   title: "Ballots",
   buttonOrder: 5,
-  whyEmpty: (
-    trace,
-  ) => (gather(trace, Ballots).any
-    ? null
-    : 'No ballot yet: no node has a public attribute `promised` or `accepted_n` that is set. Run the cluster for longer, or name your attribute: `drawn = {"promised": "my_promise"}`.'),
-  create(trace, { goTo, select, refresh }) {
-    const all = gather(trace, Ballots);
-    const majority = Math.floor(trace.nodes.length / 2) + 1;
-    let columns = [];
-    const grid = new Grid({
+  whyEmpty(trace) {
+    if (gather(trace, Ballots).all.length) return null;
+    return "No ballot yet: no node has a public attribute `promised` or `accepted_n` that is " +
+      "set. Run the cluster for longer, or name your attribute: " +
+      '`drawn = {"promised": "my_promise"}`.';
+  },
+  create: (trace, handlers) => new BallotsPanel(trace, handlers),
+};
+
+/** All ballots, reconstructed from the changes of the nodes' public attributes. */
+class Ballots {
+  /** @type {Ballot[]} In the order of their numbers. */
+  all = [];
+  /** @type {{node: string, value: Value, seq: number}[]} When each node learned a chosen value. */
+  learned = [];
+  /** @type {Map<string, Ballot>} By the JSON of the number. */
+  _byNumber = new Map();
+  /** @type {Map<string, Values>} Each node's current attributes, by meaning. */
+  _attributes = new Map();
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  take(trace, seq) {
+    const id = trace.node[seq];
+    if (trace.kind[seq] === "crash") this._attributes.delete(id);
+    if (trace.kind[seq] !== "state") return;
+    const before = this._attributes.get(id) ?? {};
+    const after = updatedAttributes(trace, seq, MEANINGS, before);
+    this._attributes.set(id, after);
+    const isAcceptor = after.promised !== undefined || after.accepted !== undefined;
+    if (!isAcceptor) return;
+
+    const hasChanged = (/** @type {string} */ meaning) =>
+      JSON.stringify(after[meaning]) !== JSON.stringify(before[meaning]);
+    if (isBallotNumber(after.tried) && hasChanged("tried")) {
+      this._ballot(after.tried, seq).proposer ??= id;
+    }
+    if (isBallotNumber(after.promised) && hasChanged("promised")) {
+      const { promises } = this._ballot(after.promised, seq);
+      const hadAccepted = isBallotNumber(before.accepted);
+      const prior = hadAccepted ? { number: before.accepted, value: before.value } : null;
+      if (!promises.has(id)) promises.set(id, { seq, prior });
+    }
+    if (isBallotNumber(after.accepted) && hasChanged("accepted")) {
+      const { accepts } = this._ballot(after.accepted, seq);
+      if (!accepts.has(id)) accepts.set(id, { seq, value: after.value });
+    }
+    if (after.chosen != null && hasChanged("chosen")) {
+      this.learned.push({ node: id, value: after.chosen, seq });
+    }
+  }
+
+  /**
+   * Return the ballot with a number. If it is new, it begins at the event `seq`.
+   * @param {Value} number
+   * @param {number} seq
+   */
+  _ballot(number, seq) {
+    const key = JSON.stringify(number);
+    if (!this._byNumber.has(key)) {
+      /** @type {Ballot} */
+      const ballot = { number, seq, proposer: null, promises: new Map(), accepts: new Map() };
+      const nextIndex = this.all.findIndex((other) => isLower(number, other.number));
+      this.all.splice(nextIndex < 0 ? this.all.length : nextIndex, 0, ballot);
+      this._byNumber.set(key, ballot);
+    }
+    return this._byNumber.get(key);
+  }
+}
+
+/**
+ * Return false for the values by which programs mean "no ballot yet".
+ * @param {Value} value
+ */
+function isBallotNumber(value) {
+  return value != null && value !== 0 && value !== -1;
+}
+
+/**
+ * Compare ballot numbers, which may be tuples such as (round, node).
+ * @param {Value} number
+ * @param {Value} other
+ */
+function isLower(number, other) {
+  if (!Array.isArray(number) || !Array.isArray(other)) return number < other;
+  const index = number.findIndex((part, i) => part !== other[i]);
+  return index >= 0 && (index >= other.length || number[index] < other[index]);
+}
+
+/** @param {Value} value */
+function format(value) {
+  return typeof value === "string" ? value : repr(value);
+}
+
+class BallotsPanel {
+  /** @type {Ballot[]} Those that have a column now. */
+  _visible = [];
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, { goTo, select, refresh }) {
+    this._trace = trace;
+    this._majority = Math.floor(trace.nodes.length / 2) + 1;
+    this._grid = new Grid({
       label: "Ballots",
       corner: "ballot",
-      columnWidth: 118,
+      columnWidth: COLUMN_WIDTH,
       onpage: refresh,
       onrow: (id) => select({ type: "node", id }),
-      onpick: (i, j) => {
-        const ballot = columns[j];
-        const id = trace.nodes[i];
-        goTo(
-          i < 0
-            ? ballot.seq
-            : ballot.accepted.get(id)?.seq ?? ballot.promised.get(id)?.seq ?? ballot.seq,
-        );
+      onpick: (row, column) => {
+        const ballot = this._visible[column];
+        const id = trace.nodes[row]; // This is undefined for a heading.
+        const action = ballot.accepts.get(id) ?? ballot.promises.get(id);
+        goTo(action?.seq ?? ballot.seq);
       },
     });
-    grid.element.append(
-      html(
-        "p",
-        { class: "lk-note" },
-        `○ promised, “had 3”: it reported that it had accepted ballot 3 · ● accepted · ✓ chosen: accepted by a majority (${majority} of ${trace.nodes.length})`,
-      ),
+    const legend =
+      "○ promised, “had 3”: it reported that it had accepted ballot 3 · ● accepted · " +
+      `✓ chosen: accepted by a majority (${this._majority} of ${trace.nodes.length})`;
+    this.element = this._grid.element;
+    this.element.append(html("p", { class: "lk-note" }, legend));
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._grid.resize(width);
+  }
+
+  /** @param {Scene} scene */
+  draw({ nodes, count }) {
+    const ballots = gather(this._trace, Ballots).all;
+    const current = currentIndex(ballots, count);
+    const range = this._grid.visibleRange(ballots.length, current);
+    this._visible = ballots.slice(...range);
+
+    const progress = new Map(ballots.map((ballot) => [ballot, this._progress(ballot, count)]));
+    const chosen = [...progress.values()].filter(({ isChosen }) => isChosen);
+    const hasConflict = new Set(chosen.map(({ value }) => JSON.stringify(value))).size > 1;
+
+    const headings = this._visible.map((ballot) => {
+      const isCurrent = ballot === ballots[current];
+      return this._heading(ballot, progress.get(ballot), { isCurrent, hasConflict });
+    });
+    this._grid.draw(
+      nodes.map((node) => this._row(node)),
+      headings,
+      (row, column) => {
+        const ballot = this._visible[column];
+        return this._cell(nodes[row].id, ballot, progress.get(ballot), count);
+      },
+      hiddenColumns("ballot", range, ballots.length),
     );
-    const head = (ballot, scene, at) => {
-      const { promises, accepts, value, chosen } = standing(ballot, scene.count, majority);
-      const future = ballot.seq >= scene.count;
-      const outbid = !chosen && all.all[at] !== ballot && !future;
-      const state = future
-        ? "not started yet"
-        : chosen
-        ? `✓ ${clip(shown(value), 9)} chosen`
-        : outbid
-        ? `preempted: ${accepts || promises} ${accepts ? "accepted" : "promised"}`
-        : accepts
-        ? `${accepts} of ${majority} accepted`
-        : promises
-        ? `${promises} of ${majority} promised`
-        : "asks";
-      return {
-        text: `ballot ${clip(shown(ballot.number), 9)}\n${
-          ballot.proposer ? `by ${ballot.proposer}` : "by ?"
-        }${value === undefined ? "" : ` · ${clip(shown(value), 9)}`}\n${state}`,
-        clickable: true,
-        title: `Go to ballot ${shown(ballot.number)}${
-          value === undefined ? "" : `: ${shown(value)}`
-        }, ${state}`,
-        kind: `${chosen ? "lk-is-won" : ""} ${all.all[at] === ballot ? "lk-is-here" : ""} ${
-          future ? "lk-is-future" : ""
-        }`,
-      };
-    };
+  }
+
+  /** @param {Scene} scene */
+  text({ count }) {
+    const { all, learned } = gather(this._trace, Ballots);
+    const begun = all.filter(({ seq }) => seq < count);
+    const clauses = begun.slice(-BALLOTS_IN_TEXT).map((ballot) => {
+      const { promises, accepts, value, isChosen } = this._progress(ballot, count);
+      const name = `ballot ${format(ballot.number)} by ${ballot.proposer ?? "?"}`;
+      if (isChosen) return `${name}: ${format(value)} chosen by ${accepts}`;
+      const counts = `${name}: ${promises} promised, ${accepts} accepted`;
+      return value === undefined ? counts : `${counts} ${format(value)}`;
+    });
+    for (const { node, value, seq } of learned) {
+      if (seq < count) clauses.push(`${node} learned ${format(value)}`);
+    }
+    return `${plural(begun.length, "ballot")} so far. ${clauses.join("; ")}`;
+  }
+
+  /**
+   * @param {Ballot} ballot
+   * @param {number} count How many events have happened.
+   * @returns {Progress}
+   */
+  _progress(ballot, count) {
+    const accepts = [...ballot.accepts.values()].filter(({ seq }) => seq < count);
+    // A node that accepts a ballot also raises its promise, but that is not a reply in phase 1.
+    const promises = [...ballot.promises].filter(([id, { seq }]) =>
+      seq < count && ballot.accepts.get(id)?.seq !== seq
+    );
     return {
-      element: grid.element,
-      resize: (width) => grid.resize(width),
-      draw(scene) {
-        gather(trace, Ballots);
-        let at = all.all.length - 1;
-        while (at > 0 && all.all[at].seq >= scene.count) at -= 1;
-        const [from, to] = grid.visibleRange(all.all.length, at);
-        columns = all.all.slice(from, to);
-        const standings = columns.map((ballot) => standing(ballot, scene.count, majority));
-        const values = new Set(
-          all.all.map((ballot) => standing(ballot, scene.count, majority)).filter(({ chosen }) =>
-            chosen
-          ).map((
-            { value },
-          ) => JSON.stringify(value)),
-        );
-        const rows = scene.nodes.map(({ id, look, attributes, up }) => {
-          const chosen = readAttribute(trace, id, attributes, "chosen");
-          const promised = readAttribute(trace, id, attributes, "promised");
-          return {
-            id,
-            kind: `lk-row-${look}`,
-            subtitle: !up
-              ? "crashed"
-              : chosen !== null && chosen !== undefined
-              ? `✓ ${clip(shown(chosen), 12)}`
-              : real(promised)
-              ? `promised ${shown(promised)}`
-              : "",
-          };
-        });
-        grid.draw(
-          rows,
-          columns.map((ballot) => {
-            const made = head(ballot, scene, at);
-            return values.size > 1 && standing(ballot, scene.count, majority).chosen
-              ? {
-                ...made,
-                kind: `${made.kind} lk-is-alarm`,
-                title: "Two different values were chosen!",
-              }
-              : made;
-          }),
-          (i, j) => {
-            const { id } = scene.nodes[i];
-            const accept = columns[j].accepted.get(id);
-            const promise = columns[j].promised.get(id);
-            if (accept && accept.seq < scene.count) {
-              return {
-                sign: "●",
-                text: clip(shown(accept.value), 13),
-                clickable: true,
-                kind: standings[j].chosen ? "lk-is-winner" : "lk-is-voted",
-                title: `${id} accepted ballot ${shown(columns[j].number)}: ${
-                  shown(accept.value)
-                }, at ${formatSeconds(trace.time[accept.seq])}`,
-              };
-            }
-            if (promise && promise.seq < scene.count) {
-              const told = promise.had
-                ? `had ${shown(promise.had.number)}: ${shown(promise.had.value)}`
-                : "promised";
-              return {
-                sign: "○",
-                text: clip(told, 14),
-                clickable: true,
-                kind: "lk-is-stood",
-                title: `${id} promised ballot ${shown(columns[j].number)} at ${
-                  formatSeconds(trace.time[promise.seq])
-                }${promise.had ? `; it ${told}` : ""}`,
-              };
-            }
-            return {
-              text: "·",
-              kind: `lk-is-none ${columns[j].seq >= scene.count ? "lk-is-future" : ""}`,
-            };
-          },
-          {
-            before: from ? plural(from, "earlier ballot") : "",
-            after: to < all.all.length ? plural(all.all.length - to, "later ballot") : "",
-          },
-        );
-      },
-      text(scene) {
-        const past = all.all.filter(({ seq }) => seq < scene.count);
-        const words = past.slice(-3).map((ballot) => {
-          const { promises, accepts, value, chosen } = standing(ballot, scene.count, majority);
-          return `ballot ${shown(ballot.number)} by ${ballot.proposer ?? "?"}: ${
-            chosen
-              ? `${shown(value)} chosen by ${accepts}`
-              : `${promises} promised, ${accepts} accepted${
-                value === undefined ? "" : ` ${shown(value)}`
-              }`
-          }`;
-        });
-        const learned = all.learned.filter(({ seq }) => seq < scene.count).map(({ node, value }) =>
-          `${node} learned ${shown(value)}`
-        );
-        return `${plural(past.length, "ballot")} so far. ${[...words, ...learned].join("; ")}`;
-      },
+      hasBegun: ballot.seq < count,
+      promises: promises.length,
+      accepts: accepts.length,
+      value: accepts[0]?.value,
+      isChosen: accepts.length >= this._majority,
     };
-  },
-};
+  }
+
+  /**
+   * @param {Ballot} ballot
+   * @param {Progress} progress
+   * @param {{isCurrent: boolean, hasConflict: boolean}} context
+   * @returns {Cell}
+   */
+  _heading(ballot, progress, { isCurrent, hasConflict }) {
+    const { hasBegun, value, isChosen } = progress;
+    const status = this._status(progress, isCurrent);
+    let proposal = `by ${ballot.proposer ?? "?"}`;
+    let name = `ballot ${format(ballot.number)}`;
+    if (value !== undefined) {
+      proposal += ` · ${clip(format(value), 9)}`;
+      name += `: ${format(value)}`;
+    }
+    const isViolation = isChosen && hasConflict;
+    return {
+      text: `ballot ${clip(format(ballot.number), 9)}\n${proposal}\n${status}`,
+      title: isViolation ? "Two different values were chosen!" : `Go to ${name}, ${status}`,
+      kind: classList(
+        isChosen && "lk-is-won",
+        isCurrent && "lk-is-here",
+        !hasBegun && "lk-is-future",
+        isViolation && "lk-is-alarm",
+      ),
+      clickable: true,
+    };
+  }
+
+  /**
+   * @param {Progress} progress
+   * @param {boolean} isCurrent Whether it is the highest ballot that has begun.
+   */
+  _status({ hasBegun, promises, accepts, value, isChosen }, isCurrent) {
+    if (!hasBegun) return "not started yet";
+    if (isChosen) return `✓ ${clip(format(value), 9)} chosen`;
+    if (!isCurrent) {
+      return accepts ? `preempted: ${accepts} accepted` : `preempted: ${promises} promised`;
+    }
+    if (accepts) return `${accepts} of ${this._majority} accepted`;
+    if (promises) return `${promises} of ${this._majority} promised`;
+    return "asks";
+  }
+
+  /**
+   * @param {SceneNode} node
+   * @returns {Row}
+   */
+  _row({ id, look, attributes, up }) {
+    const chosen = readAttribute(this._trace, id, attributes, "chosen");
+    const promised = readAttribute(this._trace, id, attributes, "promised");
+    let subtitle = "";
+    if (!up) subtitle = "crashed";
+    else if (chosen != null) subtitle = `✓ ${clip(format(chosen), 12)}`;
+    else if (isBallotNumber(promised)) subtitle = `promised ${format(promised)}`;
+    return { id, subtitle, kind: `lk-row-${look}` };
+  }
+
+  /**
+   * @param {string} id
+   * @param {Ballot} ballot
+   * @param {Progress} progress
+   * @param {number} count
+   * @returns {Cell}
+   */
+  _cell(id, ballot, { hasBegun, isChosen }, count) {
+    const name = `ballot ${format(ballot.number)}`;
+    const accept = ballot.accepts.get(id);
+    if (accept && accept.seq < count) {
+      const time = formatSeconds(this._trace.time[accept.seq]);
+      return {
+        sign: "●",
+        text: clip(format(accept.value), 13),
+        title: `${id} accepted ${name}: ${format(accept.value)}, at ${time}`,
+        kind: isChosen ? "lk-is-winner" : "lk-is-voted",
+        clickable: true,
+      };
+    }
+
+    const promise = ballot.promises.get(id);
+    if (promise && promise.seq < count) {
+      const { seq, prior } = promise;
+      const text = prior ? `had ${format(prior.number)}: ${format(prior.value)}` : "promised";
+      const title = `${id} promised ${name} at ${formatSeconds(this._trace.time[seq])}`;
+      return {
+        sign: "○",
+        text: clip(text, 14),
+        title: prior ? `${title}; it ${text}` : title,
+        kind: "lk-is-stood",
+        clickable: true,
+      };
+    }
+    return { text: "·", kind: classList("lk-is-none", !hasBegun && "lk-is-future") };
+  }
+}

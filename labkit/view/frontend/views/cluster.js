@@ -1,37 +1,14 @@
-/* The picture of the cluster: nodes, links, messages in flight, and what can be done to them. */
+/* The view of the cluster: nodes, links and messages in flight, which the reader can act on. */
 import { Picture } from "../cluster.js";
 import { Crowd } from "../crowd.js";
 import { html } from "../dom.js";
 import { plural } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Handlers, Panel, Scene, View } from "../types.d.ts" */
 
-const DRAWN_ONE_BY_ONE = 120; /* nodes; more are a crowd of dots */
-
-/** The picture of very many nodes. @param {import("../trace.js").Trace} trace @param {import("../types.d.ts").Handlers}
- * handlers @returns {import("../types.d.ts").Panel} */
-function crowd(trace, { clickNode, select, palette, refresh }) {
-  const dots = new Crowd(trace, {
-    onnode: clickNode,
-    onclear: () => select(null),
-    palette,
-    refresh,
-  });
-  const holder = html("div", { class: "lk-canvas" }, dots.element);
-  return {
-    element: html("div", { class: "lk-stage" }, holder),
-    resize: () => dots.resize(Math.round(holder.clientWidth), Math.round(holder.clientHeight)),
-    draw: (scene, emphasis) => dots.draw(scene, emphasis),
-    text: ({ counts }) =>
-      `${plural(counts.nodes, "node")}, ${counts.crashed} crashed, ${
-        plural(counts.flying, "message")
-      } in flight`,
-    focus: () => {
-      dots.finder.focus({ preventScroll: true });
-      return true;
-    },
-  };
-}
+/** A larger cluster is drawn as a crowd of dots. */
+const MAX_DETAILED_NODES = 120;
 
 /** @type {View} */
 export const clusterView = {
@@ -42,31 +19,67 @@ export const clusterView = {
   everyFrame: true,
   whyEmpty: () => null,
   create(trace, handlers) {
-    if (trace.nodes.length > DRAWN_ONE_BY_ONE) return crowd(trace, handlers);
-    const { clickNode, select, fault, whyNoFaults, palette } = handlers;
-    const picture = new Picture(trace, {
-      onnode: clickNode,
-      onmessage: (seq) => select({ type: "message", id: seq }),
-      onclear: () => select(null),
-      onlink: (link) => select({ type: "link", id: link }),
-      onsplit: (groups) => fault("partition", groups),
-      maySplit: () => !whyNoFaults(),
-      palette,
-    });
-    const canvas = html("div", { class: "lk-canvas" }, picture.parts);
-    return {
-      element: html("div", { class: "lk-stage" }, canvas),
-      resize: () => picture.resize(Math.round(canvas.clientWidth), Math.round(canvas.clientHeight)),
-      draw: (scene, emphasis) => picture.draw(scene, emphasis),
-      text: ({ counts }) =>
-        `${plural(counts.nodes, "node")}, ${counts.crashed} crashed, ${
-          plural(counts.flying, "message")
-        } in flight`,
-      focus: (id) => {
-        const shape = picture.shapes.get(id);
-        shape?.body.focus({ preventScroll: true });
-        return Boolean(shape);
-      },
-    };
+    if (trace.nodes.length > MAX_DETAILED_NODES) return crowdPanel(trace, handlers);
+    return detailedPanel(trace, handlers);
   },
 };
+
+/**
+ * @param {Trace} trace
+ * @param {Handlers} handlers
+ * @returns {Panel}
+ */
+function detailedPanel(trace, { clickNode, select, fault, whyNoFaults, palette }) {
+  const picture = new Picture(trace, {
+    onnode: clickNode,
+    onmessage: (seq) => select({ type: "message", id: seq }),
+    onclear: () => select(null),
+    onlink: (link) => select({ type: "link", id: link }),
+    onsplit: (groups) => fault("partition", groups),
+    maySplit: () => !whyNoFaults(),
+    palette,
+  });
+  const holder = html("div", { class: "lk-canvas" }, picture.parts);
+  return {
+    element: html("div", { class: "lk-stage" }, holder),
+    resize: () => picture.resize(holder.clientWidth, holder.clientHeight),
+    draw: (scene, emphasis) => picture.draw(scene, emphasis),
+    text: describeScene,
+    focus(id) {
+      const shape = picture.shapes.get(id);
+      shape?.body.focus({ preventScroll: true });
+      return Boolean(shape);
+    },
+  };
+}
+
+/**
+ * @param {Trace} trace
+ * @param {Handlers} handlers
+ * @returns {Panel}
+ */
+function crowdPanel(trace, { clickNode, select, palette, refresh }) {
+  const crowd = new Crowd(trace, {
+    onnode: clickNode,
+    onclear: () => select(null),
+    palette,
+    refresh,
+  });
+  const holder = html("div", { class: "lk-canvas" }, crowd.element);
+  return {
+    element: html("div", { class: "lk-stage" }, holder),
+    resize: () => crowd.resize(holder.clientWidth, holder.clientHeight),
+    draw: (scene, emphasis) => crowd.draw(scene, emphasis),
+    text: describeScene,
+    focus() {
+      crowd.finder.focus({ preventScroll: true });
+      return true;
+    },
+  };
+}
+
+/** @param {Scene} scene */
+function describeScene({ counts }) {
+  const nodes = plural(counts.nodes, "node");
+  return `${nodes}, ${counts.crashed} crashed, ${plural(counts.flying, "message")} in flight`;
+}

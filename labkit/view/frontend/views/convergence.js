@@ -1,325 +1,390 @@
-/* Convergence of replicas: which hold the same value, how many different values there are over time, and since when
-   all agree. */
+/* The convergence of replicas: which of them hold the same value, how many different values there
+   are over time, and since when all agree. */
 import { Levels } from "../bins.js";
 import { Choice, choiceRow } from "../choice.js";
-import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
-import { attributeName, gather } from "../gather.js";
+import { html, setChildren, setText, svg } from "../dom.js";
+import { HUE_COUNT } from "../format.js";
+import { gather } from "../gather.js";
 import { outline, SHAPES } from "../glyphs.js";
-import { Carriers } from "../spread.js";
-import { nameLine, Strips } from "../strip.js";
-import { upperBound } from "../trace.js";
+import { addTo, appendTo, gatherWith, getOrCreate, latestChange } from "../indexes.js";
+import { AttributeUsage, attributeWithMeaning } from "../spread.js";
+import { setRowName, StripTable } from "../strip.js";
 import { clip, formatSeconds, plural, repr } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Strip } from "../strip.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Handlers, Scene, SceneNode, Value, View } from "../types.d.ts" */
 
-const GROUPS_DRAWN = 10;
-const NEVER_REPLICAS = new Set(["role", "term", "voted_for"]);
+const MAX_GROUP_CARDS = 10;
+const GROUPS_IN_TEXT = 5;
+const GROUP_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+const STRIP_HEIGHT = 46;
+/** A shorter period of agreement is not drawn. In pixels. */
+const MIN_AGREEMENT_WIDTH = 0.4;
+const LEGEND = "Same shape and letter: the same value; A is the most common one now. " +
+  "Thick line below: all running replicas agree.";
 
-/** A value as one text, the same for equal values: the order of keys does not count. @param {any} value @returns
- * {string} */
-function canonical(value) {
-  if (value === null || typeof value !== "object") return JSON.stringify(value) ?? "null";
-  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
-  return `{${
-    Object.keys(value).sort().map((key) => `${JSON.stringify(key)}:${canonical(value[key])}`).join()
-  }}`;
-}
+/**
+ * The replicas at one moment.
+ * @typedef {object} Snapshot
+ * @property {string} attribute The attribute that is compared.
+ * @property {ReplicaHistory} history
+ * @property {Group[]} groups The largest first.
+ * @property {SceneNode[]} withoutValue
+ * @property {number | null} agreedSince The event since which there has been only one value.
+ */
 
-/** Follows one attribute at every node that is up: the values, and how many different ones there are. */
-class Replicas {
-  /** @param {string} attribute */
-  constructor(attribute) {
-    this.attribute = attribute;
-    /** @type {Map<string, number>} a value as text -> its number */
-    this.numbers = new Map();
-    /** @type {Map<string, {seqs: number[], values: number[]}>} node -> the numbers of its values; -1 while it has
-     * none */
-    this.of = new Map();
-    this.holders = new Map();
-    /** @type {number[]} */ this.seqs = [];
-    /** @type {number[]} how many different values after each of `seqs` */ this.distinct = [];
-    /** @type {number[]} how many replicas have one */ this.members = [];
-    this.levels = new Levels();
-  }
-
-  take(trace, seq) {
-    const kind = trace.kind[seq];
-    const id = trace.node[seq];
-    if (kind === "crash" && this.of.has(id)) this._put(trace, seq, id, -1);
-    if (kind !== "state" || !(this.attribute in trace.data[seq])) return;
-    const value = trace.data[seq][this.attribute];
-    const key = canonical(value);
-    if (value !== null && !this.numbers.has(key)) this.numbers.set(key, this.numbers.size);
-    this._put(trace, seq, id, value === null ? -1 : this.numbers.get(key));
-  }
-
-  _put(trace, seq, id, number) {
-    if (!this.of.has(id)) this.of.set(id, { seqs: [], values: [] });
-    const one = this.of.get(id);
-    const before = one.values.at(-1) ?? -1;
-    if (before === number) return;
-    one.seqs.push(seq);
-    one.values.push(number);
-    for (const [value, by] of [[before, -1], [number, 1]]) {
-      if (value < 0) continue;
-      const count = (this.holders.get(value) ?? 0) + by;
-      if (count) this.holders.set(value, count);
-      else this.holders.delete(value);
-    }
-    this.seqs.push(seq);
-    this.distinct.push(this.holders.size);
-    this.members.push((this.members.at(-1) ?? 0) + Number(number >= 0) - Number(before >= 0));
-    this.levels.set(trace.time[seq], this.holders.size);
-  }
-}
-
-const replicaKinds = new Map();
-
-/** @param {import("../trace.js").Trace} trace @param {string} attribute @returns {Replicas} */
-function replicas(trace, attribute) {
-  if (!replicaKinds.has(attribute)) {
-    replicaKinds.set(
-      attribute,
-      class extends Replicas {
-        constructor() {
-          super(attribute);
-        }
-      },
-    );
-  }
-  return gather(trace, replicaKinds.get(attribute));
-}
-
-/** The attributes that several nodes have. @param {import("../trace.js").Trace} trace */
-function shared(trace) {
-  return [...gather(trace, Carriers).all].filter(([name, { nodes }]) =>
-    nodes.size > 1 && !NEVER_REPLICAS.has(name)
-  )
-    .map(([name, { changes }]) => ({ name, changes }));
-}
-
-/** What is compared if the reader chose nothing: what is named as replicas are, else what changes most. */
-function mostLikely(trace, all) {
-  const record = Object.fromEntries(all.map(({ name, changes }) => [name, changes]));
-  for (const id of trace.nodes) {
-    const name = attributeName(trace, id, record, "replica");
-    if (name !== null) return name;
-  }
-  return all.reduce((best, one) => (one.changes > best.changes ? one : best)).name;
-}
-
-/** The badge of a group: a shape and a letter. @param {number} place */
-function badge(place) {
-  return svg(
-    "svg",
-    {
-      class: `lk-badge-sign lk-hue-${place % 6}`,
-      viewBox: "-13 -13 26 26",
-      width: 28,
-      height: 28,
-      "aria-hidden": "true",
-    },
-    svg("path", { d: outline(SHAPES[place % SHAPES.length], 9.5) }),
-    svg("text", { y: 3.8 }, groupLetter(place)),
-  );
-}
-
-const groupLetter = (place) => (place < 26 ? String.fromCharCode(65 + place) : String(place + 1));
-
-/** A line at the base wherever all agree. */
-function agreement(trace, strip, { seqs, distinct, members }) {
-  const parts = [];
-  seqs.forEach((seq, i) => {
-    if (distinct[i] !== 1 || members[i] < 2) return;
-    const [from, to] = [
-      strip.x(trace.time[seq]),
-      strip.x(i + 1 < seqs.length ? trace.time[seqs[i + 1]] : trace.now),
-    ];
-    if (to - from > 0.4) parts.push(`M${from.toFixed(1)} ${strip.height - 2}H${to.toFixed(1)}`);
-  });
-  return parts.join("");
-}
+/**
+ * The replicas that hold one value.
+ * @typedef {{valueId: number, value: Value, nodes: string[]}} Group
+ */
 
 /** @type {View} */
 export const convergenceView = {
   name: "convergence",
   title: "Convergence of replicas",
-  whyEmpty: (
-    trace,
-  ) => (shared(trace).length
-    ? null
-    : 'No two nodes have a value to compare yet: a public attribute that all replicas have, such as `value`. Run the cluster for longer, or name your attribute: `drawn = {"replica": "counts"}`.'),
-  create(trace, { goTo, seek, refresh, select }) {
-    const what = new Choice("Attribute", refresh);
-    const summary = html("p", { class: "lk-summary" });
-    const since = html("button", {
+  whyEmpty(trace) {
+    if (gather(trace, AttributeUsage).shared().length) return null;
+    return "No two nodes have a value to compare yet: a public attribute that all replicas have, " +
+      "such as `value`. Run the cluster for longer, or name your attribute: " +
+      '`drawn = {"replica": "counts"}`.';
+  },
+  create: (trace, handlers) => new ConvergencePanel(trace, handlers),
+};
+
+/** The values of one attribute at all running nodes, over time. Equal values share a numeric id. */
+class ReplicaHistory {
+  /** @type {Map<string, {seq: number, valueId: number | null}[]>} Null means that it has none. */
+  changesByNode = new Map();
+  /**
+   * The state after each change at any node: the numbers of different values and of replicas that
+   * have one, and the event since which there has been only one value.
+   * @type {{seq: number, distinct: number, replicas: number, agreedSince: number | null}[]}
+   */
+  totals = [];
+  /** The number of different values, for the chart. */
+  distinctLevels = new Levels();
+  /** @type {Map<string, number>} By the value's canonical text. */
+  _valueIds = new Map();
+  /** @type {Map<number, number>} For each value that is held now, how many nodes hold it. */
+  _holderCounts = new Map();
+
+  /** @param {string} attribute */
+  constructor(attribute) {
+    this._attribute = attribute;
+  }
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  take(trace, seq) {
+    const kind = trace.kind[seq];
+    if (kind === "crash") {
+      this._setValue(trace, seq, null);
+    } else if (kind === "state" && this._attribute in trace.data[seq]) {
+      this._setValue(trace, seq, this._idOf(trace.data[seq][this._attribute]));
+    }
+  }
+
+  /** @param {Value} value */
+  _idOf(value) {
+    if (value === null) return null;
+    return getOrCreate(this._valueIds, canonicalText(value), () => this._valueIds.size);
+  }
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   * @param {number | null} valueId
+   */
+  _setValue(trace, seq, valueId) {
+    const node = trace.node[seq];
+    const previousId = this.changesByNode.get(node)?.at(-1).valueId ?? null;
+    if (valueId === previousId) return;
+    appendTo(this.changesByNode, node, { seq, valueId });
+
+    const previous = this.totals.at(-1);
+    let replicas = previous?.replicas ?? 0;
+    if (previousId !== null) {
+      replicas -= 1;
+      addTo(this._holderCounts, previousId, -1);
+      if (this._holderCounts.get(previousId) === 0) this._holderCounts.delete(previousId);
+    }
+    if (valueId !== null) {
+      replicas += 1;
+      addTo(this._holderCounts, valueId);
+    }
+
+    const distinct = this._holderCounts.size;
+    const agreedSince = distinct === 1 ? previous?.agreedSince ?? seq : null;
+    this.totals.push({ seq, distinct, replicas, agreedSince });
+    this.distinctLevels.set(trace.time[seq], distinct);
+  }
+}
+
+/**
+ * Serialize a value with sorted keys, so that equal values give equal texts.
+ * @param {Value} value
+ * @returns {string}
+ */
+function canonicalText(value) {
+  if (value === null || typeof value !== "object") return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(canonicalText).join()}]`;
+  const keys = Object.keys(value).sort();
+  const fields = keys.map((key) => `${JSON.stringify(key)}:${canonicalText(value[key])}`);
+  return `{${fields.join()}}`;
+}
+
+/**
+ * Guess which attribute holds the replicated value: one with a usual name for that, or else the one
+ * that changes most often.
+ * @param {Trace} trace
+ * @param {string[]} names
+ */
+function defaultAttribute(trace, names) {
+  const { changeCounts } = gather(trace, AttributeUsage);
+  return attributeWithMeaning(trace, names, "replica") ??
+    names.reduce((best, name) => changeCounts.get(name) > changeCounts.get(best) ? name : best);
+}
+
+/** @param {Snapshot} snapshot */
+function describeSnapshot({ attribute, groups, withoutValue }) {
+  const replicas = groups.flatMap(({ nodes }) => nodes).length;
+  let text;
+  if (replicas === 0) text = `No replica has \`${attribute}\` now`;
+  else if (replicas === 1) text = `One replica has ${attribute}`;
+  else if (groups.length === 1) text = `All ${replicas} replicas agree on ${attribute}`;
+  else text = `${groups.length} different values of ${attribute} at ${replicas} replicas`;
+
+  if (!withoutValue.length) return text;
+  return `${text} · without one: ${withoutValue.map(({ id }) => id).join(", ")}`;
+}
+
+/** @param {SceneNode} node */
+function whyNoValue({ id, up, boot }) {
+  if (up) return `${id} has none`;
+  return boot ? `${id} crashed` : `${id} not started`;
+}
+
+/**
+ * Return a group's badge, which has its own shape, colour and letter.
+ * @param {number} rank
+ */
+function groupBadge(rank) {
+  return svg(
+    "svg",
+    {
+      class: `lk-badge-sign lk-hue-${rank % HUE_COUNT}`,
+      viewBox: "-13 -13 26 26",
+      width: 28,
+      height: 28,
+      "aria-hidden": "true",
+    },
+    svg("path", { d: outline(SHAPES[rank % SHAPES.length], 9.5) }),
+    svg("text", { y: 3.8 }, GROUP_LETTERS[rank]),
+  );
+}
+
+/**
+ * Return a path along the bottom of a strip, wherever several replicas all agree.
+ * @param {Trace} trace
+ * @param {Strip} strip
+ * @param {ReplicaHistory} history
+ */
+function agreementPath({ time, now }, strip, { totals }) {
+  let path = "";
+  totals.forEach(({ seq, distinct, replicas }, i) => {
+    if (distinct !== 1 || replicas < 2) return;
+    const left = strip.x(time[seq]);
+    const right = strip.x(i + 1 < totals.length ? time[totals[i + 1].seq] : now);
+    if (right - left > MIN_AGREEMENT_WIDTH) {
+      path += `M${left.toFixed(1)} ${strip.height - 2}H${right.toFixed(1)}`;
+    }
+  });
+  return path;
+}
+
+class ConvergencePanel {
+  _summary = html("p", { class: "lk-summary" });
+  _cards = html("div", { class: "lk-groups" });
+  _cardsKey = "";
+  /** @type {number | null} The event to which the button "since ..." leads. */
+  _agreedSince = null;
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, { goTo, seek, refresh, select }) {
+    this._trace = trace;
+    this._select = select;
+    this._attributeChoice = new Choice("Attribute", refresh);
+    this._sinceButton = html("button", {
       type: "button",
       class: "lk-button lk-tiny",
-      onclick: () => goTo(Number(since.dataset.seq)),
+      onclick: () => goTo(this._agreedSince),
     });
-    const cards = html("div", { class: "lk-groups" });
-    const strips = new Strips({ label: "Different values over time", tall: 46, onseek: seek });
-    const element = html(
+    this._chart = new StripTable({ label: "Different values over time", onseek: seek });
+    this._chart.setRows(["distinct"], STRIP_HEIGHT);
+    this.element = html(
       "div",
       { class: "lk-charts" },
-      choiceRow(what),
-      html("div", { class: "lk-row" }, summary, since),
-      cards,
-      strips.element,
-      html(
-        "p",
-        { class: "lk-note" },
-        "Same shape and letter: the same value; A is the most common one now. Thick line below: all running replicas agree.",
-      ),
+      choiceRow(this._attributeChoice),
+      html("div", { class: "lk-row" }, this._summary, this._sinceButton),
+      this._cards,
+      this._chart.element,
+      html("p", { class: "lk-note" }, LEGEND),
     );
-    const look = (scene) => {
-      const all = shared(trace);
-      const attribute = what.offer(
-        all.map(({ name }) => ({ value: name, text: name })),
-        mostLikely(trace, all),
-      );
-      const followed = replicas(trace, attribute);
-      const groups = new Map();
-      const without = [];
-      for (const node of scene.nodes) {
-        const one = followed.of.get(node.id);
-        const place = one ? upperBound(one.seqs, scene.count - 1) - 1 : -1;
-        const number = place < 0 ? -1 : one.values[place];
-        if (number < 0) without.push(node);
-        else {
-          if (!groups.has(number)) {
-            groups.set(number, { value: node.attributes[attribute], ids: [], number });
-          }
-          groups.get(number).ids.push(node.id);
-        }
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._chart.resize(width);
+  }
+
+  /** @param {Scene} scene */
+  draw(scene) {
+    const snapshot = this._snapshot(scene);
+    setText(this._summary, describeSnapshot(snapshot));
+    this._agreedSince = snapshot.agreedSince;
+    this._sinceButton.hidden = snapshot.agreedSince === null;
+    if (snapshot.agreedSince !== null) {
+      setText(this._sinceButton, this._since(snapshot.agreedSince));
+    }
+    this._drawCards(snapshot);
+    this._drawChart(snapshot, scene.time);
+  }
+
+  /** @param {Scene} scene */
+  text(scene) {
+    const snapshot = this._snapshot(scene);
+    let summary = describeSnapshot(snapshot);
+    if (snapshot.agreedSince !== null) summary += `, ${this._since(snapshot.agreedSince)}`;
+    const groups = snapshot.groups.slice(0, GROUPS_IN_TEXT).map(({ nodes, value }, rank) =>
+      `${GROUP_LETTERS[rank]}: ${nodes.join(", ")} hold ${clip(repr(value), 60)}`
+    );
+    return `${summary}. ${groups.join("; ")}`;
+  }
+
+  /** @param {number} seq */
+  _since(seq) {
+    return `since ${formatSeconds(this._trace.time[seq])}`;
+  }
+
+  /**
+   * @param {Scene} scene
+   * @returns {Snapshot}
+   */
+  _snapshot({ nodes, count }) {
+    const names = gather(this._trace, AttributeUsage).shared();
+    const options = names.map((name) => ({ value: name, text: name }));
+    const attribute = this._attributeChoice.offer(options, defaultAttribute(this._trace, names));
+    const history = gatherWith(this._trace, ReplicaHistory, attribute);
+
+    /** @type {Map<number, Group>} */
+    const groupsByValue = new Map();
+    const withoutValue = [];
+    for (const node of nodes) {
+      const changes = history.changesByNode.get(node.id) ?? [];
+      const valueId = latestChange(changes, count)?.valueId ?? null;
+      if (valueId === null) {
+        withoutValue.push(node);
+        continue;
       }
-      return {
-        attribute,
-        followed,
-        without,
-        groups: [...groups.values()].sort((a, b) => b.ids.length - a.ids.length),
-      };
+      const value = node.attributes[attribute];
+      if (!groupsByValue.has(valueId)) groupsByValue.set(valueId, { valueId, value, nodes: [] });
+      groupsByValue.get(valueId).nodes.push(node.id);
+    }
+    const groups = [...groupsByValue.values()].sort((a, b) => b.nodes.length - a.nodes.length);
+    const agreedSince = latestChange(history.totals, count)?.agreedSince ?? null;
+    return { attribute, history, groups, withoutValue, agreedSince };
+  }
+
+  /**
+   * Draw a card for each common value, one for the rare values, and one for the nodes without any.
+   * @param {Snapshot} snapshot
+   */
+  _drawCards({ attribute, groups, withoutValue }) {
+    const key = JSON.stringify([
+      attribute,
+      groups.map(({ valueId, nodes }) => [valueId, nodes]),
+      withoutValue.map(({ id, up }) => [id, up]),
+    ]);
+    if (key === this._cardsKey) return;
+    this._cardsKey = key;
+
+    const cards = groups.slice(0, MAX_GROUP_CARDS).map((group, rank) =>
+      this._groupCard(group, rank)
+    );
+    const rareGroups = groups.slice(MAX_GROUP_CARDS);
+    if (rareGroups.length) {
+      const heading = `${plural(rareGroups.length, "more value")}, each at few: `;
+      const content = html("div", {}, heading, rareGroups.map((group) => this._nodeChips(group)));
+      cards.push(html("div", { class: "lk-group", "data-group": "more" }, content));
+    }
+    if (withoutValue.length) {
+      cards.push(html(
+        "div",
+        { class: "lk-group lk-group-none", "data-group": "none" },
+        html("b", { class: "lk-line-sign" }, "✕"),
+        html("div", {}, withoutValue.map(whyNoValue).join(", ")),
+      ));
+    }
+    setChildren(this._cards, cards);
+  }
+
+  /**
+   * @param {Group} group
+   * @param {number} rank
+   */
+  _groupCard(group, rank) {
+    const text = repr(group.value);
+    const value = html("code", { title: clip(text, 600) }, clip(text, 90));
+    const holders = html("div", { class: "lk-group-ids" }, this._nodeChips(group));
+    return html(
+      "div",
+      { class: "lk-group", "data-group": GROUP_LETTERS[rank] },
+      groupBadge(rank),
+      html("div", {}, value, holders),
+    );
+  }
+
+  /** @param {Group} group */
+  _nodeChips({ nodes }) {
+    return nodes.map((id) =>
+      html("button", {
+        type: "button",
+        class: "lk-chip-node lk-knowing",
+        "data-node": id,
+        onclick: () => this._select({ type: "node", id }),
+      }, id)
+    );
+  }
+
+  /**
+   * @param {Snapshot} snapshot
+   * @param {number} time
+   */
+  _drawChart(snapshot, time) {
+    const trace = this._trace;
+    const { attribute, history, groups } = snapshot;
+    const levels = history.distinctLevels;
+    const row = this._chart.rows.get("distinct");
+    setRowName(row, "values", `different; at most ${levels.peak}`);
+    setText(row.value, groups.length === 1 ? "1: all agree" : String(groups.length));
+
+    const { strip } = row;
+    const shapes = () => {
+      const peaks = levels.peaks(trace.now);
+      // Agreement must not fill the strip, even if there has never been a second value.
+      const area = strip.areaPath(peaks, levels.binSeconds, Math.max(2, levels.peak));
+      return [
+        { kind: "lk-area lk-area-load", d: area },
+        { kind: "lk-agree", d: agreementPath(trace, strip, history) },
+      ];
     };
-    /** Since when there is one value only. */
-    const agreedSince = ({ seqs, distinct }, count) => {
-      let place = upperBound(seqs, count - 1) - 1;
-      if (place < 0 || distinct[place] !== 1) return null;
-      while (place > 0 && distinct[place - 1] === 1) place -= 1;
-      return seqs[place];
-    };
-    const said = ({ groups, without, attribute }) => {
-      const absent = without.length
-        ? ` · without one: ${without.map(({ id }) => id).join(", ")}`
-        : "";
-      if (!groups.length) return `No replica has \`${attribute}\` now${absent}`;
-      const count = groups.reduce((sum, { ids }) => sum + ids.length, 0);
-      return `${
-        groups.length > 1
-          ? `${groups.length} different values of ${attribute} at ${count} replicas`
-          : count > 1
-          ? `All ${count} replicas agree on ${attribute}`
-          : `One replica has ${attribute}`
-      }${absent}`;
-    };
-    return {
-      element,
-      resize: (width) => strips.resize(width),
-      draw(scene) {
-        const found = look(scene);
-        const { groups, without, followed } = found;
-        setText(summary, said(found));
-        const agreed = agreedSince(followed, scene.count);
-        since.hidden = agreed === null;
-        if (agreed !== null) {
-          setAttribute(since, "data-seq", agreed);
-          setText(since, `since ${formatSeconds(trace.time[agreed])}`);
-        }
-        const key = JSON.stringify([
-          groups.map(({ ids, number }) => [number, ids]),
-          without.map(({ id, up }) => [id, up]),
-          found.attribute,
-        ]);
-        if (cards.dataset.key !== key) {
-          cards.dataset.key = key;
-          const chip = (id) =>
-            html("button", {
-              type: "button",
-              class: "lk-chip-node lk-knowing",
-              "data-node": id,
-              onclick: () => select({ type: "node", id }),
-            }, id);
-          const shown = groups.slice(0, GROUPS_DRAWN);
-          const rest = groups.slice(GROUPS_DRAWN).flatMap(({ ids }) => ids);
-          setChildren(
-            cards,
-            shown.map(({ ids, value }, place) =>
-              html(
-                "div",
-                { class: "lk-group", "data-group": groupLetter(place) },
-                badge(place),
-                html(
-                  "div",
-                  {},
-                  html("code", { title: clip(repr(value), 600) }, clip(repr(value), 90)),
-                  html("div", { class: "lk-group-ids" }, ids.map(chip)),
-                ),
-              )
-            ),
-            rest.length
-              ? html(
-                "div",
-                { class: "lk-group", "data-group": "more" },
-                html(
-                  "div",
-                  {},
-                  `${plural(groups.length - GROUPS_DRAWN, "more value")}, each at few: `,
-                  rest.map(chip),
-                ),
-              )
-              : null,
-            without.length
-              ? html(
-                "div",
-                { class: "lk-group lk-group-none", "data-group": "none" },
-                html("b", { class: "lk-line-sign" }, "✕"),
-                html(
-                  "div",
-                  {},
-                  without.map(({ id, up, boot }) =>
-                    `${id} ${up ? "has none" : boot ? "crashed" : "not started"}`
-                  ).join(
-                    ", ",
-                  ),
-                ),
-              )
-              : null,
-          );
-        }
-        strips.fit(["distinct"]);
-        const { name, words, strip } = strips.lines.get("distinct");
-        nameLine(name, "values", `different; at most ${followed.levels.most}`);
-        setText(words, groups.length === 1 ? "1: all agree" : String(groups.length));
-        const most = Math.max(2, followed.levels.most);
-        strip.draw(trace, scene.time, found.attribute, () => [
-          {
-            kind: "lk-area lk-area-load",
-            d: strip.steps(followed.levels.highest(trace.now), followed.levels.width, most),
-          },
-          { kind: "lk-agree", d: agreement(trace, strip, followed) },
-        ], said(found));
-        strips.drawAxis(Math.max(trace.now, 1e-6));
-      },
-      text(scene) {
-        const found = look(scene);
-        const agreed = agreedSince(found.followed, scene.count);
-        return `${said(found)}${
-          agreed === null ? "" : `, since ${formatSeconds(trace.time[agreed])}`
-        }. ${
-          found.groups.slice(0, 5).map(({ ids, value }, place) =>
-            `${groupLetter(place)}: ${ids.join(", ")} hold ${clip(repr(value), 60)}`
-          ).join("; ")
-        }`;
-      },
-    };
-  },
-};
+    strip.draw(trace, time, { shapes, key: attribute, label: describeSnapshot(snapshot) });
+    this._chart.drawAxis(trace);
+  }
+}

@@ -1,232 +1,303 @@
-/* Elections: a column for each term, a line for each node: who stood, who voted for whom, who won, and when. */
-import { gather, readAttribute } from "../gather.js";
+/* Elections, with a column for each term and a row for each node: who stood, who voted for whom,
+   and who won. */
 import { html } from "../dom.js";
+import { classList, hiddenColumns } from "../format.js";
+import { gather } from "../gather.js";
 import { Grid } from "../grid.js";
-import { isLeaderRole, upperBound } from "../trace.js";
+import { currentIndex, updatedAttributes } from "../indexes.js";
+import { upperBound } from "../numbers.js";
+import { isLeaderRole } from "../trace.js";
 import { formatSeconds, plural } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Cell, Row } from "../grid.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Handlers, Scene, SceneNode, Values, View } from "../types.d.ts" */
+
+const COLUMN_WIDTH = 92;
+const TERMS_IN_TEXT = 3;
+const LEGEND = "♛ won · ▲ stood for election · → voted for · " +
+  "‼ a second vote in one term, or a second winner";
+
+/** @typedef {{voter: string, candidate: string, seq: number}} Vote */
 
 /**
  * @typedef {object} Term
- * @property {number} term
- * @property {number} seq  of the first event in it
- * @property {Map<string, number>} stood  candidate -> seq
- * @property {{voter: string, candidate: string, seq: number}[]} votes
- * @property {{node: string, seq: number}[]} won
+ * @property {number} number
+ * @property {number} seq Its first event.
+ * @property {Map<string, number>} candidacies For each candidate, the event at which it stood.
+ * @property {Vote[]} votes
+ * @property {Map<string, number>} victories For each winner, the event at which it became leader.
  */
 
-/** Every term, from the public attributes role, term and voted_for. */
-class Terms {
-  constructor() {
-    /** @type {Term[]} by number */
-    this.all = [];
-    /** @type {number[]} the seqs at which a term was first seen, and its number */
-    this.seen = [];
-    this.now = new Map();
-    /** @type {Set<string>} who ever had a term: others, such as clients, have no part in elections */
-    this.members = new Set();
-  }
-
-  /** @param {number} number @param {number} seq */
-  _term(number, seq) {
-    const place = upperBound(this.all, number, (one) => one.term) - 1;
-    if (this.all[place]?.term === number) return this.all[place];
-    const made = { term: number, seq, stood: new Map(), votes: [], won: [] };
-    this.all.splice(place + 1, 0, made);
-    return made;
-  }
-
-  take(trace, seq) {
-    const id = trace.node[seq];
-    const kind = trace.kind[seq];
-    if (kind === "start" || kind === "crash") this.now.delete(id);
-    if (kind !== "state") return;
-    const before = this.now.get(id) ?? {};
-    const data = trace.data[seq];
-    const now = { ...before };
-    for (const what of ["role", "term", "vote"]) {
-      const value = readAttribute(trace, id, data, what);
-      if (value !== undefined) now[what] = value;
-    }
-    this.now.set(id, now);
-    if (typeof now.term === "number") this.members.add(id);
-    if (typeof now.term !== "number" || (now.term === 0 && !isLeaderRole(now.role))) return;
-    const term = this._term(now.term, seq);
-    const entered = now.term !== before.term;
-    if (
-      /candidate/i.test(now.role ?? "") && (entered || now.role !== before.role) &&
-      !term.stood.has(id)
-    ) {
-      term.stood.set(id, seq);
-    }
-    if (
-      typeof now.vote === "string" &&
-      !term.votes.some(({ voter, candidate }) => voter === id && candidate === now.vote)
-    ) term.votes.push({ voter: id, candidate: now.vote, seq });
-    if (isLeaderRole(now.role) && (entered || now.role !== before.role)) {
-      if (!term.stood.has(id)) term.stood.set(id, seq);
-      term.won.push({ node: id, seq });
-    }
-  }
-}
-
-/** @param {Term} term @param {number} count  events that have happened */
-function termAt(term, count) {
-  const past = ({ seq }) => seq < count;
-  const won = term.won.filter(past).map(({ node }) => node);
-  return {
-    won: [...new Set(won)],
-    votes: term.votes.filter(past),
-    stood: [...term.stood].filter(([, seq]) => seq < count).map(([id]) => id),
-  };
-}
+/**
+ * A term's election at one moment.
+ * @typedef {object} Election
+ * @property {Term} term
+ * @property {boolean} hasBegun
+ * @property {string[]} candidates
+ * @property {Vote[]} votes
+ * @property {string[]} winners
+ */
 
 /** @type {View} */
 export const electionsView = {
   name: "elections",
   title: "Elections",
   buttonOrder: 3,
-  whyEmpty: (
-    trace,
-  ) => (gather(trace, Terms).all.length
-    ? null
-    : 'No election yet: no node has a public attribute `term` above 0 with a `role` or `voted_for`. Run the cluster for longer, or name your attribute: `drawn = {"vote": "my_vote"}`.'),
-  create(trace, { goTo, select, refresh }) {
-    const terms = gather(trace, Terms);
-    let shown = [];
-    /** @type {string[]} */
-    let members = [];
-    const grid = new Grid({
+  whyEmpty(trace) {
+    if (gather(trace, Terms).all.length) return null;
+    return "No election yet: no node has a public attribute `term` above 0 with a `role` or " +
+      "`voted_for`. Run the cluster for longer, or name your attribute: " +
+      '`drawn = {"vote": "my_vote"}`.';
+  },
+  create: (trace, handlers) => new ElectionsPanel(trace, handlers),
+};
+
+/** All terms, reconstructed from the changes of the nodes' public attributes. */
+class Terms {
+  /** @type {Term[]} In the order of their numbers. */
+  all = [];
+  /** @type {Set<string>} The nodes that have had a term. Others take no part in elections. */
+  members = new Set();
+  /** @type {Map<string, Values>} Each node's current attributes, by meaning. */
+  _attributes = new Map();
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  take(trace, seq) {
+    const id = trace.node[seq];
+    const kind = trace.kind[seq];
+    if (kind === "start" || kind === "crash") this._attributes.delete(id);
+    if (kind !== "state") return;
+    const before = this._attributes.get(id) ?? {};
+    const after = updatedAttributes(trace, seq, ["role", "term", "vote"], before);
+    this._attributes.set(id, after);
+    if (typeof after.term !== "number") return;
+    this.members.add(id);
+    const isLeader = isLeaderRole(after.role);
+    if (after.term === 0 && !isLeader) return; // No election has begun yet.
+
+    const { candidacies, votes, victories } = this._term(after.term, seq);
+    const isCandidate = /candidate/i.test(after.role ?? "");
+    if ((isCandidate || isLeader) && !candidacies.has(id)) candidacies.set(id, seq);
+    if (isLeader && !victories.has(id)) victories.set(id, seq);
+    if (typeof after.vote === "string") {
+      const isKnown = votes.some(({ voter, candidate }) =>
+        voter === id && candidate === after.vote
+      );
+      if (!isKnown) votes.push({ voter: id, candidate: after.vote, seq });
+    }
+  }
+
+  /**
+   * Return the term with a number. If it is new, it begins at the event `seq`.
+   * @param {number} number
+   * @param {number} seq
+   */
+  _term(number, seq) {
+    const nextIndex = upperBound(this.all, number, (term) => term.number);
+    if (this.all[nextIndex - 1]?.number === number) return this.all[nextIndex - 1];
+    /** @type {Term} */
+    const term = { number, seq, candidacies: new Map(), votes: [], victories: new Map() };
+    this.all.splice(nextIndex, 0, term);
+    return term;
+  }
+}
+
+/**
+ * @param {Term} term
+ * @param {number} count How many events have happened.
+ * @returns {Election}
+ */
+function electionAt(term, count) {
+  const nodesSoFar = (/** @type {Map<string, number>} */ seqByNode) =>
+    [...seqByNode.keys()].filter((id) => seqByNode.get(id) < count);
+  return {
+    term,
+    hasBegun: term.seq < count,
+    candidates: nodesSoFar(term.candidacies),
+    votes: term.votes.filter(({ seq }) => seq < count),
+    winners: nodesSoFar(term.victories),
+  };
+}
+
+/**
+ * Return the event at which a term was won, or its first event if it never was.
+ * @param {Term} term
+ */
+function decisiveEvent({ victories, seq }) {
+  const [firstVictory] = victories.values();
+  return firstVictory ?? seq;
+}
+
+/** @param {Election} election */
+function describeOutcome({ candidates, votes, winners }) {
+  if (winners.length > 1) return `${winners.join(", ")}: ${winners.length} winners!`;
+  if (winners.length === 1) return `${winners[0]} won`;
+  if (candidates.length > 1) return `${candidates.length} stand`;
+  if (candidates.length === 1) return `${candidates[0]} stands`;
+  return votes.length ? "open" : "not started yet";
+}
+
+class ElectionsPanel {
+  /** @type {Term[]} Those that have a column now. */
+  _visible = [];
+  /** @type {SceneNode[]} Those that have a row now. */
+  _members = [];
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, { goTo, select, refresh }) {
+    this._trace = trace;
+    this._grid = new Grid({
       label: "Elections by term",
       corner: "term",
-      columnWidth: 92,
+      columnWidth: COLUMN_WIDTH,
       onpage: refresh,
       onrow: (id) => select({ type: "node", id }),
-      onpick: (i, j) => {
-        const term = shown[j];
-        const id = members[i];
-        goTo(
-          i < 0
-            ? (term.won[0]?.seq ?? term.seq)
-            : term.won.find(({ node }) => node === id)?.seq ?? term.votes.find(({ voter }) =>
-              voter === id
-            )?.seq ??
-              term.stood.get(id) ?? term.seq,
-        );
-      },
+      onpick: (row, column) => goTo(this._eventOfCell(row, column)),
     });
-    grid.element.append(
-      html(
-        "p",
-        { class: "lk-note" },
-        "♛ won · ▲ stood for election · → voted for · ‼ a second vote in one term, or a second winner",
-      ),
+    this.element = this._grid.element;
+    this.element.append(html("p", { class: "lk-note" }, LEGEND));
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._grid.resize(width);
+  }
+
+  /** @param {Scene} scene */
+  draw({ nodes, count }) {
+    const { all: terms, members } = gather(this._trace, Terms);
+    const current = currentIndex(terms, count);
+    const range = this._grid.visibleRange(terms.length, current);
+    this._visible = terms.slice(...range);
+    this._members = nodes.filter(({ id }) => members.has(id));
+
+    const elections = this._visible.map((term) => electionAt(term, count));
+    const headings = elections.map((election, column) =>
+      this._heading(election, {
+        isCurrent: election.term === terms[current],
+        isSuperseded: elections[column + 1]?.hasBegun ?? false,
+      })
     );
-    const outcome = ({ won, stood, votes }) => {
-      if (won.length > 1) return `${won.join(", ")}: ${won.length} winners!`;
-      if (won.length) return `${won[0]} won`;
-      if (!stood.length && !votes.length) return "not started yet";
-      return stood.length > 1
-        ? `${stood.length} stand`
-        : stood.length
-        ? `${stood[0]} stands`
-        : "open";
-    };
+    this._grid.draw(
+      this._members.map(nodeRow),
+      headings,
+      (row, column) => this._cell(this._members[row].id, elections[column]),
+      hiddenColumns("term", range, terms.length),
+    );
+  }
+
+  /** @param {Scene} scene */
+  text({ count }) {
+    const begun = gather(this._trace, Terms).all.filter(({ seq }) => seq < count);
+    const sentences = begun.slice(-TERMS_IN_TEXT).map((term) => {
+      const election = electionAt(term, count);
+      const outcome = `term ${term.number}: ${describeOutcome(election)}`;
+      const votes = election.votes.map(({ voter, candidate }) => `${voter} for ${candidate}`);
+      return votes.length ? `${outcome}, votes ${votes.join(", ")}` : outcome;
+    });
+    return `${plural(begun.length, "term")} so far. ${sentences.join(". ")}`;
+  }
+
+  /**
+   * Return the event to which a click on a cell leads.
+   * @param {number} row The heading's row is -1.
+   * @param {number} column
+   */
+  _eventOfCell(row, column) {
+    const term = this._visible[column];
+    if (row < 0) return decisiveEvent(term);
+    const { id } = this._members[row];
+    const vote = term.votes.find(({ voter }) => voter === id);
+    return term.victories.get(id) ?? vote?.seq ?? term.candidacies.get(id) ?? term.seq;
+  }
+
+  /**
+   * @param {Election} election
+   * @param {{isCurrent: boolean, isSuperseded: boolean}} context
+   * @returns {Cell}
+   */
+  _heading(election, { isCurrent, isSuperseded }) {
+    const { term, hasBegun, candidates, winners } = election;
+    const hasFailed = isSuperseded && candidates.length > 0 && winners.length === 0;
+    const outcome = hasFailed ? "no winner" : describeOutcome(election);
+    const seq = winners.length ? decisiveEvent(term) : term.seq;
     return {
-      element: grid.element,
-      resize: (width) => grid.resize(width),
-      draw(scene) {
-        gather(trace, Terms);
-        let at = terms.all.length - 1;
-        while (at > 0 && terms.all[at].seq >= scene.count) at -= 1;
-        const [from, to] = grid.visibleRange(terms.all.length, at);
-        shown = terms.all.slice(from, to);
-        const tallies = shown.map((term) => termAt(term, scene.count));
-        const columns = shown.map((term, j) => {
-          const tally = tallies[j];
-          const open = !tally.won.length && shown[j + 1]?.seq < scene.count;
-          const said = open && tally.stood.length ? "no winner" : outcome(tally);
-          const when = formatSeconds(trace.time[tally.won.length ? term.won[0].seq : term.seq]);
-          return {
-            text: `term ${term.term}\n${said}\n${when}`,
-            clickable: true,
-            title: `Go to term ${term.term}: ${said}`,
-            kind: `${tally.won.length > 1 ? "lk-is-alarm" : tally.won.length ? "lk-is-won" : ""} ${
-              from + j === at ? "lk-is-here" : ""
-            } ${term.seq >= scene.count ? "lk-is-future" : ""}`,
-          };
-        });
-        const nodes = scene.nodes.filter(({ id }) => terms.members.has(id));
-        members = nodes.map(({ id }) => id);
-        const rows = nodes.map((node) => ({
-          id: node.id,
-          subtitle: node.up ? node.role ?? "" : node.boot ? "crashed" : "",
-          kind: `lk-row-${node.look}`,
-        }));
-        grid.draw(rows, columns, (i, j) => {
-          const id = members[i];
-          const { won, votes, stood } = tallies[j];
-          const mine = votes.filter(({ voter }) => voter === id);
-          const twice = mine.length > 1;
-          const cast = votes.filter(({ candidate }) => candidate === id).length;
-          const future = shown[j].seq >= scene.count ? " lk-is-future" : "";
-          if (won.includes(id)) {
-            return {
-              sign: won.length > 1 ? "‼♛" : "♛",
-              text: plural(cast, "vote"),
-              kind: `${won.length > 1 ? "lk-is-alarm" : "lk-is-winner"}${future}`,
-              title: `${id} won term ${shown[j].term} with ${plural(cast, "vote")}`,
-              clickable: true,
-            };
-          }
-          if (twice) {
-            return {
-              sign: "‼",
-              text: `→ ${mine.map(({ candidate }) => candidate).join(", ")}`,
-              kind: "lk-is-alarm",
-              title: `${id} voted ${mine.length} times in term ${shown[j].term}`,
-              clickable: true,
-            };
-          }
-          if (stood.includes(id)) {
-            return {
-              sign: "▲",
-              text: plural(cast, "vote"),
-              kind: `lk-is-stood${future}`,
-              title: `${id} stood in term ${shown[j].term}: ${
-                plural(cast, "vote")
-              }, including its own`,
-              clickable: true,
-            };
-          }
-          if (mine.length) {
-            return {
-              text: `→ ${mine[0].candidate}`,
-              kind: `${won.includes(mine[0].candidate) ? "lk-is-voted" : "lk-is-lost"}${future}`,
-              title: `${id} voted for ${mine[0].candidate} in term ${shown[j].term}, at ${
-                formatSeconds(trace.time[mine[0].seq])
-              }`,
-              clickable: true,
-            };
-          }
-          return { text: "·", kind: `lk-is-none${future}` };
-        }, {
-          before: from ? plural(from, "earlier term") : "",
-          after: to < terms.all.length ? plural(terms.all.length - to, "later term") : "",
-        });
-      },
-      text(scene) {
-        const past = terms.all.filter((term) => term.seq < scene.count);
-        const last = past.slice(-3).map((term) => {
-          const tally = termAt(term, scene.count);
-          const votes = tally.votes.map(({ voter, candidate }) => `${voter} for ${candidate}`).join(
-            ", ",
-          );
-          return `term ${term.term}: ${outcome(tally)}${votes ? `, votes ${votes}` : ""}`;
-        });
-        return `${plural(past.length, "term")} so far. ${last.join(". ")}`;
-      },
+      text: `term ${term.number}\n${outcome}\n${formatSeconds(this._trace.time[seq])}`,
+      title: `Go to term ${term.number}: ${outcome}`,
+      kind: classList(
+        winners.length > 1 && "lk-is-alarm",
+        winners.length === 1 && "lk-is-won",
+        isCurrent && "lk-is-here",
+        !hasBegun && "lk-is-future",
+      ),
+      clickable: true,
     };
-  },
-};
+  }
+
+  /**
+   * @param {string} id
+   * @param {Election} election
+   * @returns {Cell}
+   */
+  _cell(id, { term, hasBegun, candidates, votes, winners }) {
+    const ownVotes = votes.filter(({ voter }) => voter === id);
+    const received = plural(votes.filter(({ candidate }) => candidate === id).length, "vote");
+    if (winners.includes(id)) {
+      const hasRival = winners.length > 1;
+      return {
+        sign: hasRival ? "‼♛" : "♛",
+        text: received,
+        title: `${id} won term ${term.number} with ${received}`,
+        kind: hasRival ? "lk-is-alarm" : "lk-is-winner",
+        clickable: true,
+      };
+    }
+    if (ownVotes.length > 1) {
+      return {
+        sign: "‼",
+        text: `→ ${ownVotes.map(({ candidate }) => candidate).join(", ")}`,
+        title: `${id} voted ${ownVotes.length} times in term ${term.number}`,
+        kind: "lk-is-alarm",
+        clickable: true,
+      };
+    }
+    if (candidates.includes(id)) {
+      return {
+        sign: "▲",
+        text: received,
+        title: `${id} stood in term ${term.number}: ${received}, including its own`,
+        kind: "lk-is-stood",
+        clickable: true,
+      };
+    }
+    if (ownVotes.length === 1) {
+      const [{ candidate, seq }] = ownVotes;
+      const time = formatSeconds(this._trace.time[seq]);
+      return {
+        text: `→ ${candidate}`,
+        title: `${id} voted for ${candidate} in term ${term.number}, at ${time}`,
+        kind: winners.includes(candidate) ? "lk-is-voted" : "lk-is-lost",
+        clickable: true,
+      };
+    }
+    return { text: "·", kind: classList("lk-is-none", !hasBegun && "lk-is-future") };
+  }
+}
+
+/**
+ * @param {SceneNode} node
+ * @returns {Row}
+ */
+function nodeRow({ id, look, role, up, boot }) {
+  let subtitle = "";
+  if (up) subtitle = role ?? "";
+  else if (boot) subtitle = "crashed";
+  return { id, subtitle, kind: `lk-row-${look}` };
+}

@@ -1,255 +1,325 @@
-/* Spread of a rumour: the nodes in the order in which it reached them, round by round, and the share that knows it
-   over time. */
+/* The spread of a rumour: the share of the nodes that know it over time, and the nodes that it
+   reached in each round. */
 import { Choice, choiceRow } from "../choice.js";
-import { html, setAttribute, setChildren, setText } from "../dom.js";
-import { attributeName, gather } from "../gather.js";
-import { Carriers, knows, spreadOf } from "../spread.js";
+import { html, setChildren, setText } from "../dom.js";
+import { gather } from "../gather.js";
+import { appendTo, gatherWith } from "../indexes.js";
+import { AttributeUsage, attributeWithMeaning, knows, MESSAGE_PREFIX, Spread } from "../spread.js";
 import { Strip, StripAxis } from "../strip.js";
 import { clip, formatSeconds, plural } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Knowledge, Rumour } from "../spread.js" */
+/** @import { Shape } from "../strip.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Handlers, Scene, View } from "../types.d.ts" */
 
-const OFFERED_AT_MOST = 60;
-const NOT_RUMOURS = new Set(["role", "term", "voted_for"]);
+/** The reader can choose among this many of the latest rumours. */
+const MAX_OFFERED_RUMOURS = 60;
+/** A curve with more changes than this has no dots on them. */
+const MAX_DOTS = 80;
+const NODES_IN_TEXT = 12;
+const CURVE_HEIGHT = 84;
+/** The part of the view's width, in pixels, that the curve cannot use. */
+const CURVE_MARGIN = 30;
+/** A circle with a radius of 2.6 pixels around the current point of a path. */
+const DOT_PATH = "m-2.6 0a2.6 2.6 0 1 0 5.2 0a2.6 2.6 0 1 0 -5.2 0";
+const MILESTONES = [{ share: 0.5, name: "half" }, { share: 1, name: "all" }];
+const LEGEND = "Round: hops from the origin · filled: knows · dashed: does not know yet · " +
+  "struck out: knew and forgot · ✕ crashed";
 
-/** What the reader can choose among: attributes that several nodes have, and the types of messages. @param
- * {import("../trace.js").Trace} trace */
-function offered(trace) {
-  const { all } = gather(trace, Carriers);
-  const attributes = [...all].filter(([name, { nodes }]) =>
-    nodes.size > 1 && !NOT_RUMOURS.has(name)
-  ).map(([name]) => name);
-  return [
-    ...attributes.map((name) => ({ value: name, text: name })),
-    ...[...trace.types.keys()].map((name) => ({ value: `> ${name}`, text: `message ${name}` })),
-  ];
-}
-
-/** What is shown if the reader chose nothing: the attribute that is named as rumours are, else one that holds lists,
- * else a type of message. */
-function usual(trace, options) {
-  const { all } = gather(trace, Carriers);
-  const record = Object.fromEntries([...all].filter(([, { nodes }]) => nodes.size > 1));
-  for (const id of trace.nodes) {
-    const name = attributeName(trace, id, record, "rumour");
-    if (name !== null && options.some(({ value }) => value === name)) return name;
-  }
-  return (options.find(({ value }) => all.get(value)?.list) ??
-    options.find(({ value }) => value.startsWith("> ")) ??
-    options[0]).value;
-}
+/**
+ * A node as it is shown in the list of rounds.
+ * @typedef {object} Chip
+ * @property {string} id
+ * @property {"knowing" | "forgot" | "unknowing"} status Also a part of its CSS class.
+ * @property {boolean} isCrashed
+ */
 
 /** @type {View} */
 export const gossipView = {
   name: "gossip",
   title: "Spread of a rumour",
-  whyEmpty: (
-    trace,
-  ) => (offered(trace).length
-    ? null
-    : 'Nothing is spreading yet: a public attribute that several nodes have, a set such as `rumours` or a number such as `version`; or a message. Run the cluster for longer, or name your attribute: `drawn = {"rumour": "facts"}`.'),
-  create(trace, { seek, goTo, refresh, select }) {
-    const what = new Choice("What", refresh);
-    const which = new Choice("Rumour", refresh);
-    const curve = new Strip({ height: 84, onseek: seek });
-    const axis = new StripAxis();
-    const summary = html("p", { class: "lk-summary" });
-    const share = html(
+  whyEmpty(trace) {
+    if (topicOptions(trace).length) return null;
+    return "Nothing is spreading yet: a public attribute that several nodes have, a set such as " +
+      "`rumours` or a number such as `version`; or a message. Run the cluster for longer, " +
+      'or name your attribute: `drawn = {"rumour": "facts"}`.';
+  },
+  create: (trace, handlers) => new GossipPanel(trace, handlers),
+};
+
+/**
+ * Return the topics to choose from: attributes that several nodes have, and types of messages.
+ * @param {Trace} trace
+ */
+function topicOptions(trace) {
+  const attributes = gather(trace, AttributeUsage).shared();
+  const messageTypes = [...trace.types.keys()];
+  return [
+    ...attributes.map((name) => ({ value: name, text: name })),
+    ...messageTypes.map((name) => ({ value: MESSAGE_PREFIX + name, text: `message ${name}` })),
+  ];
+}
+
+/**
+ * Guess the topic: an attribute with a usual name for rumours, or else one that holds a list, or
+ * else the first type of message, or else the first attribute.
+ * @param {Trace} trace
+ */
+function defaultTopic(trace) {
+  const usage = gather(trace, AttributeUsage);
+  const attributes = usage.shared();
+  const attribute = attributeWithMeaning(trace, attributes, "rumour") ??
+    attributes.find((name) => usage.lists.has(name));
+  if (attribute !== undefined) return attribute;
+  const [messageType] = trace.types.keys();
+  return messageType === undefined ? attributes[0] : MESSAGE_PREFIX + messageType;
+}
+
+/**
+ * Return each event at which a node learnt or forgot a rumour, with how many knew it afterwards.
+ * @param {Rumour} rumour
+ */
+function knowerCounts({ byNode }) {
+  const changes = [...byNode.values()].flatMap(({ seqs }) =>
+    seqs.map((seq, i) => ({ seq, isLearning: i % 2 === 0 }))
+  );
+  changes.sort((a, b) => a.seq - b.seq);
+
+  const counts = [];
+  let knowers = 0;
+  for (const { seq, isLearning } of changes) {
+    knowers += isLearning ? 1 : -1;
+    counts.push({ seq, knowers });
+  }
+  return counts;
+}
+
+class GossipPanel {
+  /** The chosen attribute or type of message. */
+  _topic = "";
+  /** @type {Rumour | null} The chosen rumour of that topic. */
+  _rumour = null;
+  _summary = html("p", { class: "lk-summary" });
+  _axis = new StripAxis();
+  _rounds = html("div", { class: "lk-rounds" });
+  _roundsKey = "";
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, handlers) {
+    this._trace = trace;
+    this._handlers = handlers;
+    this._topicChoice = new Choice("What", handlers.refresh);
+    this._rumourChoice = new Choice("Rumour", handlers.refresh);
+    this._curve = new Strip({ height: CURVE_HEIGHT, onseek: handlers.seek });
+    const chart = html(
       "div",
       { class: "lk-curve-holder" },
       html("span", { class: "lk-curve-top" }, "all know"),
-      curve.element,
-      axis.element,
+      this._curve.element,
+      this._axis.element,
     );
-    const rounds = html("div", { class: "lk-rounds" });
-    const element = html(
+    this.element = html(
       "div",
       { class: "lk-charts" },
-      choiceRow(what, which),
-      summary,
-      share,
-      rounds,
-      html(
-        "p",
-        { class: "lk-note" },
-        "Round: hops from the origin · filled: knows · dashed: does not know yet · struck out: knew and forgot · ✕ crashed",
-      ),
+      choiceRow(this._topicChoice, this._rumourChoice),
+      this._summary,
+      chart,
+      this._rounds,
+      html("p", { class: "lk-note" }, LEGEND),
     );
-    /** @type {import("../spread.js").Rumour | null} */
-    let rumour = null;
-    const find = () => {
-      const options = offered(trace);
-      const spread = spreadOf(trace, what.offer(options, usual(trace, options)));
-      const all = [...spread.rumours.values()];
-      const shown = all.slice(-OFFERED_AT_MOST);
-      const widest = shown.reduce(
-        (best, one) => (best === null || one.by.size > best.by.size ? one : best),
-        null,
-      );
-      which.element.hidden = shown.length < 2;
-      rumour = shown.length
-        ? spread.rumours.get(
-          which.offer(
-            shown.map(({ key, text }) => ({ value: key, text: clip(text, 34) })),
-            widest.key,
-          ),
-        )
-        : null;
-    };
-    /** Every change of how many know: seq and the number after it. */
-    const changes = () => {
-      const steps = [...rumour.by.values()].flatMap(({ seqs }) =>
-        seqs.map((seq, i) => ({ seq, by: i % 2 ? -1 : 1 }))
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._curve.resize(width - CURVE_MARGIN);
+  }
+
+  /** @param {Scene} scene */
+  draw(scene) {
+    this._updateChoices();
+    const summary = this._summarize(scene.count);
+    setText(this._summary, summary);
+    this._curve.draw(this._trace, scene.time, {
+      shapes: () => this._curveShapes(),
+      key: `${this._topic} ${this._rumour?.key}`,
+      label: `Share of nodes that know: ${summary}`,
+    });
+    this._axis.draw(this._trace, this._curve.width);
+    this._drawRounds(scene);
+  }
+
+  /** @param {Scene} scene */
+  text({ count }) {
+    this._updateChoices();
+    const knowers = this._knowers(count).slice(0, NODES_IN_TEXT);
+    const clauses = knowers.map((id) => this._describeLearning(id));
+    return `${this._summarize(count)}. ${clauses.join("; ")}`;
+  }
+
+  /** Offer the current topics and rumours. The default rumour is the one that spreads farthest. */
+  _updateChoices() {
+    const trace = this._trace;
+    this._topic = this._topicChoice.offer(topicOptions(trace), defaultTopic(trace));
+    const { rumours } = gatherWith(trace, Spread, this._topic);
+    const offered = [...rumours.values()].slice(-MAX_OFFERED_RUMOURS);
+    this._rumourChoice.element.hidden = offered.length < 2;
+    this._rumour = null;
+    if (!offered.length) return;
+
+    const options = offered.map(({ key, text }) => ({ value: key, text: clip(text, 34) }));
+    const widest = offered.reduce((best, next) =>
+      next.byNode.size > best.byNode.size ? next : best
+    );
+    this._rumour = rumours.get(this._rumourChoice.offer(options, widest.key));
+  }
+
+  /**
+   * Return the nodes that know the rumour after `count` events.
+   * @param {number} count
+   */
+  _knowers(count) {
+    return this._trace.nodes.filter((id) => knows(this._rumour?.byNode.get(id), count));
+  }
+
+  /**
+   * Return the nodes that have learnt the rumour within `count` events, even if they forgot it.
+   * @param {number} count
+   * @returns {Map<string, Knowledge>} In the order of learning.
+   */
+  _reached(count) {
+    const entries = [...(this._rumour?.byNode ?? [])];
+    return new Map(entries.filter(([, { seqs }]) => seqs[0] < count));
+  }
+
+  /** @param {number} seq */
+  _formatTime(seq) {
+    return formatSeconds(this._trace.time[seq]);
+  }
+
+  /** @param {string} id */
+  _describeLearning(id) {
+    const { seqs, source } = this._rumour.byNode.get(id);
+    const learning = `${id} learnt it at ${this._formatTime(seqs[0])}`;
+    return source === null ? `${learning}, by itself` : `${learning} from ${source}`;
+  }
+
+  /** @param {number} count */
+  _summarize(count) {
+    if (!this._rumour) return "No node has a rumour to spread yet.";
+    const total = this._trace.nodes.length;
+    const knowers = this._knowers(count).length;
+    const percent = Math.round((100 * knowers) / total);
+    const rumour = clip(this._rumour.text, 40);
+    const parts = [`${knowers} of ${plural(total, "node")} know ${rumour} (${percent} %)`];
+
+    const [origin] = this._reached(count);
+    if (origin) {
+      const [id, { seqs }] = origin;
+      parts.push(`began at ${id}, ${this._formatTime(seqs[0])}`);
+    } else {
+      parts.push("no node knows it yet");
+    }
+
+    const pastCounts = knowerCounts(this._rumour).filter(({ seq }) => seq < count);
+    for (const { share, name } of MILESTONES) {
+      const milestone = pastCounts.find((change) => change.knowers >= share * total);
+      if (milestone) parts.push(`${name} at ${this._formatTime(milestone.seq)}`);
+    }
+    return parts.join(" · ");
+  }
+
+  /** @returns {Shape[]} */
+  _curveShapes() {
+    if (!this._rumour) return [];
+    const curve = this._curve;
+    const total = this._trace.nodes.length;
+    const y = (/** @type {number} */ knowers) => curve.y(knowers, total).toFixed(1);
+    const points = knowerCounts(this._rumour).map(({ seq, knowers }) => ({
+      x: curve.x(this._trace.time[seq]).toFixed(1),
+      y: y(knowers),
+    }));
+    const steps = points.map((point) => `H${point.x}V${point.y}`).join("");
+    const line = `M0 ${y(0)}${steps}H${curve.width}`;
+
+    const shapes = [
+      { kind: "lk-half-line", d: `M0 ${y(total / 2)}H${curve.width}` },
+      { kind: "lk-area lk-area-spread", d: `${line}V${curve.height}H0Z` },
+      { kind: "lk-curve lk-curve-spread", d: line },
+    ];
+    if (points.length <= MAX_DOTS) {
+      const dots = points.map((point) => `M${point.x} ${point.y}${DOT_PATH}`).join("");
+      shapes.push({ kind: "lk-points", d: dots });
+    }
+    return shapes;
+  }
+
+  /** @param {Scene} scene */
+  _drawRounds(scene) {
+    const rows = this._roundRows(scene);
+    const key = JSON.stringify([this._topic, this._rumour?.key, rows]);
+    if (key === this._roundsKey) return;
+    this._roundsKey = key;
+
+    const elements = rows.map(({ name, chips }) =>
+      html(
+        "div",
+        { class: "lk-round", "data-round": name },
+        html("b", {}, name),
+        html("span", {}, plural(chips.length, "node")),
+        html("div", {}, chips.map((chip) => this._chipButton(chip))),
       )
-        .sort((a, b) => a.seq - b.seq);
-      let know = 0;
-      return steps.map(({ seq, by }) => ({ seq, know: know += by }));
-    };
-    const told = (id, { from, seqs }) =>
-      `${id} learnt it at ${formatSeconds(trace.time[seqs[0]])}${
-        from === null ? ", by itself" : ` from ${from}`
-      }`;
-    const at = (count) => trace.nodes.filter((id) => knows(rumour?.by.get(id), count));
-    const milestones = (count) => {
-      const reached = (share) =>
-        changes().find(({ seq, know }) => seq < count && know >= share * trace.nodes.length);
-      return [{ share: 0.5, word: "half" }, { share: 1, word: "all" }].map(({ share, word }) => ({
-        word,
-        found: reached(share),
-      })).filter(({ found }) => found)
-        .map(({ word, found }) => `${word} at ${formatSeconds(trace.time[found.seq])}`);
-    };
-    const said = (scene) => {
-      if (!rumour) return "No node has a rumour to spread yet.";
-      const knowing = at(scene.count);
-      const first = [...rumour.by].find(([, { seqs }]) => seqs[0] < scene.count);
-      const began = first
-        ? `began at ${first[0]}, ${formatSeconds(trace.time[first[1].seqs[0]])}`
-        : "no node knows it yet";
-      return `${knowing.length} of ${plural(trace.nodes.length, "node")} know ${
-        clip(rumour.text, 40)
-      } (${Math.round((100 * knowing.length) / trace.nodes.length)} %) · ${
-        [began, ...milestones(scene.count)].join(" · ")
-      }`;
-    };
-    const drawRounds = (scene) => {
-      const groups = new Map();
-      for (const [id, knowing] of rumour?.by ?? []) {
-        if (knowing.seqs[0] >= scene.count) continue;
-        if (!groups.has(knowing.round)) groups.set(knowing.round, []);
-        groups.get(knowing.round).push([id, knowing]);
-      }
-      const rest = scene.nodes.filter(({ id }) => !(rumour?.by.get(id)?.seqs[0] < scene.count)).map(
-        (
-          { id },
-        ) => [id, null],
-      );
-      const lines = [
-        ...[...groups].sort((a, b) => a[0] - b[0]).map((
-          [round, members],
-        ) => [`round ${round}`, members]),
-        ...(rest.length ? [["not yet", rest]] : []),
-      ];
-      const down = new Set(scene.nodes.filter((node) => !node.up && node.boot).map(({ id }) => id));
-      const key = JSON.stringify(
-        lines.map((
-          [name, members],
-        ) => [
-          name,
-          members.map((
-            [id, knowing],
-          ) => [id, down.has(id), knowing && knows(knowing, scene.count)]),
-        ]),
-      );
-      if (rounds.dataset.key === key && rounds.dataset.rumour === rumour?.key) return;
-      [rounds.dataset.key, rounds.dataset.rumour] = [key, rumour?.key];
-      setChildren(
-        rounds,
-        lines.map(([name, members]) =>
-          html(
-            "div",
-            { class: "lk-round", "data-round": name },
-            html("b", {}, name),
-            html("span", {}, plural(members.length, "node")),
-            html(
-              "div",
-              {},
-              members.map(([id, knowing]) => {
-                const kind = knowing === null
-                  ? "lk-unknowing"
-                  : knows(knowing, scene.count)
-                  ? "lk-knowing"
-                  : "lk-forgot";
-                const words = knowing === null
-                  ? `${id} does not know it`
-                  : `${told(id, knowing)}${
-                    kind === "lk-forgot" ? "; it has since forgotten it" : ""
-                  }`;
-                return html(
-                  "button",
-                  {
-                    type: "button",
-                    class: `lk-chip-node ${kind}`,
-                    "data-node": id,
-                    title: words,
-                    onclick: () => (knowing ? goTo(knowing.seqs[0]) : select({ type: "node", id })),
-                  },
-                  `${down.has(id) ? "✕ " : ""}${id}`,
-                  knowing === null ? null : html(
-                    "small",
-                    {},
-                    `${formatSeconds(trace.time[knowing.seqs[0]])}${
-                      knowing.from === null ? "" : ` ← ${knowing.from}`
-                    }`,
-                  ),
-                );
-              }),
-            ),
-          )
-        ),
-      );
-    };
-    return {
-      element,
-      resize(width) {
-        curve.resize(width - 30);
-      },
-      draw(scene) {
-        find();
-        setText(summary, said(scene));
-        const most = trace.nodes.length;
-        curve.draw(trace, scene.time, `${what.list.value} ${rumour?.key}`, () => {
-          if (!rumour) return [];
-          let line = `M0 ${curve.y(0, most).toFixed(1)}`;
-          const points = changes().map((
-            { seq, know },
-          ) => [curve.x(trace.time[seq]).toFixed(1), curve.y(know, most).toFixed(1)]);
-          for (const [x, y] of points) line += `H${x}V${y}`;
-          line += `H${curve.width}`;
-          return [
-            { kind: "lk-half-line", d: `M0 ${curve.y(most / 2, most).toFixed(1)}H${curve.width}` },
-            { kind: "lk-area lk-area-spread", d: `${line}V${curve.height}H0Z` },
-            { kind: "lk-curve lk-curve-spread", d: line },
-            {
-              kind: "lk-points",
-              d: points.length > 80
-                ? ""
-                : points.map(([x, y]) =>
-                  `M${x} ${y}m-2.6 0a2.6 2.6 0 1 0 5.2 0a2.6 2.6 0 1 0 -5.2 0`
-                ).join(""),
-            },
-          ];
-        }, `Share of nodes that know: ${said(scene)}`);
-        axis.draw(Math.max(trace.now, 1e-6), curve.width);
-        setAttribute(share, "data-nodes", most);
-        drawRounds(scene);
-      },
-      text(scene) {
-        find();
-        return `${said(scene)}. ${
-          at(scene.count).map((id) => told(id, rumour.by.get(id))).slice(0, 12).join("; ")
-        }`;
-      },
-    };
-  },
-};
+    );
+    setChildren(this._rounds, elements);
+  }
+
+  /**
+   * Group the nodes by the round in which they learnt the rumour. Those that have not come last.
+   * @param {Scene} scene
+   * @returns {{name: string, chips: Chip[]}[]}
+   */
+  _roundRows({ nodes, count }) {
+    const crashed = new Set(nodes.filter(({ up, boot }) => !up && boot).map(({ id }) => id));
+    const reached = this._reached(count);
+
+    /** @type {Map<number, Chip[]>} */
+    const chipsByRound = new Map();
+    for (const [id, knowledge] of reached) {
+      const status = knows(knowledge, count) ? "knowing" : "forgot";
+      appendTo(chipsByRound, knowledge.round, { id, status, isCrashed: crashed.has(id) });
+    }
+    const rounds = [...chipsByRound.keys()].sort((a, b) => a - b);
+    const rows = rounds.map((round) => ({
+      name: `round ${round}`,
+      chips: chipsByRound.get(round),
+    }));
+
+    /** @type {Chip[]} */
+    const unreached = nodes
+      .filter(({ id }) => !reached.has(id))
+      .map(({ id }) => ({ id, status: "unknowing", isCrashed: crashed.has(id) }));
+    if (unreached.length) rows.push({ name: "not yet", chips: unreached });
+    return rows;
+  }
+
+  /** @param {Chip} chip */
+  _chipButton({ id, status, isCrashed }) {
+    const attributes = { type: "button", class: `lk-chip-node lk-${status}`, "data-node": id };
+    const name = isCrashed ? `✕ ${id}` : id;
+    if (status === "unknowing") {
+      const onclick = () => this._handlers.select({ type: "node", id });
+      return html("button", { ...attributes, title: `${id} does not know it`, onclick }, name);
+    }
+
+    const { seqs: [learntAt], source } = this._rumour.byNode.get(id);
+    let title = this._describeLearning(id);
+    if (status === "forgot") title += "; it has since forgotten it";
+    let detail = this._formatTime(learntAt);
+    if (source !== null) detail += ` ← ${source}`;
+    const onclick = () => this._handlers.goTo(learntAt);
+    return html("button", { ...attributes, title, onclick }, name, html("small", {}, detail));
+  }
+}

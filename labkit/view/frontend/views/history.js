@@ -1,330 +1,487 @@
-/* The history: what clients asked, each operation a bar from its invocation to its answer. With a checker's verdict:
-   the instant at which each
-   operation seems to take effect, in order; or how far an order gets, and the operation that has no place in it. */
-import { html, setChildren, setText, svg } from "../dom.js";
+/* The clients' history, with a bar for each operation from its invocation to its reply. Given a
+   checker's verdict, it also shows the instants at which the operations appear to take effect, and
+   the operation that fits no order. */
+import { button, html, setText, svg } from "../dom.js";
+import { CHARACTER_WIDTH, classList } from "../format.js";
 import { gather } from "../gather.js";
 import { Lanes } from "../lanes.js";
-import { upperBound } from "../trace.js";
+import { TIME_EPSILON, upperBound } from "../numbers.js";
 import { clip, formatArguments, formatCall, formatSeconds, plural } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Area } from "../lanes.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Direction, Evidence, Handlers, Point, Scene, View } from "../types.d.ts" */
 
-/** @typedef {{client: string, invoked: number, completed: number | null, kind: "pending" | "ok" | "info"}} Operation
- * seqs of the two events */
+/** More operations than this in one window would be slow to draw, and illegible. */
+const MAX_DRAWN_OPERATIONS = 400;
+const OPERATIONS_IN_TEXT = 4;
 
-/** Every operation of every client. */
-class Operations {
-  constructor() {
-    /** @type {Operation[]} in the order of their invocations */
-    this.all = [];
-    /** @type {Map<number, Operation>} by the seq of the invocation */
-    this.by = new Map();
-    this.clients = [];
-    this.open = new Map();
-    this.longest = 0;
-    this.spent = 0;
-    this.done = 0;
-  }
+/* The window is chosen so that an average operation is this many pixels wide, but a narrow window
+   still has room for several. */
+const AVERAGE_BAR_WIDTH = 120;
+const MIN_OPERATIONS_PER_WINDOW = 4;
+const MIN_BAR_WIDTH = 3;
 
-  take(trace, seq) {
-    const kind = trace.kind[seq];
-    if (kind !== "invoke" && kind !== "ok" && kind !== "info") return;
-    const client = trace.node[seq];
-    const key = `${client} ${trace.id[seq]}`;
-    if (kind === "invoke") {
-      if (!this.clients.includes(client)) this.clients.push(client);
-      /** @type {Operation} */
-      const operation = { client, invoked: seq, completed: null, kind: "pending" };
-      this.all.push(operation);
-      this.by.set(seq, operation);
-      this.open.set(key, operation);
-      return;
-    }
-    const operation = this.open.get(key);
-    if (!operation) return;
-    this.open.delete(key);
-    Object.assign(operation, { completed: seq, kind });
-    const lasted = trace.time[seq] - trace.time[operation.invoked];
-    this.longest = Math.max(this.longest, lasted);
-    if (kind === "ok") {
-      this.spent += lasted;
-      this.done += 1;
-    }
-  }
-}
+/** An operation without a reply has no deadline, so its effect is drawn within this period. */
+const UNANSWERED_SECONDS = 0.02;
+/** These tell apart the lines that connect the operations of each key. */
+const ORDER_DASHES = ["2 3", "6 3", "1 4", "8 2 2 2"];
+/** @type {Record<string, string>} */
+const OUTCOME_PREFIXES = { holds: "✓ ", violated: "✗ not ", unknown: "? " };
 
-/** When each operation of an order takes effect: within what its neighbours leave it, those with the same room evenly
- * spread.
- * @param {import("../trace.js").Trace} trace @param {Operation[]} order @returns {number[]} */
-function instants(trace, order) {
-  const earliest = [];
-  order.forEach(({ invoked }, i) =>
-    earliest.push(Math.max(trace.time[invoked], earliest[i - 1] ?? 0))
-  );
-  const latest = new Array(order.length);
-  for (let i = order.length - 1; i >= 0; i -= 1) {
-    const { completed, kind, invoked } = order[i];
-    const end = kind === "ok"
-      ? trace.time[completed]
-      : Math.max(earliest[i], trace.time[invoked]) + 0.02;
-    latest[i] = Math.min(end, latest[i + 1] ?? Infinity);
-  }
-  const times = [];
-  for (let i = 0, end; i < order.length; i = end) {
-    for (
-      end = i + 1;
-      end < order.length && earliest[end] === earliest[i] && latest[end] === latest[i];
-      end += 1
-    );
-    const room = Math.max(0, latest[i] - earliest[i]) / (end - i + 1);
-    for (let k = i; k < end; k += 1) {
-      times.push(Math.max(times[k - 1] ?? 0, earliest[k] + room * (k - i + 1)));
-    }
-  }
-  return times;
-}
+/**
+ * @typedef {object} Operation
+ * @property {string} client
+ * @property {number} invoked The seq of its invocation.
+ * @property {number | null} completed The seq of its completion.
+ * @property {"pending" | "ok" | "info"} status With "info", its outcome is unknown.
+ */
 
-/** What a verdict says of the operations: for each its place and instant. */
-function places(trace, operations) {
-  const { evidence } = trace;
-  const points = new Map();
-  const orders = (evidence?.orders ?? []).map(({ key, operations: seqs }) => {
-    const order = seqs.map((seq) => operations.by.get(seq)).filter(Boolean);
-    const times = instants(trace, order);
-    order.forEach((operation, i) => points.set(operation, { number: i + 1, time: times[i], key }));
-    return order;
-  });
-  return {
-    points,
-    orders,
-    wrong: evidence?.wrong == null ? null : operations.by.get(evidence.wrong) ?? null,
-  };
-}
+/**
+ * What a checker's verdict says about the operations.
+ * @typedef {object} Linearization
+ * @property {Operation[][]} orders For each key, its operations in the order of their effects.
+ * @property {Map<Operation, {rank: number, time: number}>} points When each takes effect. The first
+ *   of an order has the rank 1.
+ * @property {Operation | null} culprit The operation that fits no order.
+ */
 
 /** @type {View} */
 export const historyView = {
   name: "history",
   title: "Client history",
   everyFrame: true,
-  whyEmpty: (
-    trace,
-  ) => (gather(trace, Operations).all.length
-    ? null
-    : 'No client has sent a request yet: `cluster.client("c1").call("n1", request)` starts an operation.'),
-  create(trace, { goTo, seek, refresh, select }) {
-    const operations = gather(trace, Operations);
-    let seen = -1;
-    let placed = places(trace, operations);
-    let chosen = null;
-    let now = 0;
-    const words = (operation) => {
-      const request = formatCall(trace.data[operation.invoked]);
-      if (operation.kind === "ok") return `${request}${answer(operation)}`;
-      return `${request} → ?`;
-    };
-    const answer = ({ completed }) => {
-      const text = formatArguments(trace.data[completed]);
-      return text ? ` → ${text}` : "";
-    };
-    const choose = (operation) => {
-      const again = operation === chosen && operation.completed !== null &&
-        now > operation.invoked &&
-        now <= operation.completed;
-      chosen = operation;
-      goTo(again ? operation.completed : operation.invoked);
-    };
-    const step = (direction) => {
-      const index = upperBound(operations.all, now - 1, ({ invoked }) => invoked);
-      const next = direction > 0
-        ? index
-        : (chosen && operations.all[index - 1] === chosen ? index - 2 : index - 1);
-      const operation =
-        operations.all[direction > 0 && chosen === operations.all[index] ? index + 1 : next];
-      if (operation) choose(operation);
-    };
-    const bar = (operation, area, rows) => {
-      const [from, to] = [
-        trace.time[operation.invoked],
-        operation.completed === null
-          ? Math.max(trace.now, trace.time[operation.invoked])
-          : trace.time[operation.completed],
-      ];
-      const x = area.x(from);
-      const wide = Math.max(3, area.x(to) - x);
-      const y = area.y(rows.get(operation.client));
-      const half = Math.min(11, area.high * 0.36);
-      const wrong = operation === placed.wrong;
-      const point = placed.points.get(operation);
-      const room = Math.floor((wide - (wrong ? 20 : 8)) / 6.1);
-      const text = words(operation);
-      return svg(
-        "g",
-        {
-          class: `lk-op lk-op-${operation.kind} lk-goes ${wrong ? "lk-op-wrong" : ""} ${
-            operation === chosen ? "lk-op-chosen" : ""
-          }`,
-          "data-op": operation.invoked,
-          onclick: () => choose(operation),
-        },
-        svg("rect", { x, y: y - half, width: wide, height: 2 * half, rx: 4 }),
-        operation.kind === "ok"
-          ? null
-          : svg("path", { d: `M${x + wide} ${y}h14m-4 -4l4 4l-4 4`, class: "lk-op-open" }),
-        half > 6 && room > 3
-          ? svg(
-            "text",
-            { x: x + 5, y: y - (point ? half * 0.3 : 0), dy: "0.35em" },
-            `${wrong ? "✗ " : ""}${clip(text, room)}`,
-          )
-          : wrong
-          ? svg("text", { x: x + wide + 4, y, dy: "0.35em" }, "✗")
-          : null,
-        svg("title", {}, `${operation.client}: ${text}`),
-      );
-    };
-    const paint = (area) => {
-      const rows = new Map(operations.clients.map((id, i) => [id, i]));
-      const first = upperBound(
-        operations.all,
-        area.from - operations.longest - 1e-9,
-        ({ invoked }) => trace.time[invoked],
-      );
-      const last = upperBound(operations.all, area.to, ({ invoked }) => trace.time[invoked]);
-      const open = operations.all.slice(0, first).filter((operation) =>
-        operation.completed === null
-      );
-      const shown = [...open, ...operations.all.slice(first, last)].slice(-400);
-      const drawn = shown.map((operation) => bar(operation, area, rows));
-      const spot = (operation) => {
-        const { time } = placed.points.get(operation);
-        return [area.x(time), area.y(rows.get(operation.client)) + Math.min(11, area.high * 0.36)];
-      };
-      const lines = placed.orders.map((order, i) => {
-        const near = order.filter((operation) =>
-          placed.points.get(operation).time > area.from - operations.longest &&
-          placed.points.get(operation).time < area.to
-        ).slice(0, 400);
-        return near.length > 1
-          ? svg("polyline", {
-            class: "lk-op-order",
-            "stroke-dasharray": ["2 3", "6 3", "1 4", "8 2 2 2"][i % 4],
-            points: near.map((operation) => spot(operation).map((v) => v.toFixed(1)).join(","))
-              .join(" "),
-          })
-          : null;
-      });
-      const numbers = shown.filter((operation) => placed.points.has(operation)).map((operation) => {
-        const [x, y] = spot(operation);
-        return svg(
-          "g",
-          { class: "lk-op-point" },
-          svg("circle", { cx: x, cy: y, r: 7.5 }),
-          svg("text", { x, y, dy: "0.35em" }, placed.points.get(operation).number),
-        );
-      });
-      return [...drawn, ...lines, ...numbers];
-    };
-    const lanes = new Lanes(trace, {
+  whyEmpty(trace) {
+    if (gather(trace, Operations).all.length) return null;
+    return "No client has sent a request yet: " +
+      '`cluster.client("c1").call("n1", request)` starts an operation.';
+  },
+  create: (trace, handlers) => new HistoryPanel(trace, handlers),
+};
+
+/** The operations of all clients. */
+class Operations {
+  /** @type {Operation[]} In the order of their invocations. */
+  all = [];
+  /** @type {Map<number, Operation>} */
+  byInvocation = new Map();
+  /** @type {string[]} In order of appearance. */
+  clients = [];
+  /** The duration of the longest completed operation. */
+  longestSeconds = 0;
+  /** @type {Map<string, Operation>} By client and the operation's id. */
+  _pending = new Map();
+  _answeredCount = 0;
+  _answeredSeconds = 0;
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  take(trace, seq) {
+    const kind = trace.kind[seq];
+    if (kind !== "invoke" && kind !== "ok" && kind !== "info") return;
+    const client = trace.node[seq];
+    const key = `${client} ${trace.id[seq]}`;
+    if (kind === "invoke") {
+      /** @type {Operation} */
+      const operation = { client, invoked: seq, completed: null, status: "pending" };
+      if (!this.clients.includes(client)) this.clients.push(client);
+      this.all.push(operation);
+      this.byInvocation.set(seq, operation);
+      this._pending.set(key, operation);
+      return;
+    }
+
+    const operation = this._pending.get(key);
+    if (!operation) return;
+    this._pending.delete(key);
+    operation.completed = seq;
+    operation.status = kind;
+    const seconds = trace.time[seq] - trace.time[operation.invoked];
+    this.longestSeconds = Math.max(this.longestSeconds, seconds);
+    if (kind === "ok") {
+      this._answeredCount += 1;
+      this._answeredSeconds += seconds;
+    }
+  }
+
+  /** The mean duration of the operations that got a reply, or null if none did. */
+  get averageSeconds() {
+    return this._answeredCount ? this._answeredSeconds / this._answeredCount : null;
+  }
+
+  /**
+   * Return how many operations are invoked within the first `count` events.
+   * @param {number} count
+   */
+  countInvoked(count) {
+    return upperBound(this.all, count - 1, ({ invoked }) => invoked);
+  }
+}
+
+/**
+ * @param {Trace} trace
+ * @returns {Linearization}
+ */
+function readLinearization(trace) {
+  const { byInvocation } = gather(trace, Operations);
+  const orders = [];
+  const points = new Map();
+  for (const { operations: seqs } of trace.evidence?.orders ?? []) {
+    const order = seqs.map((seq) => byInvocation.get(seq)).filter(Boolean);
+    const times = linearizationTimes(trace, order);
+    order.forEach((operation, i) => points.set(operation, { rank: i + 1, time: times[i] }));
+    orders.push(order);
+  }
+  return { orders, points, culprit: byInvocation.get(trace.evidence?.wrong) ?? null };
+}
+
+/**
+ * Choose an instant for each operation of an order. An operation takes effect after it and all its
+ * predecessors were invoked, and before it or any successor returns. Neighbours with the same
+ * bounds are spread evenly between them.
+ * @param {Trace} trace
+ * @param {Operation[]} order
+ */
+function linearizationTimes({ time }, order) {
+  /** @type {number[]} */
+  const earliest = [];
+  for (const { invoked } of order) earliest.push(Math.max(time[invoked], earliest.at(-1) ?? 0));
+
+  /** @type {number[]} */
+  const latest = new Array(order.length);
+  for (let i = order.length - 1; i >= 0; i -= 1) {
+    const { completed, status } = order[i];
+    const deadline = status === "ok" ? time[completed] : earliest[i] + UNANSWERED_SECONDS;
+    latest[i] = Math.min(deadline, latest[i + 1] ?? Infinity);
+  }
+
+  /** @type {number[]} */
+  const times = [];
+  while (times.length < order.length) {
+    const first = times.length;
+    let stop = first + 1;
+    while (earliest[stop] === earliest[first] && latest[stop] === latest[first]) stop += 1;
+    const groupSize = stop - first;
+    const spacing = Math.max(0, latest[first] - earliest[first]) / (groupSize + 1);
+    for (let step = 1; step <= groupSize; step += 1) {
+      times.push(Math.max(times.at(-1) ?? 0, earliest[first] + spacing * step));
+    }
+  }
+  return times;
+}
+
+/** @param {number} rowCount */
+function laneHeight(rowCount) {
+  if (rowCount <= 6) return 40;
+  if (rowCount <= 16) return 30;
+  return rowCount <= 30 ? 16 : 9;
+}
+
+/** @param {Area} area */
+function barHeight({ rowHeight }) {
+  return Math.min(22, rowHeight * 0.72);
+}
+
+class HistoryPanel {
+  /** @type {Operation | null} */
+  _selected = null;
+  /** How many events have happened at the cursor. */
+  _cursorCount = 0;
+  _detail = html("p", { class: "lk-note", "aria-live": "polite" });
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, { goTo, seek, refresh, select }) {
+    this._trace = trace;
+    this._goTo = goTo;
+    this._operations = gather(trace, Operations);
+    // Only a recording has a verdict, and a recording does not grow.
+    this._linearization = readLinearization(trace);
+    this._lanes = new Lanes(trace, {
       label: "The clients' operations",
-      rows: () => operations.clients,
+      rows: () => this._operations.clients,
+      rowHeight: laneHeight,
+      idealSeconds: (width) => {
+        const average = this._operations.averageSeconds;
+        if (average === null) return 1;
+        return average * Math.max(MIN_OPERATIONS_PER_WINDOW, width / AVERAGE_BAR_WIDTH);
+      },
+      paint: (area) => this._paint(area),
+      contentKey: () => `${this._selected?.invoked} ${this._operations.all.length}`,
       seek,
       refresh,
-      paint,
       onrow: (id) => select({ type: "node", id }),
-      version: () => `${chosen?.invoked} ${seen}`,
-      high: (rows) => (rows <= 6 ? 40 : rows <= 16 ? 30 : rows <= 30 ? 16 : 9),
-      wish: (
-        pixels,
-      ) => (operations.done ? (operations.spent / operations.done) * Math.max(4, pixels / 120) : 1),
     });
-    const verdict = html("p", { class: "lk-verdict" });
-    const detail = html("p", { class: "lk-note", "aria-live": "polite" });
-    const turn = (text, title, onclick) =>
-      html("button", { type: "button", class: "lk-button lk-tiny", title, onclick }, text);
-    const { evidence } = trace;
-    if (evidence) {
-      const signs = { holds: "✓ ", violated: "✗ ", unknown: "? " };
-      verdict.classList.add(`lk-verdict-${evidence.outcome}`);
-      setChildren(
-        verdict,
-        html(
-          "b",
-          {},
-          `${signs[evidence.outcome] ?? ""}${
-            evidence.outcome === "violated" ? "not " : ""
-          }${evidence.consistency} (${evidence.model})`,
-        ),
-        " ",
-        html("span", {}, evidence.why),
-        " ",
-        placed.wrong
-          ? turn("Show", "Go to the operation that fits no order", () => choose(placed.wrong))
-          : null,
-      );
-    } else verdict.hidden = true;
-    return {
-      element: html(
-        "div",
-        { class: "lk-history" },
-        verdict,
-        lanes.element,
-        html(
-          "div",
-          { class: "lk-row lk-op-row" },
-          turn("‹ operation", "Go to the previous operation", () => step(-1)),
-          turn("operation ›", "Go to the next operation", () => step(1)),
-          detail,
-        ),
-      ),
-      resize: (width) => lanes.resize(width),
-      draw(scene) {
-        gather(trace, Operations);
-        now = scene.count;
-        if (seen !== operations.all.length) {
-          seen = operations.all.length;
-          placed = places(trace, operations);
-        }
-        lanes.draw(scene);
-        const point = chosen && placed.points.get(chosen);
-        setText(
-          detail,
-          chosen
-            ? [
-              `${chosen.client} asks ${trace.peer[chosen.invoked]}: ${words(chosen)}`,
-              `from ${formatSeconds(trace.time[chosen.invoked])}`,
-              chosen.kind === "ok"
-                ? `answered after ${
-                  formatSeconds(trace.time[chosen.completed] - trace.time[chosen.invoked])
-                }`
-                : chosen.kind === "info"
-                ? "outcome unknown"
-                : "no answer yet",
-              chosen === placed.wrong
-                ? "it fits no valid order"
-                : point
-                ? `takes effect at position ${point.number}`
-                : "",
-            ].filter(Boolean).join(" · ")
-            : `${
-              plural(upperBound(operations.all, now - 1, ({ invoked }) => invoked), "operation")
-            } so far.${
-              evidence
-                ? " Numbered points: the order in which they take effect."
-                : " Pass a verdict to see where each takes effect: Replay(trace, evidence=verdict)."
-            }`,
-        );
-      },
-      text(scene) {
-        const past = operations.all.slice(
-          0,
-          upperBound(operations.all, scene.count - 1, ({ invoked }) => invoked),
-        );
-        const last = past.slice(-4).map((operation) => `${operation.client} ${words(operation)}`)
-          .join("; ");
-        return `${plural(past.length, "operation")} so far${
-          last ? `: ${past.length > 4 ? "… " : ""}${last}` : ""
-        }.${evidence ? ` ${evidence.outcome}: ${evidence.why}` : ""}`;
-      },
-    };
-  },
-};
+
+    const previous = button({
+      text: "‹ operation",
+      title: "Go to the previous operation",
+      kind: "lk-tiny",
+      onclick: () => this._step(-1),
+    });
+    const next = button({
+      text: "operation ›",
+      title: "Go to the next operation",
+      kind: "lk-tiny",
+      onclick: () => this._step(1),
+    });
+    this.element = html(
+      "div",
+      { class: "lk-history" },
+      trace.evidence && this._verdictLine(trace.evidence),
+      this._lanes.element,
+      html("div", { class: "lk-row lk-op-row" }, previous, next, this._detail),
+    );
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._lanes.resize(width);
+  }
+
+  /** @param {Scene} scene */
+  draw(scene) {
+    gather(this._trace, Operations); // This brings `_operations` up to date.
+    this._cursorCount = scene.count;
+    this._lanes.draw(scene);
+    setText(this._detail, this._selected ? this._describeFully(this._selected) : this._hint());
+  }
+
+  /** @param {Scene} scene */
+  text({ count }) {
+    const invoked = this._operations.all.slice(0, this._operations.countInvoked(count));
+    let text = `${plural(invoked.length, "operation")} so far`;
+    if (invoked.length) {
+      const latest = invoked.slice(-OPERATIONS_IN_TEXT)
+        .map((operation) => `${operation.client} ${this._describe(operation)}`);
+      const ellipsis = invoked.length > latest.length ? "… " : "";
+      text += `: ${ellipsis}${latest.join("; ")}`;
+    }
+    const { evidence } = this._trace;
+    return evidence ? `${text}. ${evidence.outcome}: ${evidence.why}` : `${text}.`;
+  }
+
+  /* --- Selecting operations --- */
+
+  /**
+   * Select an operation and go to its invocation. A second click goes on to its completion.
+   * @param {Operation} operation
+   */
+  _select(operation) {
+    const { invoked, completed } = operation;
+    const count = this._cursorCount;
+    const isInProgress = completed !== null && invoked < count && count <= completed;
+    const isSecondClick = operation === this._selected && isInProgress;
+    this._selected = operation;
+    this._goTo(isSecondClick ? completed : invoked);
+  }
+
+  /**
+   * Select the nearest operation before or after the cursor, other than the selected one.
+   * @param {Direction} direction
+   */
+  _step(direction) {
+    const { all } = this._operations;
+    const firstAfterCursor = this._operations.countInvoked(this._cursorCount);
+    let index = direction > 0 ? firstAfterCursor : firstAfterCursor - 1;
+    if (all[index] === this._selected) index += direction;
+    if (all[index]) this._select(all[index]);
+  }
+
+  /* --- Sentences --- */
+
+  /** @param {Evidence} evidence */
+  _verdictLine({ outcome, consistency, model, why }) {
+    const { culprit } = this._linearization;
+    const showButton = culprit && button({
+      text: "Show",
+      title: "Go to the operation that fits no order",
+      kind: "lk-tiny",
+      onclick: () => this._select(culprit),
+    });
+    return html(
+      "p",
+      { class: `lk-verdict lk-verdict-${outcome}` },
+      html("b", {}, `${OUTCOME_PREFIXES[outcome] ?? ""}${consistency} (${model})`),
+      " ",
+      html("span", {}, why),
+      " ",
+      showButton,
+    );
+  }
+
+  /**
+   * Describe an operation's request and reply, as in "Get x → 3".
+   * @param {Operation} operation
+   */
+  _describe({ invoked, completed, status }) {
+    const { data } = this._trace;
+    const request = formatCall(data[invoked]);
+    const reply = status === "ok" ? formatArguments(data[completed]) : "?";
+    return reply ? `${request} → ${reply}` : request;
+  }
+
+  /** @param {Operation} operation */
+  _describeFully(operation) {
+    const { time, peer } = this._trace;
+    const { client, invoked, completed, status } = operation;
+    const parts = [
+      `${client} asks ${peer[invoked]}: ${this._describe(operation)}`,
+      `from ${formatSeconds(time[invoked])}`,
+    ];
+    if (status === "ok") {
+      parts.push(`answered after ${formatSeconds(time[completed] - time[invoked])}`);
+    } else parts.push(status === "info" ? "outcome unknown" : "no answer yet");
+
+    const { points, culprit } = this._linearization;
+    if (operation === culprit) {
+      parts.push("it fits no valid order");
+    } else if (points.has(operation)) {
+      parts.push(`takes effect at position ${points.get(operation).rank}`);
+    }
+    return parts.join(" · ");
+  }
+
+  _hint() {
+    const invoked = plural(this._operations.countInvoked(this._cursorCount), "operation");
+    const hint = this._trace.evidence
+      ? "Numbered points: the order in which they take effect."
+      : "Pass a verdict to see where each takes effect: Replay(trace, evidence=verdict).";
+    return `${invoked} so far. ${hint}`;
+  }
+
+  /* --- Painting --- */
+
+  /** @param {Area} area */
+  _paint(area) {
+    const visible = this._operationsIn(area);
+    const { orders, points } = this._linearization;
+    const ordered = visible.filter((operation) => points.has(operation));
+    return [
+      visible.map((operation) => this._bar(area, operation)),
+      orders.map((order, i) => this._orderLine(area, order, ORDER_DASHES[i % ORDER_DASHES.length])),
+      ordered.map((operation) => this._numberedPoint(area, operation)),
+    ];
+  }
+
+  /**
+   * Return the operations that may overlap a period.
+   * @param {Area} area
+   */
+  _operationsIn({ from, to }) {
+    const { all, longestSeconds } = this._operations;
+    const startTime = (/** @type {Operation} */ { invoked }) => this._trace.time[invoked];
+    const first = upperBound(all, from - longestSeconds - TIME_EPSILON, startTime);
+    const stop = upperBound(all, to, startTime);
+    const stillPending = all.slice(0, first).filter(({ completed }) => completed === null);
+    return [...stillPending, ...all.slice(first, stop)].slice(-MAX_DRAWN_OPERATIONS);
+  }
+
+  /**
+   * @param {Area} area
+   * @param {Operation} operation
+   */
+  _laneY(area, { client }) {
+    return area.y(this._operations.clients.indexOf(client));
+  }
+
+  /**
+   * @param {Area} area
+   * @param {Operation} operation
+   */
+  _bar(area, operation) {
+    const { time, now } = this._trace;
+    const { client, invoked, completed, status } = operation;
+    const x = area.x(time[invoked]);
+    const y = this._laneY(area, operation);
+    const width = Math.max(MIN_BAR_WIDTH, area.x(completed === null ? now : time[completed]) - x);
+    const height = barHeight(area);
+    const kind = classList(
+      `lk-op lk-op-${status} lk-goes`,
+      operation === this._linearization.culprit && "lk-op-wrong",
+      operation === this._selected && "lk-op-chosen",
+    );
+    // An arrow shows that an operation without a reply may still take effect later.
+    const arrow = status !== "ok" &&
+      svg("path", { d: `M${x + width} ${y}h14m-4 -4l4 4l-4 4`, class: "lk-op-open" });
+    return svg(
+      "g",
+      { class: kind, "data-op": invoked, onclick: () => this._select(operation) },
+      svg("rect", { x, y: y - height / 2, width, height, rx: 4 }),
+      arrow,
+      this._barLabel(operation, { x, y, width, height }),
+      svg("title", {}, `${client}: ${this._describe(operation)}`),
+    );
+  }
+
+  /**
+   * Return the text in a bar. If it has no room, only the culprit gets a sign, after its bar.
+   * @param {Operation} operation
+   * @param {{x: number, y: number, width: number, height: number}} box `y` is its middle.
+   */
+  _barLabel(operation, { x, y, width, height }) {
+    const isCulprit = operation === this._linearization.culprit;
+    const padding = isCulprit ? 20 : 8;
+    const maxLength = Math.floor((width - padding) / CHARACTER_WIDTH);
+    if (height <= 12 || maxLength <= 3) {
+      return isCulprit ? svg("text", { x: x + width + 4, y, dy: "0.35em" }, "✗") : null;
+    }
+    const text = clip(this._describe(operation), maxLength);
+    // The text makes way for the numbered point on the bar's lower edge.
+    const lift = this._linearization.points.has(operation) ? height * 0.15 : 0;
+    return svg("text", { x: x + 5, y: y - lift, dy: "0.35em" }, isCulprit ? `✗ ${text}` : text);
+  }
+
+  /**
+   * Return where an operation takes effect, on the lower edge of its bar.
+   * @param {Area} area
+   * @param {Operation} operation
+   * @returns {Point}
+   */
+  _effectPoint(area, operation) {
+    const { time } = this._linearization.points.get(operation);
+    return { x: area.x(time), y: this._laneY(area, operation) + barHeight(area) / 2 };
+  }
+
+  /**
+   * Return a line through the points of one order.
+   * @param {Area} area
+   * @param {Operation[]} order
+   * @param {string} dashes
+   */
+  _orderLine(area, order, dashes) {
+    const from = area.from - this._operations.longestSeconds;
+    const nearby = order.filter((operation) => {
+      const { time } = this._linearization.points.get(operation);
+      return from < time && time < area.to;
+    });
+    if (nearby.length < 2) return null;
+    const points = nearby.slice(0, MAX_DRAWN_OPERATIONS).map((operation) => {
+      const { x, y } = this._effectPoint(area, operation);
+      return `${x.toFixed(1)},${y.toFixed(1)}`;
+    });
+    return svg("polyline", {
+      class: "lk-op-order",
+      "stroke-dasharray": dashes,
+      points: points.join(" "),
+    });
+  }
+
+  /**
+   * @param {Area} area
+   * @param {Operation} operation
+   */
+  _numberedPoint(area, operation) {
+    const { x, y } = this._effectPoint(area, operation);
+    return svg(
+      "g",
+      { class: "lk-op-point" },
+      svg("circle", { cx: x, cy: y, r: 7.5 }),
+      svg("text", { x, y, dy: "0.35em" }, this._linearization.points.get(operation).rank),
+    );
+  }
+}

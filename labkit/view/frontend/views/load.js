@@ -1,304 +1,402 @@
-/* Load: how much waits at each server and how much it serves, now and over the run; a server that is slow, paused or
-   down. */
+/* The load of each server: how many requests it serves and how many wait, now and over the run. It
+   also shows when a server is slow, paused or down. */
 import { Levels } from "../bins.js";
-import { html, setAttribute, setChildren, setText } from "../dom.js";
-import { attributeName, gather } from "../gather.js";
+import { html, setChildren, setText } from "../dom.js";
+import { joinPresent } from "../format.js";
+import { attributeName } from "../gather.js";
 import { requestOf } from "../glyphs.js";
-import { nameLine, Strips } from "../strip.js";
-import { upperBound } from "../trace.js";
+import { addTo, gatherWith, getOrCreate, latestChange } from "../indexes.js";
+import { setRowName, StripTable } from "../strip.js";
 import { plural } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Shape, Strip } from "../strip.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Handlers, Scene, SceneNode, Value, Values, View } from "../types.d.ts" */
 
-const BOXES_AT_MOST = 10; /* requests drawn one by one; more become a bar */
+/** If any server's load ever exceeds this, loads are drawn as bars instead of a box per request. */
+const MAX_BOXES = 10;
+/** With more servers than this, the rows are lower. */
+const MAX_TALL_ROWS = 12;
+const TALL_STRIP_HEIGHT = 28;
+const LOW_STRIP_HEIGHT = 17;
+/** A message that waits for one of these reasons is held by the network, not by its receiver. */
+const NETWORK_WAITS = new Set(["clog", "withhold"]);
 
-/**
- * @typedef {object} Server
- * @property {number[]} seqs  of what changed its load
- * @property {number[]} waiting
- * @property {number[]} active
- * @property {Levels} levels  of both together
- * @property {{seq: number, word: string}[]} troubles  "slow" and "paused", and "" when it is over
- * @property {Set<number>} door  messages that have reached it and wait, by their sends
- * @property {Object<string, number>} named  what its attributes say
- * @property {Map<string, number>} open  what it was asked and has not answered
- * @property {boolean} slow
- * @property {boolean} paused
- * @property {boolean} serves  whether it ever said what it has to do, or was asked something
- */
-
-/** How many a value stands for: the length of a list, a number itself, one for anything else that is not nothing.
- * @param {any} value */
-function amount(value) {
-  if (value == null || value === false) return 0;
-  if (typeof value === "number") return Math.max(0, value);
-  if (Array.isArray(value)) return value.length;
-  return typeof value === "object" && !value.$ ? Object.keys(value).length : 1;
-}
-
-/** What waits at every server and what it serves: from its attributes; else what it was asked and has not answered. */
-class Queues {
-  /** @param {Map<string, string>} answered  type of a reply -> the type that it answers */
-  constructor(answered) {
-    this.answered = answered;
-    this.asking = new Set(answered.values());
-    /** @type {Map<string, Server>} */
-    this.of = new Map();
-    this.any = this.byAttributes = false;
-  }
-
-  /** @returns {Server} */
-  _server(id) {
-    if (!this.of.has(id)) {
-      this.of.set(id, {
-        seqs: [],
-        waiting: [],
-        active: [],
-        levels: new Levels(),
-        troubles: [],
-        door: new Set(),
-        named: {},
-        open: new Map(),
-        slow: false,
-        paused: false,
-        serves: false,
-      });
-    }
-    return this.of.get(id);
-  }
-
-  take(trace, seq) {
-    const kind = trace.kind[seq];
-    const id = trace.node[seq];
-    if (!trace.roleSpans.has(id)) return;
-    const server = this._server(id);
-    if (kind === "state") this._state(trace, id, trace.data[seq], server);
-    else if (kind === "wait" && !["clog", "withhold"].includes(trace.data[seq])) {
-      server.door.add(trace.match[seq]);
-    } else if (kind === "deliver" || kind === "drop") {
-      server.door.delete(trace.match[seq]);
-      if (kind === "deliver") this._asked(trace, seq, server);
-    } else if (kind === "send") this._answered(trace, seq, server);
-    else if (kind === "start" || kind === "crash") {
-      server.named = {};
-      server.open.clear();
-      if (kind === "crash") server.paused = false;
-      server.troubles.push({ seq, word: kind === "crash" ? "crashed" : server.slow ? "slow" : "" });
-    } else if (kind === "slow" || kind === "pause" || kind === "resume") {
-      if (kind === "slow") server.slow = trace.data[seq].seconds != null;
-      else server.paused = kind === "pause";
-      server.troubles.push({ seq, word: server.paused ? "paused" : server.slow ? "slow" : "" });
-    }
-    this._note(trace, seq, server);
-  }
-
-  _state(trace, id, data, server) {
-    for (const what of ["waiting", "active"]) {
-      const name = attributeName(trace, id, data, what);
-      if (name === null) continue;
-      server.named[what] = amount(data[name]);
-      this.byAttributes = server.serves = true;
-    }
-  }
-
-  /** Who asks what: of a client all is one, as it sends nothing but requests. */
-  _key(trace, name, peer) {
-    return trace.roleSpans.has(peer) ? `${peer} ${name}` : peer;
-  }
-
-  _asked(trace, seq, { open }) {
-    const [name, peer] = [trace.name(seq), trace.peer[seq]];
-    if (trace.roleSpans.has(peer) && !this.asking.has(name)) return;
-    const key = this._key(trace, name, peer);
-    open.set(key, (open.get(key) ?? 0) + 1);
-  }
-
-  _answered(trace, seq, { open }) {
-    const key = this._key(trace, this.answered.get(trace.name(seq)), trace.peer[seq]);
-    const left = (open.get(key) ?? 0) - 1;
-    if (left > 0) open.set(key, left);
-    else if (left === 0) open.delete(key);
-  }
-
-  _note(trace, seq, server) {
-    const { named, door, open, seqs } = server;
-    let unanswered = 0;
-    for (const count of open.values()) unanswered += count;
-    const byAttributes = "waiting" in named || "active" in named;
-    const waiting = (named.waiting ?? 0) + door.size;
-    const active = byAttributes ? named.active ?? 0 : unanswered;
-    if ((server.waiting.at(-1) ?? 0) === waiting && (server.active.at(-1) ?? 0) === active) return;
-    this.any = server.serves = true;
-    seqs.push(seq);
-    server.waiting.push(waiting);
-    server.active.push(active);
-    server.levels.set(trace.time[seq], waiting + active);
-  }
-}
-
-/* A class for each set of replies, as `gather` takes one without arguments. */
-const queueKinds = new Map();
-
-/** @param {import("../trace.js").Trace} trace @returns {Queues} */
-function queues(trace) {
-  const names = [...trace.types.keys()];
-  const key = names.join(" ");
-  if (!queueKinds.has(key)) {
-    const answered = new Map();
-    for (const name of names) {
-      if (requestOf(name, names)) answered.set(name, requestOf(name, names));
-    }
-    queueKinds.set(
-      key,
-      class extends Queues {
-        constructor() {
-          super(answered);
-        }
-      },
-    );
-  }
-  return gather(trace, queueKinds.get(key));
-}
-
-/** @param {Server} server @param {number} count  events that have happened */
-function loadAt(server, count) {
-  const place = upperBound(server.seqs, count - 1) - 1;
-  const trouble = upperBound(server.troubles, count - 1, ({ seq }) => seq) - 1;
-  return {
-    waiting: place < 0 ? 0 : server.waiting[place],
-    active: place < 0 ? 0 : server.active[place],
-    trouble: trouble < 0 ? "" : server.troubles[trouble].word,
-  };
-}
-
-/** The server's load as boxes: filled for what it serves, striped for what waits. @param {HTMLElement} element */
-function drawBoxes(element, { waiting, active }, most) {
-  const key = `${waiting} ${active} ${most}`;
-  if (element.dataset.drawn === key) return;
-  element.dataset.drawn = key;
-  const parts = [["lk-box-active", active], ["lk-box-waiting", waiting]];
-  if (most <= BOXES_AT_MOST) {
-    setChildren(
-      element,
-      parts.map(([kind, count]) =>
-        Array.from(
-          { length: Math.ceil(Number(count)) },
-          () => html("i", { class: `lk-box ${kind}` }),
-        )
-      ),
-    );
-  } else {setChildren(
-      element,
-      parts.map(([kind, count]) => (count
-        ? html("i", {
-          class: `lk-box lk-box-bar ${kind}`,
-          style: `width:${((Number(count) / most) * 100).toFixed(1)}%`,
-        })
-        : null)
-      ),
-    );}
-}
-
-/** When a server was slow or paused, and when it was down. */
-function troubleSpans(trace, strip, { troubles }) {
-  const held = { "lk-span-trouble": "", "lk-span-down": "" };
-  troubles.forEach(({ seq, word }, i) => {
-    if (!word) return;
-    const from = strip.x(trace.time[seq]);
-    const to = strip.x(i + 1 < troubles.length ? trace.time[troubles[i + 1].seq] : trace.now);
-    if (word !== "crashed") held["lk-span-trouble"] += `M${from.toFixed(1)} 2H${to.toFixed(1)}`;
-    else {for (let x = from + 3; x < Math.max(to, from + 4); x += 8) {
-        held["lk-span-down"] += `M${(x - 2.5).toFixed(1)} ${strip.height - 8}l5 5m-5 0l5 -5`;
-      }}
-  });
-  return Object.entries(held).map(([kind, d]) => ({ kind, d }));
-}
+/** @typedef {{waiting: number, active: number}} Load */
+/** @typedef {"" | "slow" | "paused" | "crashed"} Condition */
 
 /** @type {View} */
 export const loadView = {
   name: "load",
   title: "Load of every server",
-  whyEmpty: (
-    trace,
-  ) => (queues(trace).any
-    ? null
-    : 'No server has any work yet: a public attribute `queue` (or `waiting`), a list or a number, and `active` for what is being served; or requests that are answered, as `Get` is by `GetReply`. Run the cluster for longer, or name your attribute: `drawn = {"waiting": "my_list"}`.'),
-  create(trace, { seek, select }) {
-    const strips = new Strips({
+  whyEmpty(trace) {
+    const servers = [...gatherServers(trace).byId.values()];
+    if (servers.some(({ loads }) => loads.length)) return null;
+    return "No server has any work yet: a public attribute `queue` (or `waiting`), a list or a " +
+      "number, and `active` for what is being served; or requests that are answered, as `Get` is " +
+      "by `GetReply`. Run the cluster for longer, or name your attribute: " +
+      '`drawn = {"waiting": "my_list"}`.';
+  },
+  create: (trace, handlers) => new LoadPanel(trace, handlers),
+};
+
+/**
+ * One node's load over time. It comes from the node's attributes if it has suitable ones, and is
+ * otherwise the number of requests that it has not answered.
+ */
+class Server {
+  /** @type {({seq: number} & Load)[]} */
+  loads = [];
+  /** @type {{seq: number, condition: Condition}[]} */
+  conditions = [];
+  /** The sum of the waiting and the active requests, for the chart. */
+  totalLevels = new Levels();
+  /** Whether it has ever had attributes for its load. */
+  declaresLoad = false;
+
+  /** @type {Partial<Load>} What its attributes say. */
+  declared = {};
+  /** @type {Set<number>} The sends of the messages that have reached it but are not delivered. */
+  undelivered = new Set();
+  /** @type {Map<string, number>} The numbers of unanswered requests, by `requestKey`. */
+  unanswered = new Map();
+  isSlow = false;
+  isPaused = false;
+
+  get hasLoad() {
+    return this.declaresLoad || this.loads.length > 0;
+  }
+
+  /** @returns {Condition} Its condition while it is running. */
+  get condition() {
+    if (this.isPaused) return "paused";
+    return this.isSlow ? "slow" : "";
+  }
+
+  /**
+   * Record the current load, if it has changed.
+   * @param {number} seq
+   * @param {number} time
+   */
+  recordLoad(seq, time) {
+    const waiting = (this.declared.waiting ?? 0) + this.undelivered.size;
+    let active = this.declared.active ?? 0;
+    if (!("waiting" in this.declared || "active" in this.declared)) {
+      for (const count of this.unanswered.values()) active += count;
+    }
+    const previous = this.loads.at(-1) ?? { waiting: 0, active: 0 };
+    if (waiting === previous.waiting && active === previous.active) return;
+    this.loads.push({ seq, waiting, active });
+    this.totalLevels.set(time, waiting + active);
+  }
+
+  /**
+   * @param {number} count How many events have happened.
+   * @returns {Load}
+   */
+  loadAt(count) {
+    return latestChange(this.loads, count) ?? { waiting: 0, active: 0 };
+  }
+
+  /** @param {number} count How many events have happened. */
+  conditionAt(count) {
+    return latestChange(this.conditions, count)?.condition ?? "";
+  }
+}
+
+/** The load of all nodes. */
+class Servers {
+  /** @type {Map<string, Server>} */
+  byId = new Map();
+  /** @type {Map<string, string>} For each type of reply, the type of request that it answers. */
+  _requestTypeOf = new Map();
+
+  /** @param {string[]} messageTypes */
+  constructor(messageTypes) {
+    for (const type of messageTypes) {
+      const requestType = requestOf(type, messageTypes);
+      if (requestType) this._requestTypeOf.set(type, requestType);
+    }
+    this._requestTypes = new Set(this._requestTypeOf.values());
+  }
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  take(trace, seq) {
+    const id = trace.node[seq];
+    if (!isNode(trace, id)) return;
+    const server = getOrCreate(this.byId, id, () => new Server());
+    const kind = trace.kind[seq];
+    const data = trace.data[seq];
+    switch (kind) {
+      case "state":
+        readDeclaredLoad(trace, id, data, server);
+        break;
+      case "wait":
+        if (!NETWORK_WAITS.has(data)) server.undelivered.add(trace.match[seq]);
+        break;
+      case "deliver":
+      case "drop":
+        server.undelivered.delete(trace.match[seq]);
+        if (kind === "deliver") this._countRequest(trace, seq, server);
+        break;
+      case "send":
+        this._countReply(trace, seq, server);
+        break;
+      case "start":
+      case "crash":
+        server.declared = {};
+        server.unanswered.clear();
+        if (kind === "crash") server.isPaused = false;
+        server.conditions.push({ seq, condition: kind === "crash" ? "crashed" : server.condition });
+        break;
+      case "slow":
+        server.isSlow = data.seconds != null;
+        server.conditions.push({ seq, condition: server.condition });
+        break;
+      case "pause":
+      case "resume":
+        server.isPaused = kind === "pause";
+        server.conditions.push({ seq, condition: server.condition });
+        break;
+    }
+    server.recordLoad(seq, trace.time[seq]);
+  }
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq A delivery.
+   * @param {Server} server
+   */
+  _countRequest(trace, seq, { unanswered }) {
+    const type = trace.name(seq);
+    const sender = trace.peer[seq];
+    const isRequest = !isNode(trace, sender) || this._requestTypes.has(type);
+    if (isRequest) addTo(unanswered, requestKey(trace, sender, type));
+  }
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq A send.
+   * @param {Server} server
+   */
+  _countReply(trace, seq, { unanswered }) {
+    const key = requestKey(trace, trace.peer[seq], this._requestTypeOf.get(trace.name(seq)));
+    if (unanswered.get(key) > 1) addTo(unanswered, key, -1);
+    else unanswered.delete(key);
+  }
+}
+
+/**
+ * Return the load of all nodes. A new type of message may turn an earlier type into a request, so
+ * the trace is then read again.
+ * @param {Trace} trace
+ */
+function gatherServers(trace) {
+  return gatherWith(trace, Servers, [...trace.types.keys()]);
+}
+
+/**
+ * Return whether an id is that of a node, as opposed to a client.
+ * @param {Trace} trace
+ * @param {string} id
+ */
+function isNode(trace, id) {
+  return trace.roleSpans.has(id);
+}
+
+/**
+ * Return the key by which a reply is matched with a request. A client sends only requests and
+ * receives only replies, so there the type does not matter.
+ * @param {Trace} trace
+ * @param {string} requester
+ * @param {string | undefined} requestType
+ */
+function requestKey(trace, requester, requestType) {
+  return isNode(trace, requester) ? `${requester} ${requestType}` : requester;
+}
+
+/**
+ * @param {Trace} trace
+ * @param {string} id
+ * @param {Values} changed The attributes that have changed.
+ * @param {Server} server
+ */
+function readDeclaredLoad(trace, id, changed, server) {
+  for (const meaning of /** @type {const} */ (["waiting", "active"])) {
+    const name = attributeName(trace, id, changed, meaning);
+    if (name === null) continue;
+    server.declared[meaning] = requestCount(changed[name]);
+    server.declaresLoad = true;
+  }
+}
+
+/**
+ * Return how many requests a value stands for. It may be a count, a collection or one request.
+ * @param {Value} value
+ */
+function requestCount(value) {
+  if (value == null || value === false) return 0;
+  if (typeof value === "number") return Math.max(0, value);
+  if (Array.isArray(value)) return value.length;
+  if (typeof value === "object" && !value.$) return Object.keys(value).length;
+  return 1;
+}
+
+/** @param {Load} load */
+function describeLoad({ waiting, active }) {
+  const parts = [active > 0 && `${active} served`, waiting > 0 && `${waiting} waiting`];
+  return joinPresent(", ", parts) || "idle";
+}
+
+/**
+ * Draw a load as boxes or bars: filled for the active requests, striped for the waiting ones.
+ * @param {HTMLElement} element
+ * @param {Load} load
+ * @param {number} maxLoad
+ */
+function drawBoxes(element, { waiting, active }, maxLoad) {
+  const key = `${waiting} ${active} ${maxLoad}`;
+  if (element.dataset.drawn === key) return;
+  element.dataset.drawn = key;
+  element.hidden = !waiting && !active;
+  setChildren(
+    element,
+    boxes("lk-box-active", active, maxLoad),
+    boxes("lk-box-waiting", waiting, maxLoad),
+  );
+}
+
+/**
+ * @param {string} kind A CSS class.
+ * @param {number} count
+ * @param {number} maxLoad
+ */
+function boxes(kind, count, maxLoad) {
+  if (count === 0) return [];
+  if (maxLoad <= MAX_BOXES) {
+    return Array.from({ length: Math.ceil(count) }, () => html("i", { class: `lk-box ${kind}` }));
+  }
+  const percent = ((count / maxLoad) * 100).toFixed(1);
+  return [html("i", { class: `lk-box lk-box-bar ${kind}`, style: `width:${percent}%` })];
+}
+
+/**
+ * Return a dashed line for the periods in which a server is slow or paused, and a row of crosses
+ * for those in which it is down.
+ * @param {Trace} trace
+ * @param {Strip} strip
+ * @param {Server} server
+ * @returns {Shape[]}
+ */
+function conditionShapes({ time, now }, strip, { conditions }) {
+  let line = "";
+  let crosses = "";
+  conditions.forEach(({ seq, condition }, i) => {
+    const left = strip.x(time[seq]);
+    const right = strip.x(i + 1 < conditions.length ? time[conditions[i + 1].seq] : now);
+    if (condition === "crashed") {
+      // Even the shortest outage gets one cross.
+      for (let x = left + 3; x < Math.max(right, left + 4); x += 8) {
+        crosses += `M${(x - 2.5).toFixed(1)} ${strip.height - 8}l5 5m-5 0l5 -5`;
+      }
+    } else if (condition) {
+      line += `M${left.toFixed(1)} 2H${right.toFixed(1)}`;
+    }
+  });
+  return [{ kind: "lk-span-trouble", d: line }, { kind: "lk-span-down", d: crosses }];
+}
+
+class LoadPanel {
+  _legend = html("p", { class: "lk-note" });
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, { seek, select }) {
+    this._trace = trace;
+    this._table = new StripTable({
       label: "Load of every server over time",
       onseek: seek,
       onname: (id) => select({ type: "node", id }),
     });
-    const note = html("p", { class: "lk-note" });
-    const element = html("div", { class: "lk-charts" }, strips.element, note);
-    const words = (
-      { waiting, active },
-    ) => (waiting || active
-      ? [active ? `${active} served` : "", waiting ? `${waiting} waiting` : ""].filter(Boolean)
-        .join(", ")
-      : "idle");
-    return {
-      element,
-      resize: (width) => strips.resize(width),
-      draw(scene) {
-        const all = queues(trace);
-        const shown = scene.nodes.filter(({ id }) => all.of.get(id)?.serves);
-        const dense = shown.length > 12;
-        element.classList.toggle("lk-charts-dense", dense);
-        strips.fit(shown.map(({ id }) => id), dense ? 17 : 28);
-        const most = Math.max(1, ...trace.nodes.map((id) => all.of.get(id)?.levels.most ?? 0));
-        shown.forEach((node) => {
-          const { name, words: said, strip } = strips.lines.get(node.id);
-          const server = all.of.get(node.id);
-          const now = loadAt(server, scene.count);
-          nameLine(name, node.id, node.up ? now.trouble : node.boot ? "✕ crashed" : "not started");
-          name.classList.toggle("lk-in-trouble", !node.up || Boolean(now.trouble));
-          if (said.children.length !== 2) {
-            setChildren(
-              said,
-              html("span", { class: "lk-boxes", "aria-hidden": "true" }),
-              html("span", {}),
-            );
-          }
-          const boxes = /** @type {HTMLElement} */ (said.children[0]);
-          boxes.hidden = !now.waiting && !now.active;
-          drawBoxes(boxes, now, most);
-          setText(said.children[1], node.up ? words(now) : "");
-          strip.draw(trace, scene.time, String(most), () => [
-            {
-              kind: "lk-area lk-area-load",
-              d: strip.steps(server.levels.highest(trace.now), server.levels.width, most),
-            },
-            ...troubleSpans(trace, strip, server),
-          ], `${node.id}: ${words(now)}`);
-        });
-        strips.drawAxis(Math.max(trace.now, 1e-6));
-        setAttribute(note, "data-top", most);
-        setText(
-          note,
-          `Filled: being served · striped: waiting. The chart shows their sum, with a maximum of ${most} · dashed line: slow or paused · ×××: crashed${
-            all.byAttributes
-              ? ""
-              : " · inferred from messages: requests that a server has not answered yet"
-          }`,
-        );
-      },
-      text(scene) {
-        const all = queues(trace);
-        const busy = trace.nodes.filter((id) => all.of.get(id)?.serves).map((id) => ({
-          id,
-          now: loadAt(all.of.get(id), scene.count),
-        }));
-        return `${plural(busy.length, "server")}: ${
-          busy.map(({ id, now }) =>
-            `${id} ${
-              now.trouble === "crashed"
-                ? "crashed"
-                : `${words(now)}${now.trouble ? `, ${now.trouble}` : ""}`
-            }`
-          ).join("; ")
-        }`;
-      },
+    this.element = html("div", { class: "lk-charts" }, this._table.element, this._legend);
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._table.resize(width);
+  }
+
+  /** @param {Scene} scene */
+  draw(scene) {
+    const { byId } = gatherServers(this._trace);
+    const servers = [...byId.values()];
+    const maxLoad = Math.max(1, ...servers.map(({ totalLevels }) => totalLevels.peak));
+
+    const nodes = scene.nodes.filter(({ id }) => byId.get(id)?.hasLoad);
+    const isDense = nodes.length > MAX_TALL_ROWS;
+    this.element.classList.toggle("lk-charts-dense", isDense);
+    this._table.setRows(nodes.map(({ id }) => id), isDense ? LOW_STRIP_HEIGHT : TALL_STRIP_HEIGHT);
+    for (const node of nodes) this._drawRow(scene, node, byId.get(node.id), maxLoad);
+    this._table.drawAxis(this._trace);
+
+    let legend = "Filled: being served · striped: waiting. The chart shows their sum, " +
+      `with a maximum of ${maxLoad} · dashed line: slow or paused · ×××: crashed`;
+    if (!servers.some(({ declaresLoad }) => declaresLoad)) {
+      legend += " · inferred from messages: requests that a server has not answered yet";
+    }
+    setText(this._legend, legend);
+  }
+
+  /** @param {Scene} scene */
+  text({ count }) {
+    const { byId } = gatherServers(this._trace);
+    const ids = this._trace.nodes.filter((id) => byId.get(id)?.hasLoad);
+    const clauses = ids.map((id) => {
+      const server = byId.get(id);
+      const condition = server.conditionAt(count);
+      const load = condition !== "crashed" && describeLoad(server.loadAt(count));
+      return `${id} ${joinPresent(", ", [load, condition])}`;
+    });
+    return `${plural(ids.length, "server")}: ${clauses.join("; ")}`;
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {SceneNode} node
+   * @param {Server} server
+   * @param {number} maxLoad The load at the top of every strip.
+   */
+  _drawRow(scene, { id, up, boot }, server, maxLoad) {
+    const trace = this._trace;
+    const row = this._table.rows.get(id);
+    const whyDown = boot ? "✕ crashed" : "not started";
+    const trouble = up ? server.conditionAt(scene.count) : whyDown;
+    setRowName(row, id, trouble);
+    row.name.classList.toggle("lk-in-trouble", trouble !== "");
+
+    if (!row.value.firstChild) {
+      row.value.append(html("span", { class: "lk-boxes", "aria-hidden": "true" }), html("span"));
+    }
+    const [boxHolder, label] = row.value.children;
+    const load = server.loadAt(scene.count);
+    drawBoxes(/** @type {HTMLElement} */ (boxHolder), load, maxLoad);
+    setText(label, up ? describeLoad(load) : "");
+
+    const { strip } = row;
+    const shapes = () => {
+      const peaks = server.totalLevels.peaks(trace.now);
+      const area = strip.areaPath(peaks, server.totalLevels.binSeconds, maxLoad);
+      return [{ kind: "lk-area lk-area-load", d: area }, ...conditionShapes(trace, strip, server)];
     };
-  },
-};
+    strip.draw(trace, scene.time, {
+      shapes,
+      key: String(maxLoad),
+      label: `${id}: ${describeLoad(load)}`,
+    });
+  }
+}

@@ -1,309 +1,453 @@
-/* Message rates: how many of each type over time, what was lost and what came twice; and how long flights and
-   operations take. */
+/* Message rates and latencies: how many messages of each type are sent over time, which are lost or
+   duplicated, and how long flights and client operations take. */
 import { Bins, percentiles } from "../bins.js";
 import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
+import { classList, joinPresent } from "../format.js";
 import { gather } from "../gather.js";
 import { outline } from "../glyphs.js";
-import { nameLine, Strips } from "../strip.js";
-import { upperBound } from "../trace.js";
+import { addTo, appendTo, countHappened } from "../indexes.js";
+import { setRowName, StripTable } from "../strip.js";
 import { clip, formatSeconds, plural } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Shape, Strip, StripRow } from "../strip.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Emphasis, Glyph, Handlers, Scene, View } from "../types.d.ts" */
 
-const TYPES_DRAWN = 8;
-const WINDOWS_AT_MOST =
-  80; /* of the whole run: enough to see its course, and each with enough to count */
-const TAKEN = ["flights", "operations"];
+/** Only the most frequent types of messages get a row. */
+const MAX_TYPE_ROWS = 8;
+/** This is enough to see the course of a run, and leaves enough messages in each bin to count. */
+const MAX_BINS = 80;
 const PERCENTS = [50, 95, 99];
+const RATE_STRIP_HEIGHT = 22;
+const LATENCY_STRIP_HEIGHT = 54;
 
-/** What was sent, lost and doubled, and what took how long: by event, and in windows of time. */
-class Traffic {
-  constructor() {
-    /** @type {Map<string, number[]>} type -> the seqs of its sends */
-    this.sent = new Map();
-    this.lost = [];
-    this.doubled = [];
-    /** @type {Object<string, {seqs: number[], took: number[]}>} of messages that arrived, and of operations that were
-     * answered */
-    this.taken = { flights: { seqs: [], took: [] }, operations: { seqs: [], took: [] } };
-    this.open = new Map();
-    this.unanswered = [];
-    this.bins = new Bins(() => ({ sent: new Map(), flights: [], operations: [] }), (one, next) => {
-      const sent = new Map(one.sent);
-      for (const [name, count] of next.sent) sent.set(name, (sent.get(name) ?? 0) + count);
-      return {
-        sent,
-        flights: one.flights.concat(next.flights),
-        operations: one.operations.concat(next.operations),
-      };
-    }, WINDOWS_AT_MOST);
-  }
+/** @typedef {"flights" | "operations"} LatencyKind */
+/** @type {LatencyKind[]} */
+const LATENCY_KINDS = ["flights", "operations"];
 
-  take(trace, seq) {
-    const kind = trace.kind[seq];
-    if (kind === "send") {
-      const name = trace.name(seq);
-      if (!this.sent.has(name)) this.sent.set(name, []);
-      this.sent.get(name).push(seq);
-      const { sent } = this.bins.at(trace.time[seq]);
-      sent.set(name, (sent.get(name) ?? 0) + 1);
-    } else if (kind === "duplicate") this.doubled.push(seq);
-    else if (kind === "drop") this.lost.push(seq);
-    else if (kind === "deliver" && trace.match[seq] >= 0) {
-      this._took(trace, seq, "flights", trace.match[seq]);
-    } else if (kind === "invoke") this.open.set(`${trace.node[seq]} ${trace.id[seq]}`, seq);
-    else if (kind === "ok" || kind === "info") {
-      const call = `${trace.node[seq]} ${trace.id[seq]}`;
-      if (kind === "info") this.unanswered.push(seq);
-      else if (this.open.has(call)) this._took(trace, seq, "operations", this.open.get(call));
-      this.open.delete(call);
-    }
-  }
+/**
+ * A row for the messages that something happened to.
+ * @typedef {object} MishapRow
+ * @property {"lost" | "duplicated"} name Also the name of their list in `Traffic`.
+ * @property {string} sign
+ * @property {(x: number) => string} symbolPath
+ */
 
-  _took(trace, seq, what, from) {
-    const took = trace.time[seq] - trace.time[from];
-    this.taken[what].seqs.push(seq);
-    this.taken[what].took.push(took);
-    this.bins.at(trace.time[seq])[what].push(took);
-  }
-}
+/** @type {Map<string, MishapRow>} By the row's key, which cannot be the name of a message type. */
+const MISHAP_ROWS = new Map([
+  ["× lost", {
+    name: "lost",
+    sign: "×",
+    symbolPath: (x) => `M${x - 3} 8L${x + 3} 14M${x - 3} 14L${x + 3} 8`,
+  }],
+  ["‖ duplicated", {
+    name: "duplicated",
+    sign: "‖",
+    symbolPath: (x) => `M${x - 1.5} 6V16M${x + 1.5} 6V16`,
+  }],
+]);
 
-/** The window of time in which the rate of now is counted: a power of ten, about a tenth of the run. @param {number}
- * now */
-function recent(now) {
-  return 10 ** Math.max(-3, Math.floor(Math.log10(Math.max(now, 0.001) / 5)));
-}
-
-/** @param {number} rate  a second */
-function perSecond(rate) {
-  return `${rate >= 100 ? Math.round(rate).toLocaleString("en") : Number(rate.toPrecision(2))}/s`;
-}
-
-/** @param {number} time  seconds */
-function milliseconds(time) {
-  return time >= 1
-    ? `${time.toFixed(2)} s`
-    : `${(time * 1000).toPrecision(3).replace(/\.0+$/, "")} ms`;
-}
-
-/** A line through the windows that have a value, broken where they have none. */
-function percentileLine(strip, values, wide, most) {
-  let open = false;
-  return values.map((value, i) => {
-    if (value === undefined) {
-      open = false;
-      return "";
-    }
-    const y = strip.y(value, most).toFixed(1);
-    const part = `${open ? "L" : "M"}${strip.x(i * wide).toFixed(1)} ${y}H${
-      strip.x((i + 1) * wide).toFixed(1)
-    }`;
-    open = true;
-    return part;
-  }).join("");
-}
+/**
+ * @typedef {object} TrafficBin
+ * @property {Map<string, number>} sent The number of messages of each type.
+ * @property {number[]} flights The latencies of the messages that arrived in it.
+ * @property {number[]} operations The latencies of the operations that were answered in it.
+ */
 
 /** @type {View} */
 export const ratesView = {
   name: "rates",
   title: "Message rates and latencies",
-  whyEmpty: (
-    trace,
-  ) => (trace.sends.length ? null : "No message has been sent yet: run the cluster for longer."),
-  create(trace, { seek }) {
-    const counts = new Strips({ label: "Messages sent, by type", tall: 22, onseek: seek });
-    const times = new Strips({ label: "Latencies", tall: 54, onseek: seek });
-    const note = html("p", { class: "lk-note" });
-    const heading = html("h4", { class: "lk-strips-head" }, "Latency");
-    const element = html(
+  whyEmpty(trace) {
+    if (trace.sends.length) return null;
+    return "No message has been sent yet: run the cluster for longer.";
+  },
+  create: (trace, handlers) => new RatesPanel(trace, handlers),
+};
+
+/** Latencies, in the order of the events that ended them. */
+class Latencies {
+  /** @type {number[]} */
+  seqs = [];
+  /** @type {number[]} */
+  seconds = [];
+  /** @type {{sampleSize: number, values: number[]} | null} Sorting is slow, so this is kept. */
+  _lastResult = null;
+
+  /**
+   * Return the percentiles of the latencies that have ended within `count` events.
+   * @param {number} count
+   */
+  percentilesAt(count) {
+    const sampleSize = countHappened(this.seqs, count);
+    if (this._lastResult?.sampleSize !== sampleSize) {
+      const values = percentiles(this.seconds.slice(0, sampleSize), PERCENTS);
+      this._lastResult = { sampleSize, values };
+    }
+    return this._lastResult;
+  }
+}
+
+/** The messages and operations of a run, as lists of events and in time bins. */
+class Traffic {
+  /** @type {Map<string, number[]>} */
+  sendsByType = new Map();
+  /** @type {number[]} */
+  lost = [];
+  /** @type {number[]} */
+  duplicated = [];
+  /** @type {number[]} The completions of the operations whose outcome is unknown. */
+  unknown = [];
+  latencies = { flights: new Latencies(), operations: new Latencies() };
+  bins = new Bins({ create: emptyBin, merge: mergeBins, maxBins: MAX_BINS });
+  /** @type {Map<string, number>} The invocations of pending operations, by client and id. */
+  _invocations = new Map();
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  take(trace, seq) {
+    switch (trace.kind[seq]) {
+      case "send":
+        appendTo(this.sendsByType, trace.name(seq), seq);
+        addTo(this.bins.at(trace.time[seq]).sent, trace.name(seq));
+        break;
+      case "duplicate":
+        this.duplicated.push(seq);
+        break;
+      case "drop":
+        this.lost.push(seq);
+        break;
+      case "deliver":
+        if (trace.match[seq] >= 0) this._addLatency(trace, "flights", trace.match[seq], seq);
+        break;
+      case "invoke":
+      case "ok":
+      case "info":
+        this._takeOperationEvent(trace, seq);
+        break;
+    }
+  }
+
+  /**
+   * @param {Trace} trace
+   * @param {number} seq
+   */
+  _takeOperationEvent(trace, seq) {
+    const key = `${trace.node[seq]} ${trace.id[seq]}`;
+    if (trace.kind[seq] === "invoke") {
+      this._invocations.set(key, seq);
+      return;
+    }
+    const invocation = this._invocations.get(key);
+    this._invocations.delete(key);
+    if (trace.kind[seq] === "info") this.unknown.push(seq);
+    else if (invocation !== undefined) this._addLatency(trace, "operations", invocation, seq);
+  }
+
+  /**
+   * @param {Trace} trace
+   * @param {LatencyKind} kind
+   * @param {number} startSeq
+   * @param {number} endSeq
+   */
+  _addLatency({ time }, kind, startSeq, endSeq) {
+    const seconds = time[endSeq] - time[startSeq];
+    this.latencies[kind].seqs.push(endSeq);
+    this.latencies[kind].seconds.push(seconds);
+    this.bins.at(time[endSeq])[kind].push(seconds);
+  }
+}
+
+/** @returns {TrafficBin} */
+function emptyBin() {
+  return { sent: new Map(), flights: [], operations: [] };
+}
+
+/**
+ * @param {TrafficBin} earlier
+ * @param {TrafficBin} later
+ * @returns {TrafficBin}
+ */
+function mergeBins(earlier, later) {
+  const sent = new Map(earlier.sent);
+  for (const [type, count] of later.sent) addTo(sent, type, count);
+  return {
+    sent,
+    flights: earlier.flights.concat(later.flights),
+    operations: earlier.operations.concat(later.operations),
+  };
+}
+
+/**
+ * Return the period over which the current rate is measured: the largest power of ten that is at
+ * most a fifth of the run, but at least a millisecond.
+ * @param {Trace} trace
+ */
+function rateWindowSeconds({ now }) {
+  return 10 ** Math.max(-3, Math.floor(Math.log10(now / 5)));
+}
+
+/** @param {number} count */
+function formatCount(count) {
+  return count.toLocaleString("en");
+}
+
+/** @param {number} perSecond */
+function formatRate(perSecond) {
+  if (perSecond >= 100) return `${formatCount(Math.round(perSecond))}/s`;
+  return `${Number(perSecond.toPrecision(2))}/s`;
+}
+
+/** @param {number} seconds */
+function formatLatency(seconds) {
+  if (seconds >= 1) return formatSeconds(seconds, 2);
+  const milliseconds = (seconds * 1000).toPrecision(3).replace(/\.0+$/, "");
+  return `${milliseconds} ms`;
+}
+
+/**
+ * Return the path of a step function that is interrupted at the bins without a value.
+ * @param {Strip} strip
+ * @param {(number | undefined)[]} values
+ * @param {number} binSeconds
+ * @param {number} maxValue
+ */
+function brokenLinePath(strip, values, binSeconds, maxValue) {
+  let path = "";
+  values.forEach((value, i) => {
+    if (value === undefined) return;
+    const command = values[i - 1] === undefined ? "M" : "L";
+    const left = strip.x(i * binSeconds).toFixed(1);
+    const right = strip.x((i + 1) * binSeconds).toFixed(1);
+    path += `${command}${left} ${strip.y(value, maxValue).toFixed(1)}H${right}`;
+  });
+  return path;
+}
+
+/** @param {Glyph} glyph */
+function glyphIcon({ shape, color, hollow }) {
+  const path = svg("path", { class: "lk-glyph", d: outline(shape, 6) });
+  return svg(
+    "svg",
+    { viewBox: "-10 -10 20 20", width: 15, height: 15, "aria-hidden": "true" },
+    svg("g", { class: classList(`lk-flight lk-${color}`, hollow && "lk-hollow") }, path),
+  );
+}
+
+class RatesPanel {
+  _legend = html("p", { class: "lk-note" });
+  _latencyHeading = html("h4", { class: "lk-strips-head" }, "Latency");
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, { seek }) {
+    this._trace = trace;
+    this._rateTable = new StripTable({ label: "Messages sent, by type", onseek: seek });
+    this._latencyTable = new StripTable({ label: "Latencies", onseek: seek });
+    this.element = html(
       "div",
       { class: "lk-charts" },
-      counts.element,
-      note,
-      heading,
-      times.element,
+      this._rateTable.element,
+      this._legend,
+      this._latencyHeading,
+      this._latencyTable.element,
     );
-    /* how many of these had happened before the cursor */
-    const past = (seqs, count) => upperBound(seqs, count - 1);
-    const rows = () => {
-      const traffic = gather(trace, Traffic);
-      const names = [...traffic.sent.keys()].sort((a, b) =>
-        traffic.sent.get(b).length - traffic.sent.get(a).length
-      );
-      return [
-        ...names.slice(0, TYPES_DRAWN),
-        ...(traffic.lost.length ? ["\u00d7 lost"] : []),
-        ...(traffic.doubled.length ? ["\u2016 duplicated"] : []),
-      ];
+  }
+
+  get _traffic() {
+    return gather(this._trace, Traffic);
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._rateTable.resize(width);
+    this._latencyTable.resize(width);
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  draw(scene, { glyphs }) {
+    this._drawRates(scene, glyphs);
+
+    const kinds = LATENCY_KINDS.filter((kind) => this._traffic.latencies[kind].seqs.length);
+    this._latencyHeading.hidden = !kinds.length;
+    this._latencyTable.element.hidden = !kinds.length;
+    this._latencyTable.setRows(kinds, LATENCY_STRIP_HEIGHT);
+    for (const kind of kinds) this._drawLatencyRow(scene, kind);
+    this._latencyTable.drawAxis(this._trace);
+  }
+
+  /** @param {Scene} scene */
+  text({ count }) {
+    const { sendsByType, lost, duplicated } = this._traffic;
+    const sent = [...sendsByType].map(([type, seqs]) => `${countHappened(seqs, count)} ${type}`);
+    return `${sent.join(", ")} sent; ` +
+      `${countHappened(lost, count)} lost, ${countHappened(duplicated, count)} duplicated. ` +
+      `Flights: ${this._describeLatencies("flights", count)}. ` +
+      `Operations: ${this._describeLatencies("operations", count)}`;
+  }
+
+  /* --- Rates --- */
+
+  /**
+   * @param {Scene} scene
+   * @param {Map<string, Glyph>} glyphs
+   */
+  _drawRates(scene, glyphs) {
+    const traffic = this._traffic;
+    const { sendsByType, bins } = traffic;
+    const types = [...sendsByType.keys()]
+      .sort((a, b) => sendsByType.get(b).length - sendsByType.get(a).length)
+      .slice(0, MAX_TYPE_ROWS);
+    const mishaps = [...MISHAP_ROWS.keys()].filter((key) =>
+      traffic[MISHAP_ROWS.get(key).name].length
+    );
+    this._rateTable.setRows([...types, ...mishaps], RATE_STRIP_HEIGHT);
+
+    const maxPerBin = Math.max(1, ...bins.all.flatMap(({ sent }) => [...sent.values()]));
+    for (const type of types) this._drawTypeRow(scene, type, glyphs.get(type), maxPerBin);
+    for (const key of mishaps) this._drawMishapRow(scene, key);
+    this._rateTable.drawAxis(this._trace);
+
+    let legend = `Sent so far · rate in the last ${rateWindowSeconds(this._trace)} s. ` +
+      `Full height: ${formatRate(maxPerBin / bins.binSeconds)}, ` +
+      `in windows of ${formatSeconds(bins.binSeconds)}`;
+    const omitted = sendsByType.size - types.length;
+    if (omitted) legend += ` · ${plural(omitted, "rarer type")} not drawn`;
+    setText(this._legend, legend);
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {string} type
+   * @param {Glyph} glyph
+   * @param {number} maxPerBin The number of messages at the top of every strip.
+   */
+  _drawTypeRow(scene, type, glyph, maxPerBin) {
+    const trace = this._trace;
+    const { sendsByType, bins } = this._traffic;
+    const { name, value, strip } = this._rateTable.rows.get(type);
+    if (!name.firstChild) setChildren(name, glyphIcon(glyph), html("span", { title: type }, type));
+
+    const sends = sendsByType.get(type);
+    const windowSeconds = rateWindowSeconds(trace);
+    const total = countHappened(sends, scene.count);
+    const beforeWindow = countHappened(sends, trace.countAt(scene.time - windowSeconds));
+    setText(value, `${formatCount(total)} · ${formatRate((total - beforeWindow) / windowSeconds)}`);
+
+    const shapes = () => {
+      const counts = bins.all.map(({ sent }) => sent.get(type) ?? 0);
+      return [{
+        kind: classList(`lk-area lk-${glyph.color}`, glyph.hollow && "lk-area-hollow"),
+        d: strip.areaPath(counts, bins.binSeconds, maxPerBin),
+      }];
     };
-    /* percentiles of all that were over before the cursor; sorted once for each place of it */
-    const sorted = {};
-    const percentilesAt = (what, count) => {
-      const { seqs, took } = gather(trace, Traffic).taken[what];
-      const upTo = past(seqs, count);
-      if (sorted[what]?.upTo !== upTo) {
-        sorted[what] = {
-          upTo,
-          values: percentiles(Float64Array.from(took.slice(0, upTo)).sort(), PERCENTS),
-        };
-      }
-      return { count: upTo, values: sorted[what].values };
+    strip.draw(trace, scene.time, { shapes, label: `${type}: ${plural(total, "message")} so far` });
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {string} key
+   */
+  _drawMishapRow(scene, key) {
+    const trace = this._trace;
+    const mishap = MISHAP_ROWS.get(key);
+    const { name, value, strip } = this._rateTable.rows.get(key);
+    if (!name.firstChild) {
+      name.append(html("b", { class: "lk-line-sign" }, mishap.sign), html("span", {}, mishap.name));
+    }
+
+    const seqs = this._traffic[mishap.name];
+    const total = countHappened(seqs, scene.count);
+    const reasons = mishap.name === "lost" ? this._describeReasons(seqs.slice(0, total)) : "";
+    setText(value, joinPresent(" · ", [String(total), clip(reasons, 26)]));
+    setAttribute(value, "title", reasons);
+
+    const shapes = () => {
+      const times = seqs.map((seq) => trace.time[seq]);
+      return [{ kind: "lk-fault-sign", d: strip.symbolsPath(times, mishap.symbolPath) }];
     };
-    const latency = (what, count) => {
-      const { count: done, values } = percentilesAt(what, count);
-      const lines = values.map((value, i) => `p${PERCENTS[i]} ${milliseconds(value)}`);
-      return done
-        ? `${lines.join(" · ")} of ${
-          what === "flights" ? plural(done, "flight") : plural(done, "operation")
-        }`
-        : `no ${what} ended yet`;
-    };
-    const reasons = (seqs, count) => {
-      const by = new Map();
-      for (const seq of seqs.slice(0, past(seqs, count))) {
-        by.set(trace.data[seq], (by.get(trace.data[seq]) ?? 0) + 1);
-      }
-      return [...by].sort((a, b) => b[1] - a[1]).map(([reason, many]) => `${reason} ${many}`).join(
-        ", ",
-      );
-    };
-    const drawTimes = (what, { bins, taken, unanswered }, scene) => {
-      const { name, words, strip } = times.lines.get(what);
-      const unknown = what === "operations" ? past(unanswered, scene.count) : 0;
-      const { count, values } = percentilesAt(what, scene.count);
-      nameLine(
-        name,
-        what,
-        count
-          ? `${count.toLocaleString("en")} so far${unknown ? `, ${unknown} unknown` : ""}`
-          : "none so far",
-      );
-      if (words.children.length !== 3) {
-        setChildren(
-          words,
-          PERCENTS.map((percent) => html("span", { class: `lk-key lk-key-p${percent}` })),
-        );
-      }
-      PERCENTS.forEach((percent, i) =>
-        setText(words.children[i], `p${percent} ${count ? milliseconds(values[i]) : "–"}`)
-      );
-      strip.draw(trace, scene.time, String(taken[what].seqs.length), () => {
-        const found = bins.all.map((
-          bin,
-        ) => (bin[what].length
-          ? percentiles(Float64Array.from(bin[what]).sort(), PERCENTS)
-          : null)
-        );
-        const most = Math.max(...found.map((all) => all?.[2] ?? 0));
-        setAttribute(strip.element, "data-top", milliseconds(most));
-        setAttribute(name.children[1], "title", `Full height: ${milliseconds(most)}`);
-        return PERCENTS.map((percent, i) => ({
-          kind: `lk-curve lk-curve-p${percent}`,
-          d: percentileLine(strip, found.map((all) => all?.[i]), bins.width, most),
-        }));
-      }, `Latency of ${what}: ${latency(what, scene.count)}`);
-    };
-    return {
-      element,
-      resize(width) {
-        counts.resize(width);
-        times.resize(width);
-      },
-      draw(scene, { glyphs }) {
-        const traffic = gather(trace, Traffic);
-        const { bins } = traffic;
-        const span = recent(trace.now);
-        const from = trace.countAt(scene.time - span);
-        const shown = rows();
-        const most = Math.max(1, ...bins.all.map(({ sent }) => Math.max(0, ...sent.values())));
-        counts.fit(shown);
-        for (const name of shown) {
-          const line = counts.lines.get(name);
-          const seqs = traffic.sent.get(name);
-          if (seqs) {
-            const glyph = glyphs.get(name);
-            if (line.name.dataset.drawn !== name) {
-              line.name.dataset.drawn = name;
-              setChildren(
-                line.name,
-                svg(
-                  "svg",
-                  { viewBox: "-10 -10 20 20", width: 15, height: 15, "aria-hidden": "true" },
-                  svg(
-                    "g",
-                    { class: `lk-flight lk-${glyph.color} ${glyph.hollow ? "lk-hollow" : ""}` },
-                    svg("path", { class: "lk-glyph", d: outline(glyph.shape, 6) }),
-                  ),
-                ),
-                html("span", { title: name }, name),
-              );
-            }
-            const rate = (past(seqs, scene.count) - past(seqs, from)) / span;
-            setText(
-              line.words,
-              `${past(seqs, scene.count).toLocaleString("en")} · ${perSecond(rate)}`,
-            );
-            line.strip.draw(trace, scene.time, String(most), () => [{
-              kind: `lk-area lk-${glyph.color} ${glyph.hollow ? "lk-area-hollow" : ""}`,
-              d: line.strip.steps(
-                bins.all.map(({ sent }) => sent.get(name) ?? 0),
-                bins.width,
-                most,
-              ),
-            }], `${name}: ${plural(past(seqs, scene.count), "message")} so far`);
-          } else {
-            const lost = name.endsWith("lost");
-            const all = lost ? traffic.lost : traffic.doubled;
-            if (line.name.dataset.drawn !== name) {
-              line.name.dataset.drawn = name;
-              setChildren(
-                line.name,
-                html("b", { class: "lk-line-sign" }, name[0]),
-                html("span", {}, name.slice(2)),
-              );
-            }
-            const why = lost ? reasons(all, scene.count) : "";
-            setText(line.words, `${past(all, scene.count)}${why ? ` · ${clip(why, 26)}` : ""}`);
-            setAttribute(line.words, "title", why);
-            line.strip.draw(trace, scene.time, "", () => {
-              const at = all.map((seq) => trace.time[seq]);
-              return [{
-                kind: "lk-fault-sign",
-                d: line.strip.signs(
-                  at,
-                  lost
-                    ? (x) => `M${x - 3} 8L${x + 3} 14M${x - 3} 14L${x + 3} 8`
-                    : (x) => `M${x - 1.5} 6V16M${x + 1.5} 6V16`,
-                ),
-              }];
-            }, `${past(all, scene.count)} messages ${name.slice(2)} so far`);
-          }
-        }
-        counts.drawAxis(Math.max(trace.now, 1e-6));
-        const others = traffic.sent.size - Math.min(TYPES_DRAWN, traffic.sent.size);
-        setText(
-          note,
-          `Sent so far · rate in the last ${span} s. Full height: ${
-            perSecond(most / bins.width)
-          }, in windows of ${formatSeconds(bins.width)}${
-            others ? ` · ${plural(others, "rarer type")} not drawn` : ""
-          }`,
-        );
-        const kinds = TAKEN.filter((what) => traffic.taken[what].seqs.length);
-        times.fit(kinds);
-        heading.hidden = times.element.hidden = !kinds.length;
-        for (const what of kinds) drawTimes(what, traffic, scene);
-        times.drawAxis(Math.max(trace.now, 1e-6));
-      },
-      text(scene) {
-        const { sent, lost, doubled } = gather(trace, Traffic);
-        const by = [...sent].map(([name, seqs]) => `${past(seqs, scene.count)} ${name}`).join(", ");
-        return `${by} sent; ${past(lost, scene.count)} lost, ${
-          past(doubled, scene.count)
-        } duplicated. Flights: ${latency("flights", scene.count)}. Operations: ${
-          latency("operations", scene.count)
-        }`;
-      },
-    };
-  },
-};
+    strip.draw(trace, scene.time, { shapes, label: `${total} messages ${mishap.name} so far` });
+  }
+
+  /**
+   * Count drops by their reason, the most frequent first.
+   * @param {number[]} drops
+   */
+  _describeReasons(drops) {
+    /** @type {Map<string, number>} */
+    const counts = new Map();
+    for (const seq of drops) addTo(counts, this._trace.data[seq]);
+    const sorted = [...counts].sort(([, a], [, b]) => b - a);
+    return sorted.map(([reason, count]) => `${reason} ${count}`).join(", ");
+  }
+
+  /* --- Latencies --- */
+
+  /**
+   * @param {LatencyKind} kind
+   * @param {number} count
+   */
+  _describeLatencies(kind, count) {
+    const { sampleSize, values } = this._traffic.latencies[kind].percentilesAt(count);
+    if (!sampleSize) return `no ${kind} ended yet`;
+    const parts = values.map((seconds, i) => `p${PERCENTS[i]} ${formatLatency(seconds)}`);
+    const noun = kind === "flights" ? "flight" : "operation";
+    return `${parts.join(" · ")} of ${plural(sampleSize, noun)}`;
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {LatencyKind} kind
+   */
+  _drawLatencyRow(scene, kind) {
+    const { latencies, unknown } = this._traffic;
+    const { sampleSize, values } = latencies[kind].percentilesAt(scene.count);
+    const row = this._latencyTable.rows.get(kind);
+
+    let subtitle = "none so far";
+    if (sampleSize) {
+      subtitle = `${formatCount(sampleSize)} so far`;
+      const unknownCount = kind === "operations" ? countHappened(unknown, scene.count) : 0;
+      if (unknownCount) subtitle += `, ${unknownCount} unknown`;
+    }
+    setRowName(row, kind, subtitle);
+
+    if (!row.value.firstChild) {
+      const keys = PERCENTS.map((percent) => html("span", { class: `lk-key lk-key-p${percent}` }));
+      setChildren(row.value, keys);
+    }
+    PERCENTS.forEach((percent, i) => {
+      const latency = sampleSize ? formatLatency(values[i]) : "–";
+      setText(row.value.children[i], `p${percent} ${latency}`);
+    });
+
+    row.strip.draw(this._trace, scene.time, {
+      shapes: () => this._latencyShapes(row, kind),
+      label: `Latency of ${kind}: ${this._describeLatencies(kind, scene.count)}`,
+    });
+  }
+
+  /**
+   * Return a curve for each percentile, and state their scale in the row's tooltip.
+   * @param {StripRow} row
+   * @param {LatencyKind} kind
+   * @returns {Shape[]}
+   */
+  _latencyShapes({ name, strip }, kind) {
+    const { all, binSeconds } = this._traffic.bins;
+    const perBin = all.map((bin) => bin[kind].length ? percentiles(bin[kind], PERCENTS) : []);
+    const maxLatency = Math.max(0, ...perBin.flat());
+    setAttribute(name.lastElementChild, "title", `Full height: ${formatLatency(maxLatency)}`);
+    return PERCENTS.map((percent, i) => ({
+      kind: `lk-curve lk-curve-p${percent}`,
+      d: brokenLinePath(strip, perBin.map((values) => values[i]), binSeconds, maxLatency),
+    }));
+  }
+}

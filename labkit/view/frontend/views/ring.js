@@ -1,413 +1,605 @@
-/* Hash ring: the nodes' tokens on the circle, the stretch that each owns, the keys where they lie, and what changed
-   hands last. */
+/* The hash ring: the nodes' tokens, the arcs that they own, the keys, and the latest change. */
 import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
+import { classList, HUE_COUNT, joinPresent } from "../format.js";
 import { gather, readAttribute } from "../gather.js";
-import { arcs, circleSize, handedOver, keysIn, Members, ownerOf, shares } from "../hashring.js";
+import {
+  fractionOf,
+  keysIn,
+  ownedArcs,
+  ownerOf,
+  shares,
+  TokenHistory,
+  transfersBetween,
+} from "../hashring.js";
+import { addTo } from "../indexes.js";
 import { clip, formatSeconds, plural } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Arc, OwnedArc, Token, Transfer } from "../hashring.js" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Emphasis, Handlers, NodeRecord, Point } from "../types.d.ts" */
+/** @import { Scene, SceneNode, View } from "../types.d.ts" */
 
-const R = 100; /* radius of the circle, in the picture's own units */
-const LABELS_AT_MOST = 26;
-const KEYS_NAMED_AT_MOST = 26;
+/* Lengths in the picture's own units. A label takes the first of its radii at which it is free. */
+const RING_RADIUS = 100;
+const TRANSFER_RADIUS = 114;
+const NODE_LABEL_RADII = [123, 134, 145];
+const KEY_LABEL_RADII = [75, 62, 49, 36, 23];
+/** A key's symbol is this much farther out than its label. */
+const KEY_SYMBOL_OFFSET = 6;
+const LABEL_HEIGHT = 9;
+const VIEW_BOX_WITH_LABELS = "-175 -150 350 300";
+const VIEW_BOX_WITHOUT_LABELS = "-125 -125 250 250";
 
-const percent = (share) => `${(100 * share).toFixed(1)} %`;
+/* With more than these, labels are left out, symbols are smaller, and rows are lower. */
+const MAX_LABELS = 26;
+const MAX_LARGE_SYMBOLS = 60;
+const MAX_TALL_ROWS = 12;
+const MAX_LISTED_TRANSFERS = 4;
+/** When the colours are used up, nodes are told apart by this many dash patterns. */
+const DASH_COUNT = 3;
 
-/** A place on the circle, position 0 at the top, clockwise. */
-function spot(position, size, radius) {
-  const angle = (2 * Math.PI * position) / size;
-  return [radius * Math.sin(angle), -radius * Math.cos(angle)];
-}
+/**
+ * @typedef {object} StoredKey
+ * @property {string} key
+ * @property {number | null} position
+ * @property {string[]} holders The nodes that store it.
+ */
+/** @typedef {StoredKey & {owner: string | null, isMisplaced: boolean}} Key */
 
-/** @param {{from: number, to: number}} arc @param {number} size @param {number} radius */
-function arcPath({ from, to }, size, radius) {
-  const point = (position) => spot(position, size, radius).map((v) => v.toFixed(2)).join(" ");
-  const whole = to - from > size * 0.9999;
-  const middle = (from + to) / 2;
-  const large = to - from > size / 2 && !whole ? 1 : 0;
-  return whole
-    ? `M${point(from)}A${radius} ${radius} 0 0 1 ${point(middle)}A${radius} ${radius} 0 0 1 ${
-      point(to)
-    }`
-    : `M${point(from)}A${radius} ${radius} 0 ${large} 1 ${point(to)}`;
-}
+/**
+ * The latest change of the tokens.
+ * @typedef {object} Change
+ * @property {number} seq
+ * @property {Token[]} tokensBefore
+ * @property {StoredKey[]} keysBefore
+ * @property {Transfer[]} transfers
+ */
 
-/** Puts a label at the first of these radii where it covers no other. @param
- * {{left: number, y: number, wide: number}[]} taken
- * @returns {{x: number, y: number, anchor: string, radius: number}} */
-function roomFor(taken, text, letterWide, position, size, radii, inward) {
-  const wide = text.length * letterWide;
-  const tries = radii.map((radius) => {
-    const [x, y] = spot(position, size, radius);
-    const side = Math.abs(x) < 14 && !inward ? 0 : (x > 0) === inward ? -1 : 1;
-    const dot = inward ? 11 : 0; /* the sign of a key stands before its name */
-    return {
-      x,
-      y,
-      radius,
-      dot,
-      left: side === 0 ? x - wide / 2 : side > 0 ? x - dot : x - wide,
-      anchor: ["end", "middle", "start"][side + 1],
-    };
-  });
-  const free =
-    tries.find(({ left, y, dot }) =>
-      taken.every((other) =>
-        Math.abs(other.y - y) > 9 || other.left > left + wide + dot ||
-        left > other.left + other.wide
-      )
-    ) ?? tries[0];
-  taken.push({ left: free.left - 2, y: free.y, wide: wide + free.dot + 4 });
-  return free;
-}
-
-/** Who gives how much to whom, the largest first. */
-function transfers(moved, size) {
-  const by = new Map();
-  for (const { from, to, giver, taker } of moved) {
-    by.set(`${giver} → ${taker}`, (by.get(`${giver} → ${taker}`) ?? 0) + (to - from) / size);
-  }
-  return [...by].sort((a, b) => b[1] - a[1]);
-}
-
-function transferWords(moved, size) {
-  const all = transfers(moved, size);
-  const shown = all.slice(0, 4).map(([pair, share]) => `${pair} ${percent(share)}`).join(", ");
-  return all.length > 4 ? `${shown} and ${all.length - 4} more` : shown;
-}
-
-/** Every key that is stored, and where. @param {import("../trace.js").Trace} trace @param
- * {Iterable<import("../types.d.ts").NodeRecord>} records
- * @returns {Map<string, {key: string, at: number | null, holders: string[]}>} */
-function keysOf(trace, records) {
-  const stored = new Map();
-  for (const { id, up, state } of records) {
-    for (const { key, at } of up ? keysIn(readAttribute(trace, id, state, "keys")) : []) {
-      if (!stored.has(key)) stored.set(key, { key, at, holders: [] });
-      stored.get(key).holders.push(id);
-    }
-  }
-  return stored;
-}
-
-/** All there is to say of the circle at a moment. @param {import("../trace.js").Trace} trace @param
- * {import("../types.d.ts").Scene} scene */
-function circleAt(trace, scene) {
-  const members = gather(trace, Members);
-  const tokens = members.at(scene.count);
-  const stored = keysOf(trace, scene.nodes.map(({ record }) => record));
-  const size = circleSize(members, Math.max(0, ...[...stored.values()].map(({ at }) => at ?? 0)));
-  const keys = [...stored.values()].map((one) => ({
-    ...one,
-    owner: one.at === null ? null : ownerOf(tokens, one.at),
-  }))
-    .map((one) => ({ ...one, wrong: one.owner !== null && !one.holders.includes(one.owner) }));
-  const changed = members.lastChange(trace, scene.count);
-  const before = changed === null ? [] : members.at(changed);
-  const moved = handedOver(before, tokens, size);
-  const had = changed === null ? new Map() : keysOf(trace, trace.world(changed).nodes.values());
-  const [was, is] = [
-    new Set(before.map(({ node }) => node)),
-    new Set(tokens.map(({ node }) => node)),
-  ];
-  return {
-    tokens,
-    size,
-    keys,
-    had,
-    stored,
-    changed,
-    before,
-    moved,
-    joined: [...is].filter((id) => before.length && !was.has(id)),
-    left: [...was].filter((id) => !is.has(id)),
-  };
-}
-
-/** The last change in words; "" if there was none. */
-function changeWords(trace, { changed, before, tokens, moved, size, had, stored, joined, left }) {
-  if (changed === null || !before.length) return "";
-  const who = [
-    joined.length ? `${joined.join(", ")} joined` : "",
-    left.length ? `${left.join(", ")} left` : "",
-  ].filter(Boolean)
-    .join(", ") || "tokens moved";
-  const total = moved.reduce((sum, { from, to }) => sum + (to - from) / size, 0);
-  const keys = [...had.values()];
-  const away =
-    keys.filter(({ at }) => at !== null && ownerOf(before, at) !== ownerOf(tokens, at)).length;
-  const gone = keys.filter(({ key }) => !stored.has(key)).map(({ key }) => key);
-  return `${who} at ${formatSeconds(trace.time[changed])}: ${
-    percent(total)
-  } of the ring changed owner${
-    moved.length ? ` (${transferWords(moved, size)})` : ""
-  }, with ${away} of ${plural(keys.length, "key")}${
-    gone.length ? `; ${gone.length} of them stored nowhere now: ${clip(gone.join(", "), 40)}` : ""
-  }`;
-}
+/**
+ * The ring at one moment.
+ * @typedef {object} Ring
+ * @property {number} size The number of positions.
+ * @property {Token[]} tokens
+ * @property {Key[]} keys
+ * @property {Change | null} change
+ */
 
 /** @type {View} */
 export const ringView = {
   name: "ring",
   title: "Hash ring",
-  whyEmpty: (
-    trace,
-  ) => (gather(trace, Members).seqs.length
-    ? null
-    : 'No node is on a ring yet: a public attribute `tokens`, its positions on the circle (one or more numbers), and `keys`, what it stores, as {key: position}. Run the cluster for longer, or name your attribute: `drawn = {"tokens": "vnodes"}`.'),
-  create(trace, { select, goTo }) {
-    const picture = svg("svg", { class: "lk-circle", viewBox: "-175 -150 350 300", role: "img" });
-    const list = html("div", { class: "lk-shares" });
-    const change = html("button", {
+  whyEmpty(trace) {
+    if (gather(trace, TokenHistory).changeSeqs.length) return null;
+    return "No node is on a ring yet: a public attribute `tokens`, its positions on the circle " +
+      "(one or more numbers), and `keys`, what it stores, as {key: position}. " +
+      'Run the cluster for longer, or name your attribute: `drawn = {"tokens": "vnodes"}`.';
+  },
+  create: (trace, handlers) => new RingPanel(trace, handlers),
+};
+
+const LEGEND = "A position belongs to the next token clockwise · tick: a token · " +
+  "dot: a key at its owner · ✕: its owner does not have it · " +
+  "dashed band outside: most recently changed owner";
+
+class RingPanel {
+  _picture = svg("svg", { class: "lk-circle", viewBox: VIEW_BOX_WITH_LABELS, role: "img" });
+  _shareList = html("div", { class: "lk-shares" });
+  _summary = html("p", { class: "lk-summary" });
+  _drawnKey = "";
+  /** The event to which the button of the latest change leads. */
+  _changeSeq = 0;
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, handlers) {
+    this._trace = trace;
+    this._handlers = handlers;
+    this._changeButton = html("button", {
       type: "button",
       class: "lk-summary lk-summary-button",
-      onclick: () => goTo(Number(change.dataset.seq)),
+      onclick: () => handlers.goTo(this._changeSeq),
     });
-    const left = html("p", { class: "lk-summary" });
-    const element = html(
+    this.element = html(
       "div",
       { class: "lk-charts" },
-      change,
-      left,
-      html("div", { class: "lk-circle-holder" }, picture, list),
-      html(
-        "p",
-        { class: "lk-note" },
-        "A position belongs to the next token clockwise · tick: a token · dot: a key at its owner · ✕: its owner does not have it · dashed band outside: most recently changed owner",
-      ),
+      this._changeButton,
+      this._summary,
+      html("div", { class: "lk-circle-holder" }, this._picture, this._shareList),
+      html("p", { class: "lk-note" }, LEGEND),
     );
-    const places = new Map(trace.nodes.map((id, i) => [id, i]));
-    const look = (id) =>
-      `lk-hue-${places.get(id) % 6} lk-dash-${Math.floor(places.get(id) / 6) % 3}`;
-    const drawCircle = ({ tokens, size, keys, moved }, selected) => {
-      const all = arcs(tokens, size);
-      const longest = new Map();
-      for (const arc of all) {
-        if (
-          !longest.has(arc.node) ||
-          arc.to - arc.from > longest.get(arc.node).to - longest.get(arc.node).from
-        ) {
-          longest.set(arc.node, arc);
-        }
-      }
-      const named = tokens.length <= LABELS_AT_MOST
-        ? all
-        : longest.size <= LABELS_AT_MOST
-        ? [...longest.values()]
-        : all.filter(({ node }) => node === selected);
-      const many = tokens.length > 60;
-      setAttribute(picture, "viewBox", named.length ? "-175 -150 350 300" : "-125 -125 250 250");
-      const kind = (id) =>
-        `${look(id)} ${selected && places.has(selected) && selected !== id ? "lk-faint" : ""}`;
-      const [outside, inside] = [[], []];
-      const label = (text, position, extra) => {
-        const { x, y, anchor } = roomFor(outside, text, 6.2, position, size, [
-          R + 23,
-          R + 34,
-          R + 45,
-        ], false);
-        return svg("text", {
-          class: extra,
-          x: x.toFixed(1),
-          y: (y + 3).toFixed(1),
-          "text-anchor": anchor,
-        }, text);
-      };
-      const known = keys.filter(({ at }) => at !== null);
-      const ordered = [...known].sort((a, b) => a.at - b.at);
-      setChildren(
-        picture,
-        all.map((arc) =>
-          svg(
-            "path",
-            {
-              class: `lk-owned ${kind(arc.node)}`,
-              "data-node": arc.node,
-              d: arcPath(arc, size, R),
-              onclick: () => select({ type: "node", id: arc.node }),
-            },
-            svg(
-              "title",
-              {},
-              `${arc.node} owns ${percent((arc.to - arc.from) / size)}, up to ${
-                Number(arc.to.toPrecision(6))
-              }`,
-            ),
-          )
-        ),
-        moved.map((arc) =>
-          svg(
-            "path",
-            { class: "lk-handed", d: arcPath(arc, size, R + 14) },
-            svg("title", {}, `${arc.giver} → ${arc.taker}: ${percent((arc.to - arc.from) / size)}`),
-          )
-        ),
-        tokens.map(({ at }) => {
-          const [[x1, y1], [x2, y2]] = many
-            ? [spot(at, size, R - 6), spot(at, size, R + 6)]
-            : [spot(at, size, R - 10), spot(at, size, R + 10)];
-          return svg("line", {
-            class: many ? "lk-token lk-token-thin" : "lk-token",
-            x1: x1.toFixed(1),
-            y1: y1.toFixed(1),
-            x2: x2.toFixed(1),
-            y2: y2.toFixed(1),
-          });
-        }),
-        named.map((arc) =>
-          label(
-            clip(arc.node, 9),
-            named.length === tokens.length ? arc.to : (arc.from + arc.to) / 2,
-            `lk-arc-name ${kind(arc.node)}`,
-          )
-        ),
-        ordered.map(({ key, at, wrong, owner, holders }) => {
-          const text = known.length <= KEYS_NAMED_AT_MOST ? clip(key, 10) : "";
-          const radii = text ? [81, 68, 55, 42, 29].map((radius) => radius - 6) : [75];
-          const place = text ? roomFor(inside, text, 4.6, at, size, radii, true) : null;
-          const [x, y] = spot(at, size, (place?.radius ?? 75) + 6);
-          const title = svg(
-            "title",
-            {},
-            `${key} at ${Number(at.toPrecision(6))}: belongs to ${owner ?? "nobody"}, stored at ${
-              holders.join(", ")
-            }`,
-          );
-          const sign = wrong
-            ? svg("path", {
-              class: "lk-key-wrong",
-              d: `M${x - 3.4} ${y - 3.4}L${x + 3.4} ${y + 3.4}M${x + 3.4} ${y - 3.4}L${x - 3.4} ${
-                y + 3.4
-              }`,
-            }, title)
-            : svg(
-              "circle",
-              {
-                class: "lk-key-dot",
-                cx: x.toFixed(1),
-                cy: y.toFixed(1),
-                r: known.length > 60 ? 1.6 : 3,
-              },
-              title,
-            );
-          return [
-            sign,
-            place
-              ? svg("text", {
-                class: "lk-key-name",
-                x: place.x.toFixed(1),
-                y: (place.y + 2.6).toFixed(1),
-                "text-anchor": place.anchor,
-              }, text)
-              : null,
-          ];
-        }),
-      );
-    };
-    const drawShares = ({ tokens, size, keys }, scene, selected) => {
-      const share = shares(tokens, size);
-      const widest = Math.max(0.0001, ...share.values());
-      list.classList.toggle("lk-charts-dense", scene.nodes.length > 12);
-      if (list.children.length !== scene.nodes.length) {
-        setChildren(
-          list,
-          scene.nodes.map(({ id }) =>
-            html(
-              "button",
-              {
-                type: "button",
-                class: "lk-share",
-                "data-node": id,
-                onclick: () => select({ type: "node", id }),
-              },
-              html("b", {}),
-              html("span", { class: "lk-share-bar" }, html("i", { class: look(id) })),
-              html("span", {}),
-            )
-          ),
-        );
-      }
-      scene.nodes.forEach(({ id, up, boot }, i) => {
-        const [name, bar, words] = list.children[i].children;
-        const mine = share.get(id);
-        const held = keys.filter(({ holders }) => holders.includes(id));
-        setText(name, id);
-        setAttribute(bar.firstChild, "style", `width:${(100 * (mine ?? 0) / widest).toFixed(1)}%`);
-        setText(
-          words,
-          mine === undefined
-            ? (up ? "not on the ring" : boot ? "✕ crashed" : "not started")
-            : `${percent(mine)} · ${plural(held.length, "key")}`,
-        );
-        setAttribute(
-          list.children[i],
-          "title",
-          `${id}: ${
-            plural(tokens.filter(({ node }) => node === id).length, "token")
-          }, ${words.textContent}`,
-        );
-        list.children[i].classList.toggle("lk-selected", selected === id);
-      });
-    };
-    const balance = ({ tokens, size, keys }) => {
-      const share = [...shares(tokens, size).values()];
-      const wrong = keys.filter((one) => one.wrong);
-      const unplaced = keys.filter(({ at }) => at === null).length;
-      return [
-        `${plural(share.length, "node")} with ${plural(tokens.length, "token")}`,
-        share.length
-          ? `the largest share is ${
-            (Math.max(...share) * share.length).toFixed(2)
-          } times the fair share`
-          : "",
-        plural(keys.length, "key"),
-        wrong.length
-          ? `${wrong.length} not at their owner: ${
-            clip(wrong.map(({ key }) => key).join(", "), 40)
-          }`
-          : "",
-        unplaced ? `${unplaced} without a position` : "",
-      ].filter(Boolean).join(" · ");
-    };
-    /** What would happen if the chosen node left. */
-    const without = ({ tokens, size }, id) => {
-      const moved = handedOver(tokens, tokens.filter(({ node }) => node !== id), size);
-      return moved.length ? ` · if ${id} left: ${transferWords(moved, size)}` : "";
-    };
-    let drawn = "";
-    return {
-      element,
-      draw(scene, emphasis) {
-        const selected = emphasis.selected?.type === "node" ? String(emphasis.selected.id) : null;
-        const key = JSON.stringify([scene.count, trace.length, selected]);
-        if (key === drawn) return;
-        drawn = key;
-        const circle = circleAt(trace, scene);
-        const words = changeWords(trace, circle);
-        change.hidden = !words;
-        if (circle.changed !== null) setAttribute(change, "data-seq", circle.changed);
-        setText(change, words);
-        setText(
-          left,
-          `${balance(circle)}${
-            selected && circle.tokens.some(({ node }) => node === selected)
-              ? without(circle, selected)
-              : ""
-          }`,
-        );
-        drawCircle(circle, selected);
-        drawShares(circle, scene, selected);
-        setAttribute(picture, "aria-label", balance(circle));
-      },
-      text(scene) {
-        const circle = circleAt(trace, scene);
-        const share = [...shares(circle.tokens, circle.size)].map(([id, part]) =>
-          `${id} owns ${percent(part)}`
-        ).join(
-          ", ",
-        );
-        return [balance(circle), share, changeWords(trace, circle)].filter(Boolean).join("; ");
-      },
-    };
-  },
-};
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  draw(scene, { selected }) {
+    const selectedNode = selected?.type === "node" ? selected.id : null;
+    const key = `${scene.count} ${this._trace.length} ${selectedNode}`;
+    if (key === this._drawnKey) return;
+    this._drawnKey = key;
+
+    const ring = ringAt(this._trace, scene);
+    this._changeSeq = ring.change?.seq ?? 0;
+    this._changeButton.hidden = !ring.change;
+    setText(this._changeButton, describeChange(this._trace, ring));
+
+    const balance = describeBalance(ring);
+    setText(this._summary, joinPresent(" · ", [balance, describeDeparture(ring, selectedNode)]));
+    setAttribute(this._picture, "aria-label", balance);
+    this._drawRing(ring, selectedNode);
+    this._drawShares(ring, scene, selectedNode);
+  }
+
+  /** @param {Scene} scene */
+  text(scene) {
+    const ring = ringAt(this._trace, scene);
+    const owners = [...shares(ring.tokens, ring.size)]
+      .map(([id, share]) => `${id} owns ${percent(share)}`)
+      .join(", ");
+    return joinPresent("; ", [describeBalance(ring), owners, describeChange(this._trace, ring)]);
+  }
+
+  /**
+   * Return the classes that give a node its colour and its dashes.
+   * @param {string} id
+   */
+  _nodeClasses(id) {
+    const index = this._trace.nodes.indexOf(id);
+    return `lk-hue-${index % HUE_COUNT} lk-dash-${Math.floor(index / HUE_COUNT) % DASH_COUNT}`;
+  }
+
+  /**
+   * @param {Ring} ring
+   * @param {string | null} selectedNode
+   */
+  _drawRing({ size, tokens, keys, change }, selectedNode) {
+    const hasSelection = this._trace.nodes.includes(selectedNode);
+    const classesOf = (/** @type {string} */ id) =>
+      classList(this._nodeClasses(id), hasSelection && id !== selectedNode && "lk-faint");
+    const arcs = ownedArcs(tokens, size);
+
+    const arcShapes = arcs.map((arc) => {
+      const share = percent(fractionOf(arc, size));
+      return svg("path", {
+        class: `lk-owned ${classesOf(arc.node)}`,
+        "data-node": arc.node,
+        d: arcPath(arc, size, RING_RADIUS),
+        onclick: () => this._handlers.select({ type: "node", id: arc.node }),
+      }, svg("title", {}, `${arc.node} owns ${share}, up to ${formatPosition(arc.to)}`));
+    });
+
+    const labelledArcs = arcsToLabel(arcs, tokens.length, selectedNode);
+    const labelsEveryToken = labelledArcs.length === tokens.length;
+    const placer = new LabelPlacer({ radii: NODE_LABEL_RADII, characterWidth: 6.2, inside: false });
+    const labels = labelledArcs.map(({ from, to, node }) => {
+      const text = clip(node, 9);
+      const position = labelsEveryToken ? to : (from + to) / 2;
+      const { x, y, anchor } = placer.place(text, position, size);
+      return svg("text", {
+        class: `lk-arc-name ${classesOf(node)}`,
+        x: x.toFixed(1),
+        y: (y + 3).toFixed(1),
+        "text-anchor": anchor,
+      }, text);
+    });
+
+    const viewBox = labels.length ? VIEW_BOX_WITH_LABELS : VIEW_BOX_WITHOUT_LABELS;
+    setAttribute(this._picture, "viewBox", viewBox);
+    setChildren(
+      this._picture,
+      arcShapes,
+      change?.transfers.map((transfer) => transferShape(transfer, size)),
+      tokenShapes(tokens, size),
+      labels,
+      keyShapes(keys, size),
+    );
+  }
+
+  /**
+   * Draw the list that shows each node's share of the ring as a bar.
+   * @param {Ring} ring
+   * @param {Scene} scene
+   * @param {string | null} selectedNode
+   */
+  _drawShares({ size, tokens, keys }, { nodes }, selectedNode) {
+    const list = this._shareList;
+    list.classList.toggle("lk-charts-dense", nodes.length > MAX_TALL_ROWS);
+    if (list.children.length !== nodes.length) {
+      setChildren(list, nodes.map(({ id }) => this._createShareRow(id)));
+    }
+
+    const shareByNode = shares(tokens, size);
+    const largestShare = Math.max(0.0001, ...shareByNode.values());
+    nodes.forEach((node, i) => {
+      const { id } = node;
+      const share = shareByNode.get(id);
+      const keyCount = keys.filter(({ holders }) => holders.includes(id)).length;
+      const tokenCount = tokens.filter((token) => token.node === id).length;
+      const text = share === undefined
+        ? whyNoShare(node)
+        : `${percent(share)} · ${plural(keyCount, "key")}`;
+      const barPercent = (100 * (share ?? 0)) / largestShare;
+
+      const row = list.children[i];
+      const [name, barTrack, description] = row.children;
+      setText(name, id);
+      setAttribute(barTrack.firstElementChild, "style", `width:${barPercent.toFixed(1)}%`);
+      setText(description, text);
+      setAttribute(row, "title", `${id}: ${plural(tokenCount, "token")}, ${text}`);
+      row.classList.toggle("lk-selected", id === selectedNode);
+    });
+  }
+
+  /** @param {string} id */
+  _createShareRow(id) {
+    const onclick = () => this._handlers.select({ type: "node", id });
+    return html(
+      "button",
+      { type: "button", class: "lk-share", "data-node": id, onclick },
+      html("b"),
+      html("span", { class: "lk-share-bar" }, html("i", { class: this._nodeClasses(id) })),
+      html("span"),
+    );
+  }
+}
+
+/* --- Reading the ring from the trace --- */
+
+/**
+ * @param {Trace} trace
+ * @param {Scene} scene
+ * @returns {Ring}
+ */
+function ringAt(trace, scene) {
+  const history = gather(trace, TokenHistory);
+  const tokens = history.tokensAt(scene.count);
+  const keys = storedKeys(trace, scene.nodes.map(({ record }) => record)).map((key) => {
+    const owner = key.position === null ? null : ownerOf(tokens, key.position);
+    return { ...key, owner, isMisplaced: owner !== null && !key.holders.includes(owner) };
+  });
+  const size = history.ringSize(keys.map(({ position }) => position ?? 0));
+
+  const seq = history.lastChange(trace, scene.count);
+  const tokensBefore = seq === null ? [] : history.tokensAt(seq);
+  if (!tokensBefore.length) return { size, tokens, keys, change: null };
+  const change = {
+    seq,
+    tokensBefore,
+    keysBefore: storedKeys(trace, trace.world(seq).nodes.values()),
+    transfers: transfersBetween(tokensBefore, tokens, size),
+  };
+  return { size, tokens, keys, change };
+}
+
+/**
+ * Return the keys that the running nodes store.
+ * @param {Trace} trace
+ * @param {Iterable<NodeRecord>} records
+ */
+function storedKeys(trace, records) {
+  /** @type {Map<string, StoredKey>} */
+  const byKey = new Map();
+  for (const { id, up, state } of records) {
+    if (!up) continue;
+    for (const { key, position } of keysIn(readAttribute(trace, id, state, "keys"))) {
+      if (!byKey.has(key)) byKey.set(key, { key, position, holders: [] });
+      byKey.get(key).holders.push(id);
+    }
+  }
+  return [...byKey.values()];
+}
+
+/* --- Sentences --- */
+
+/** @param {number} fraction */
+function percent(fraction) {
+  return `${(100 * fraction).toFixed(1)} %`;
+}
+
+/** @param {number} position */
+function formatPosition(position) {
+  return String(Number(position.toPrecision(6)));
+}
+
+/** @param {SceneNode} node */
+function whyNoShare({ up, boot }) {
+  if (up) return "not on the ring";
+  return boot ? "✕ crashed" : "not started";
+}
+
+/**
+ * Say how evenly the ring is divided, and whether the keys are where they belong.
+ * @param {Ring} ring
+ */
+function describeBalance({ size, tokens, keys }) {
+  const nodeShares = [...shares(tokens, size).values()];
+  const parts = [`${plural(nodeShares.length, "node")} with ${plural(tokens.length, "token")}`];
+  if (nodeShares.length) {
+    const imbalance = Math.max(...nodeShares) * nodeShares.length;
+    parts.push(`the largest share is ${imbalance.toFixed(2)} times the fair share`);
+  }
+  parts.push(plural(keys.length, "key"));
+
+  const misplaced = keys.filter(({ isMisplaced }) => isMisplaced).map(({ key }) => key);
+  if (misplaced.length) {
+    parts.push(`${misplaced.length} not at their owner: ${clip(misplaced.join(", "), 40)}`);
+  }
+  const unplaced = keys.filter(({ position }) => position === null);
+  if (unplaced.length) parts.push(`${unplaced.length} without a position`);
+  return parts.join(" · ");
+}
+
+/**
+ * Say who would take over if a node left. The result is "" if nothing would change.
+ * @param {Ring} ring
+ * @param {string | null} id
+ */
+function describeDeparture({ size, tokens }, id) {
+  const remaining = tokens.filter(({ node }) => node !== id);
+  if (remaining.length === tokens.length) return "";
+  const transfers = transfersBetween(tokens, remaining, size);
+  return transfers.length ? `if ${id} left: ${describeTransfers(transfers, size)}` : "";
+}
+
+/**
+ * Say who gives how much to whom, the largest amounts first.
+ * @param {Transfer[]} transfers
+ * @param {number} ringSize
+ */
+function describeTransfers(transfers, ringSize) {
+  /** @type {Map<string, number>} */
+  const shareByPair = new Map();
+  for (const transfer of transfers) {
+    addTo(shareByPair, `${transfer.giver} → ${transfer.taker}`, fractionOf(transfer, ringSize));
+  }
+  const largest = [...shareByPair].sort(([, a], [, b]) => b - a).slice(0, MAX_LISTED_TRANSFERS);
+  const text = largest.map(([pair, share]) => `${pair} ${percent(share)}`).join(", ");
+  const omitted = shareByPair.size - largest.length;
+  return omitted ? `${text} and ${omitted} more` : text;
+}
+
+/**
+ * Describe the latest change of the tokens, and its effect on the keys. The result is "" if there
+ * was none.
+ * @param {Trace} trace
+ * @param {Ring} ring
+ */
+function describeChange(trace, { size, tokens, keys, change }) {
+  if (!change) return "";
+  const { seq, tokensBefore, keysBefore, transfers } = change;
+  const time = formatSeconds(trace.time[seq]);
+  const movedShare = transfers.reduce((sum, transfer) => sum + fractionOf(transfer, size), 0);
+  let text = `${describeMembership(tokensBefore, tokens)} at ${time}: ` +
+    `${percent(movedShare)} of the ring changed owner`;
+  if (transfers.length) text += ` (${describeTransfers(transfers, size)})`;
+
+  const movedKeys = keysBefore.filter(({ position }) =>
+    position !== null && ownerOf(tokensBefore, position) !== ownerOf(tokens, position)
+  );
+  text += `, with ${movedKeys.length} of ${plural(keysBefore.length, "key")}`;
+
+  const stored = new Set(keys.map(({ key }) => key));
+  const lost = keysBefore.map(({ key }) => key).filter((key) => !stored.has(key));
+  if (lost.length) {
+    text += `; ${lost.length} of them stored nowhere now: ${clip(lost.join(", "), 40)}`;
+  }
+  return text;
+}
+
+/**
+ * Say which nodes have joined or left the ring.
+ * @param {Token[]} before
+ * @param {Token[]} after
+ */
+function describeMembership(before, after) {
+  const oldMembers = new Set(before.map(({ node }) => node));
+  const newMembers = new Set(after.map(({ node }) => node));
+  const joined = [...newMembers].filter((id) => !oldMembers.has(id));
+  const left = [...oldMembers].filter((id) => !newMembers.has(id));
+  const parts = [];
+  if (joined.length) parts.push(`${joined.join(", ")} joined`);
+  if (left.length) parts.push(`${left.join(", ")} left`);
+  return parts.join(", ") || "tokens moved";
+}
+
+/* --- Shapes --- */
+
+/**
+ * Return the point for a position. Position 0 is at the top, and positions grow clockwise.
+ * @param {number} position
+ * @param {number} ringSize
+ * @param {number} radius
+ * @returns {Point}
+ */
+function pointAt(position, ringSize, radius) {
+  const angle = (2 * Math.PI * position) / ringSize;
+  return { x: radius * Math.sin(angle), y: -radius * Math.cos(angle) };
+}
+
+/**
+ * @param {Arc} arc
+ * @param {number} ringSize
+ * @param {number} radius
+ */
+function arcPath(arc, ringSize, radius) {
+  const coordinates = (/** @type {number} */ position) => {
+    const { x, y } = pointAt(position, ringSize, radius);
+    return `${x.toFixed(2)} ${y.toFixed(2)}`;
+  };
+  const start = `M${coordinates(arc.from)}`;
+  const curve = `A${radius} ${radius} 0`;
+  const fraction = fractionOf(arc, ringSize);
+  if (fraction > 0.9999) {
+    // SVG draws nothing for an arc that ends where it begins, so draw two halves.
+    const middle = coordinates((arc.from + arc.to) / 2);
+    return `${start}${curve} 0 1 ${middle}${curve} 0 1 ${coordinates(arc.to)}`;
+  }
+  const largeArcFlag = fraction > 0.5 ? 1 : 0;
+  return `${start}${curve} ${largeArcFlag} 1 ${coordinates(arc.to)}`;
+}
+
+/**
+ * Choose the arcs to label: all if there is room, or else each node's longest one, or else those of
+ * the selected node.
+ * @param {OwnedArc[]} arcs
+ * @param {number} tokenCount
+ * @param {string | null} selectedNode
+ */
+function arcsToLabel(arcs, tokenCount, selectedNode) {
+  if (tokenCount <= MAX_LABELS) return arcs;
+  /** @type {Map<string, OwnedArc>} */
+  const longestByNode = new Map();
+  for (const arc of arcs) {
+    const longest = longestByNode.get(arc.node);
+    if (!longest || arc.to - arc.from > longest.to - longest.from) longestByNode.set(arc.node, arc);
+  }
+  if (longestByNode.size <= MAX_LABELS) return [...longestByNode.values()];
+  return arcs.filter(({ node }) => node === selectedNode);
+}
+
+/**
+ * @param {Transfer} transfer
+ * @param {number} ringSize
+ */
+function transferShape(transfer, ringSize) {
+  const share = percent(fractionOf(transfer, ringSize));
+  return svg(
+    "path",
+    { class: "lk-handed", d: arcPath(transfer, ringSize, TRANSFER_RADIUS) },
+    svg("title", {}, `${transfer.giver} → ${transfer.taker}: ${share}`),
+  );
+}
+
+/**
+ * Draw a tick across the ring for each token.
+ * @param {Token[]} tokens
+ * @param {number} ringSize
+ */
+function tokenShapes(tokens, ringSize) {
+  const isCrowded = tokens.length > MAX_LARGE_SYMBOLS;
+  const halfLength = isCrowded ? 6 : 10;
+  return tokens.map(({ position }) => {
+    const inner = pointAt(position, ringSize, RING_RADIUS - halfLength);
+    const outer = pointAt(position, ringSize, RING_RADIUS + halfLength);
+    return svg("line", {
+      class: classList("lk-token", isCrowded && "lk-token-thin"),
+      x1: inner.x.toFixed(1),
+      y1: inner.y.toFixed(1),
+      x2: outer.x.toFixed(1),
+      y2: outer.y.toFixed(1),
+    });
+  });
+}
+
+/**
+ * Draw a symbol inside the ring for each key that has a position, with its name if there is room.
+ * @param {Key[]} allKeys
+ * @param {number} ringSize
+ */
+function keyShapes(allKeys, ringSize) {
+  const keys = allKeys.filter(({ position }) => position !== null);
+  keys.sort((a, b) => a.position - b.position);
+  const dotRadius = keys.length > MAX_LARGE_SYMBOLS ? 1.6 : 3;
+  const placer = new LabelPlacer({ radii: KEY_LABEL_RADII, characterWidth: 4.6, inside: true });
+
+  return keys.map((key) => {
+    const text = keys.length <= MAX_LABELS ? clip(key.key, 10) : "";
+    const place = text ? placer.place(text, key.position, ringSize) : null;
+    const radius = (place?.radius ?? KEY_LABEL_RADII[0]) + KEY_SYMBOL_OFFSET;
+    const symbol = keySymbol(key, pointAt(key.position, ringSize, radius), dotRadius);
+    if (!place) return symbol;
+    const label = svg("text", {
+      class: "lk-key-name",
+      x: place.x.toFixed(1),
+      y: (place.y + 2.6).toFixed(1),
+      "text-anchor": place.anchor,
+    }, text);
+    return [symbol, label];
+  });
+}
+
+/**
+ * Draw a dot for a key that its owner stores, and a cross for one that it does not.
+ * @param {Key} key
+ * @param {Point} centre
+ * @param {number} dotRadius
+ */
+function keySymbol({ key, position, owner, holders, isMisplaced }, { x, y }, dotRadius) {
+  const description = `${key} at ${formatPosition(position)}: belongs to ${owner ?? "nobody"}, ` +
+    `stored at ${holders.join(", ")}`;
+  const title = svg("title", {}, description);
+  if (isMisplaced) {
+    const arm = 3.4;
+    const falling = `M${x - arm} ${y - arm}L${x + arm} ${y + arm}`;
+    const rising = `M${x + arm} ${y - arm}L${x - arm} ${y + arm}`;
+    return svg("path", { class: "lk-key-wrong", d: falling + rising }, title);
+  }
+  const dot = { class: "lk-key-dot", cx: x.toFixed(1), cy: y.toFixed(1), r: dotRadius };
+  return svg("circle", dot, title);
+}
+
+/**
+ * A place for a label: the point and the kind of its anchor, and the span that it covers.
+ * @typedef {Point & {radius: number, anchor: string, left: number, right: number}} LabelPlace
+ */
+
+/** Places labels around the ring so that they do not overlap, as far as that is possible. */
+class LabelPlacer {
+  /** @type {LabelPlace[]} */
+  _taken = [];
+
+  /**
+   * @param {object} options
+   * @param {number[]} options.radii The radii to try, in order.
+   * @param {number} options.characterWidth
+   * @param {boolean} options.inside Whether the labels are inside the ring, each with a symbol.
+   */
+  constructor(options) {
+    this._options = options;
+  }
+
+  /**
+   * @param {string} text
+   * @param {number} position
+   * @param {number} ringSize
+   */
+  place(text, position, ringSize) {
+    const { radii, characterWidth } = this._options;
+    const width = text.length * characterWidth;
+    const candidates = radii.map((radius) => ({
+      radius,
+      ...this._extendFrom(pointAt(position, ringSize, radius), width),
+    }));
+    const chosen = candidates.find((candidate) => this._isFree(candidate)) ?? candidates[0];
+    this._taken.push(chosen);
+    return chosen;
+  }
+
+  /**
+   * Let a label extend from a point, away from the ring.
+   * @param {Point} point
+   * @param {number} textWidth
+   */
+  _extendFrom({ x, y }, textWidth) {
+    const { inside } = this._options;
+    const isAtTopOrBottom = Math.abs(x) < 14;
+    if (!inside && isAtTopOrBottom) {
+      return { x, y, anchor: "middle", left: x - textWidth / 2, right: x + textWidth / 2 };
+    }
+    const symbolWidth = inside ? 11 : 0;
+    const extendsLeft = inside ? x > 0 : x <= 0;
+    if (extendsLeft) return { x, y, anchor: "end", left: x - textWidth, right: x + symbolWidth };
+    return { x, y, anchor: "start", left: x - symbolWidth, right: x + textWidth };
+  }
+
+  /** @param {LabelPlace} place */
+  _isFree({ y, left, right }) {
+    const gap = 2;
+    return this._taken.every((other) =>
+      Math.abs(other.y - y) > LABEL_HEIGHT || other.left > right + gap || left > other.right + gap
+    );
+  }
+}

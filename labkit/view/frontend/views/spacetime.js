@@ -1,6 +1,6 @@
-/* The space-time diagram: who sent what to whom, and when. */
+/* The view of the space-time diagram, which shows who sent what to whom, and when. */
+import { countHappened } from "../indexes.js";
 import { SpaceTime } from "../spacetime.js";
-import { upperBound } from "../trace.js";
 import { plural } from "../words.js";
 
 /** @import { View } from "../types.d.ts" */
@@ -13,30 +13,17 @@ export const spacetimeView = {
   bare: true,
   everyFrame: true,
   whyEmpty: () => null,
-  create(trace, { seek, select, refresh, palette }) {
-    const diagram = new SpaceTime(trace, {
-      onseek: seek,
-      onmessage: (seq) => select({ type: "message", id: seq }),
-      palette,
-      onhover: refresh,
-      onzoom: refresh,
-    });
+  create(trace, handlers) {
+    const diagram = new SpaceTime(trace, handlers);
     return {
       element: diagram.element,
       resize: (width) => diagram.resize(width),
-      draw: (scene, { selected, marked, glyphs, playing }) =>
-        diagram.draw(scene, {
-          selected: selected?.type === "message" ? Number(selected.id) : null,
-          node: selected?.type === "node" ? String(selected.id) : null,
-          marked: marked.flights,
-          glyphs,
-          playing,
-        }),
+      draw: (scene, emphasis) => diagram.draw(scene, emphasis),
       toggleCauses: () => diagram.toggleCauses(),
-      text: (scene) =>
-        `${plural(upperBound(trace.sends, scene.count - 1), "message")} sent so far among ${
-          plural(trace.nodes.length, "node")
-        }`,
+      text(scene) {
+        const messages = plural(countHappened(trace.sends, scene.count), "message");
+        return `${messages} sent so far among ${plural(trace.nodes.length, "node")}`;
+      },
     };
   },
 };

@@ -1,153 +1,20 @@
-/* Every node's public state, a row a node; what changed is marked by shade and by a line. */
+/* A table of every node's public attributes, in which recent changes are highlighted. */
 import { html, setAttribute, setChildren, setText } from "../dom.js";
+import { classList } from "../format.js";
+import { clamp } from "../numbers.js";
 import { brief, repr } from "../words.js";
 
-/** @import { View } from "../types.d.ts" */
+/** @import { Trace } from "../trace.js" */
+/** @import { Emphasis, Handlers, Scene, SceneNode, Value, View } from "../types.d.ts" */
 
-const FIRST = ["role", "term"];
-const COLUMNS_AT_MOST = 12;
-const ROWS_AT_MOST = 60; /* of more nodes, only those in sight have a row */
-
-class StateTable {
-  /** @param {import("../trace.js").Trace} trace @param
-   * {{onnode: (id: string) => void, oncolumn: (name: string) => void, onscroll: () => void}} handlers */
-  constructor(trace, { onnode, oncolumn, onscroll }) {
-    this.trace = trace;
-    this.oncolumn = oncolumn;
-    this.head = html("tr");
-    this.body = html("tbody");
-    this.columns = "";
-    this.ids = trace.nodes;
-    this.onnode = onnode;
-    this.rows = new Map();
-    this._fill(trace.nodes.slice(0, ROWS_AT_MOST));
-    this.element = html("div", {
-      class: "lk-table lk-panel",
-      tabindex: 0,
-      role: "region",
-      "aria-label": "State of every node",
-    }, html("table", {}, html("thead", {}, this.head), this.body));
-    if (this.ids.length > ROWS_AT_MOST) {
-      this.scrolled = true;
-      this.element.addEventListener("scroll", () => {
-        this.scrolled = true;
-        onscroll();
-      }, { passive: true });
-    }
-  }
-
-  /** One row for each of these nodes. @param {string[]} ids */
-  _fill(ids) {
-    this.rows = new Map(
-      ids.map((id) => [
-        id,
-        this.rows.get(id) ??
-          html("tr", { onclick: () => this.onnode(id) }, html("th", { scope: "row" }, id)),
-      ]),
-    );
-    setChildren(this.body, ...this.rows.values());
-    this.columns = "";
-  }
-
-  /** Of very many nodes, the rows that can be seen; the rest is empty space of the same height. */
-  _window() {
-    if (this.ids.length <= ROWS_AT_MOST || !this.scrolled) return;
-    this.scrolled =
-      false; /* to ask where it stands makes the browser lay out the page: only when it has moved */
-    const high = this.rows.values().next().value.offsetHeight || 26;
-    const half = Math.floor(ROWS_AT_MOST / 2);
-    const first = Math.max(
-      0,
-      Math.min(
-        Math.floor(this.element.scrollTop / high / 10) * 10 - half + 10,
-        this.ids.length - ROWS_AT_MOST,
-      ),
-    );
-    if (first === this.first) return;
-    this.first = first;
-    this._fill(this.ids.slice(first, first + ROWS_AT_MOST));
-    const space = (rows) =>
-      html(
-        "tr",
-        { class: "lk-spare", "aria-hidden": "true" },
-        html("td", { colspan: 99, style: `height:${rows * high}px` }),
-      );
-    if (first) this.body.prepend(space(first));
-    this.body.append(space(this.ids.length - ROWS_AT_MOST - first));
-  }
-
-  /** @param {import("../types.d.ts").Scene} scene @param {string | null} selected */
-  draw(scene, selected) {
-    this._window();
-    const names = this._columns();
-    for (const node of scene.nodes) {
-      const row = this.rows.get(node.id);
-      if (!row) continue;
-      setAttribute(
-        row,
-        "class",
-        `lk-row-${node.look}${selected === node.id ? " lk-selected" : ""}`,
-      );
-      names.forEach((name, i) => {
-        const cell = row.children[i + 1];
-        if (name === "role") this._role(cell, node);
-        else {
-          const value = node.attributes[name];
-          const text = brief(value);
-          if (cell.textContent !== text) {
-            cell.textContent = text;
-            cell.title = value == null ? "" : repr(value);
-          }
-        }
-        setAttribute(cell, "class", node.changed.has(name) ? "lk-changed" : "");
-      });
-    }
-  }
-
-  _columns() {
-    const known = this.trace.attributes;
-    const names = [
-      "role",
-      ...FIRST.slice(1).filter((name) => known.includes(name)),
-      ...known.filter((name) => !FIRST.includes(name)),
-    ].slice(0, COLUMNS_AT_MOST);
-    const key = names.join("\n");
-    if (key !== this.columns) {
-      this.columns = key;
-      const hasRole = known.includes("role");
-      setChildren(
-        this.head,
-        ...["node", ...names].map((name) =>
-          html("th", { scope: "col", title: name }, this._headOf(name, hasRole))
-        ),
-      );
-      for (const row of this.rows.values()) {
-        while (row.children.length > 1) row.lastChild.remove();
-        row.append(...names.map(() => html("td")));
-      }
-    }
-    return names;
-  }
-
-  /** The head of a column leads to the variable's next change. */
-  _headOf(name, hasRole) {
-    if (name === "node" || (name === "role" && !hasRole)) return name === "role" ? "status" : name;
-    return html("button", {
-      type: "button",
-      class: "lk-head",
-      title: `To the next change of ${name}; then the arrows step by its changes`,
-      onclick: () => this.oncolumn(name),
-    }, name.replaceAll("_", " "));
-  }
-
-  /** @param {HTMLElement} cell @param {import("../types.d.ts").SceneNode} node */
-  _role(cell, node) {
-    if (!cell.firstChild) cell.append(html("i", { class: "lk-dot" }), html("span"));
-    setAttribute(cell.children[0], "class", `lk-dot lk-dot-${node.look}`);
-    const words = { down: node.error ? "error" : "crashed", new: "not started" };
-    setText(cell.children[1], words[node.look] ?? (node.paused ? "paused" : node.role ?? "up"));
-  }
-}
+const MAX_COLUMNS = 12;
+/** In a larger cluster, only the nodes around the scroll position have a row. */
+const MAX_ROWS = 60;
+/** Of those rows, this many are above the scroll position. */
+const ROWS_ABOVE = 20;
+/** The rows are replaced only after scrolling by this many. */
+const SCROLL_STEP_ROWS = 10;
+const DEFAULT_ROW_HEIGHT = 26;
 
 /** @type {View} */
 export const tableView = {
@@ -156,16 +23,171 @@ export const tableView = {
   buttonOrder: 2,
   bare: true,
   whyEmpty: () => null,
-  create(trace, { select, stepBy, refresh }) {
-    const states = new StateTable(trace, {
-      onnode: (id) => select({ type: "node", id }),
-      oncolumn: (name) => stepBy({ kind: "change", name }, 1),
-      onscroll: refresh,
-    });
-    return {
-      element: states.element,
-      draw: (scene, { selected }) =>
-        states.draw(scene, selected?.type === "node" ? String(selected.id) : null),
-    };
-  },
+  create: (trace, handlers) => new StateTable(trace, handlers),
 };
+
+class StateTable {
+  _headRow = html("tr");
+  _body = html("tbody");
+  /** @type {Map<string, HTMLTableRowElement>} */
+  _rows = new Map();
+  /** Identifies the attributes for which the rows have cells. */
+  _columnsKey = "";
+  /** @type {number | null} In a large cluster, the index of the first node that has a row. */
+  _firstIndex = null;
+  /** Reading the scroll position forces a layout of the page, so it is read only after a scroll. */
+  _hasScrolled = true;
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   */
+  constructor(trace, handlers) {
+    this._trace = trace;
+    this._handlers = handlers;
+    this._setRows(trace.nodes.slice(0, MAX_ROWS));
+    this.element = html("div", {
+      class: "lk-table lk-panel",
+      tabindex: 0,
+      role: "region",
+      "aria-label": "State of every node",
+    }, html("table", {}, html("thead", {}, this._headRow), this._body));
+
+    if (trace.nodes.length > MAX_ROWS) {
+      const onscroll = () => {
+        this._hasScrolled = true;
+        handlers.refresh();
+      };
+      this.element.addEventListener("scroll", onscroll, { passive: true });
+    }
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  draw(scene, { selected }) {
+    if (this._trace.nodes.length > MAX_ROWS && this._hasScrolled) this._followScrollPosition();
+    const names = this._columnNames();
+    this._setColumns(names);
+
+    for (const node of scene.nodes) {
+      const row = this._rows.get(node.id);
+      if (!row) continue;
+      const isSelected = selected?.type === "node" && selected.id === node.id;
+      setAttribute(row, "class", classList(`lk-row-${node.look}`, isSelected && "lk-selected"));
+      names.forEach((name, i) => {
+        const cell = row.cells[i + 1];
+        if (name === "role") drawStatus(cell, node);
+        else drawValue(cell, node.attributes[name]);
+        setAttribute(cell, "class", node.changed.has(name) ? "lk-changed" : "");
+      });
+    }
+  }
+
+  /**
+   * Give exactly these nodes a row.
+   * @param {string[]} ids
+   */
+  _setRows(ids) {
+    const rows = new Map();
+    for (const id of ids) {
+      const onclick = () => this._handlers.select({ type: "node", id });
+      const existing = this._rows.get(id);
+      rows.set(id, existing ?? html("tr", { onclick }, html("th", { scope: "row" }, id)));
+    }
+    this._rows = rows;
+    this._columnsKey = "";
+    setChildren(this._body, [...rows.values()]);
+  }
+
+  /** Give rows to the nodes that may be in sight, and fill the space of the others with spacers. */
+  _followScrollPosition() {
+    this._hasScrolled = false;
+    const { nodes } = this._trace;
+    const [anyRow] = this._rows.values();
+    const rowHeight = anyRow.offsetHeight || DEFAULT_ROW_HEIGHT;
+    const steps = Math.floor(this.element.scrollTop / rowHeight / SCROLL_STEP_ROWS);
+    const first = clamp(steps * SCROLL_STEP_ROWS - ROWS_ABOVE, 0, nodes.length - MAX_ROWS);
+    if (first === this._firstIndex) return;
+    this._firstIndex = first;
+
+    this._setRows(nodes.slice(first, first + MAX_ROWS));
+    if (first > 0) this._body.prepend(spacer(first * rowHeight));
+    this._body.append(spacer((nodes.length - MAX_ROWS - first) * rowHeight));
+  }
+
+  /** Return the attributes to show: the role, the term, and then in order of appearance. */
+  _columnNames() {
+    const { attributes } = this._trace;
+    const leading = attributes.includes("term") ? ["role", "term"] : ["role"];
+    const others = attributes.filter((name) => !leading.includes(name));
+    return [...leading, ...others].slice(0, MAX_COLUMNS);
+  }
+
+  /** @param {string[]} names */
+  _setColumns(names) {
+    const key = names.join("\n");
+    if (key === this._columnsKey) return;
+    this._columnsKey = key;
+
+    const headings = ["node", ...names].map((name) =>
+      html("th", { scope: "col", title: name }, this._heading(name))
+    );
+    setChildren(this._headRow, headings);
+    for (const row of this._rows.values()) {
+      setChildren(row, row.cells[0], names.map(() => html("td")));
+    }
+  }
+
+  /**
+   * Return a column's heading. That of an attribute is a button that leads to its next change.
+   * @param {string} name
+   */
+  _heading(name) {
+    if (name === "node") return name;
+    if (name === "role" && !this._trace.attributes.includes("role")) return "status";
+    return html("button", {
+      type: "button",
+      class: "lk-head",
+      title: `To the next change of ${name}; then the arrows step by its changes`,
+      onclick: () => this._handlers.stepBy({ kind: "change", name }, 1),
+    }, name.replaceAll("_", " "));
+  }
+}
+
+/** @param {number} height In pixels. */
+function spacer(height) {
+  const cell = html("td", { colspan: MAX_COLUMNS + 1, style: `height:${height}px` });
+  return html("tr", { class: "lk-spare", "aria-hidden": "true" }, cell);
+}
+
+/**
+ * @param {HTMLElement} cell
+ * @param {Value} value
+ */
+function drawValue(cell, value) {
+  const text = brief(value);
+  if (cell.textContent === text) return;
+  cell.textContent = text;
+  cell.title = value == null ? "" : repr(value);
+}
+
+/**
+ * @param {HTMLElement} cell
+ * @param {SceneNode} node
+ */
+function drawStatus(cell, node) {
+  if (!cell.firstChild) cell.append(html("i"), html("span"));
+  const [dot, label] = cell.children;
+  setAttribute(dot, "class", `lk-dot lk-dot-${node.look}`);
+  setText(label, statusOf(node));
+}
+
+/** @param {SceneNode} node */
+function statusOf({ look, error, paused, role }) {
+  if (look === "new") return "not started";
+  if (look === "down") return error ? "error" : "crashed";
+  if (paused) return "paused";
+  return role ?? "up";
+}
