@@ -1,7 +1,7 @@
-"""What each sentence of a story claims, checked against the trace: the state of every node at that
-moment, and the messages that had arrived by then.
+"""Checks the claim of each caption against the trace.
 
-It is written without the director, from what the protocols' attributes mean.
+A claim is compared with the nodes' state at its moment, and with the messages that had arrived by
+then. The checks do not use the director, only the meaning of the protocols' attributes.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from labkit.engine.trace import Trace
 from labkit.view.director import say, short, story
 from labkit.view.parts import inner, inner_state
 
-# virtual seconds: what happens at one instant is told one by one, this close together
+# The captions of one instant are spread over at most this many virtual seconds.
 INSTANT = 1e-4
 
 
@@ -36,11 +36,11 @@ class Facts:
         return self.trace.drawn.get(node, {}).get("part")
 
     def name(self, event: Event) -> str:
-        """What a message is called there."""
+        """Return a message's name without the prefix of the node's part."""
         return inner(type(self.trace.message(event)).__name__, self.part(event.node))
 
     def of(self, node: str, *names: str) -> Any:
-        """What a node has under the first of these names that it knows."""
+        """Return the value of the first of these attributes that a node has."""
         state = self.state.get(node, {})
         return next((state[name] for name in names if name in state), None)
 
@@ -60,7 +60,7 @@ class Facts:
         return self.time - times[-1] if times else None
 
     def heard_from(self, node: str) -> set[str]:
-        """What messages of a node arrived at this moment."""
+        """Return the names of the messages from a node that arrived at this moment."""
         now = [
             event
             for event in self.trace.select("deliver")
@@ -69,7 +69,7 @@ class Facts:
         return {self.name(event) for event in now if event.time >= self.time - INSTANT}
 
     def granted(self, candidate: str) -> set[str]:
-        """Whose votes for its present term have reached a candidate, including its own."""
+        """Return the nodes whose votes for its term have reached a candidate, and itself."""
         term = self.of(candidate, "term")
         voters = {candidate}
         for event in self.trace.select("deliver", node=candidate):
@@ -100,7 +100,7 @@ class Facts:
 
 
 def holds(item: Any, text: str) -> bool:
-    """Whether a value says what a caption says of it, such as "x = 7"."""
+    """Return whether a value matches a caption's text for it, such as "x = 7"."""
     if isinstance(item, float):
         return f"{item:.4g}" == text
     parts = text.strip("“”").replace(" = ", " ").split()
@@ -146,7 +146,7 @@ def _decided(decision: str) -> Callable[[Facts, str], bool]:
 
 
 def _owned(facts: Facts) -> set[str]:
-    """The shards that a node's group answers for."""
+    """Return the shards that a node's group is responsible for."""
     return {str(shard) for shard in facts.of(facts.node, "owns")}
 
 
@@ -356,30 +356,64 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{}'s snapshot is complete.": lambda facts, node: bool(facts.of(node, "snapshots")),
 }
 
-# these claim nothing of the nodes: they repeat a message, an answer, or what was done to the
-# cluster
+# These templates make no claim about a node's state. They report a message, a reply or a fault.
 REPORTS = {
-    "{} is told in {}'s name: {} for round {}.", "{} sends {} in {}'s name.",
-    "{}'s transaction is committed.", "{}'s transaction is aborted.",
-    "In {}, the nodes exchange {} message(s) ({}).", (
-"For {}, nothing changes. The nodes exchange {} message(s) ({})."
-),
-    "Nothing changes for {}.", "Time advances by {}.", "Nothing happens for {}.", "{} receives {} from {}.",
-    "{}'s timer “{}” expires.", "{} updates its state.", "{} from {} to {} is lost.",
-    "The messages from {} to {} are lost.", "The animation skips ahead by {}.", "Similar steps follow for {}.",
-    "{} sends {} to {}.", "{} receives the reply {}.", "{} receives no reply.", "{} asks {} to store {}.",
-    "{} asks {} to write {}.", "{} asks {} to read {}.", "{} asks {} for the time.", "{} asks {}: {}.",
-    "{} starts phase 1 with ballot {}.", "{} proposes {}.", "{} queries the other replicas.",
-    "{} sends {} to the other replicas.", "{}'s write is acknowledged.", "{} reads {}.", "{} reads {} and gets {}.",
-    "{} sends {} a full copy of its state.", "{} forwards the request to {}.", "{} calls {}.{}({}), which returns {}.",
-    "{} asks the participants to prepare {}.", "{} asks the others for the decision.", "{} transfers its state to {}.",
-    "{} forwards the update to {}.", "{} writes to {}.", "{} rejects {}'s request.", "{} says {}.", "{} forwards {}.",
-    "{} sends its number around the ring.", "{} send their numbers around the ring.", "Request {} is sent to {}.",
-    "{} routes request {} to {}.", "{} starts processing request {}.", "{} finishes request {}.",
+    "{} is told in {}'s name: {} for round {}.",
+    "{} sends {} in {}'s name.",
+    "{}'s transaction is committed.",
+    "{}'s transaction is aborted.",
+    "In {}, the nodes exchange {} message(s) ({}).",
+    "For {}, nothing changes. The nodes exchange {} message(s) ({}).",
+    "Nothing changes for {}.",
+    "Time advances by {}.",
+    "Nothing happens for {}.",
+    "{} receives {} from {}.",
+    "{}'s timer “{}” expires.",
+    "{} updates its state.",
+    "{} from {} to {} is lost.",
+    "The messages from {} to {} are lost.",
+    "The animation skips ahead by {}.",
+    "Similar steps follow for {}.",
+    "{} sends {} to {}.",
+    "{} receives the reply {}.",
+    "{} receives no reply.",
+    "{} asks {} to store {}.",
+    "{} asks {} to write {}.",
+    "{} asks {} to read {}.",
+    "{} asks {} for the time.",
+    "{} asks {}: {}.",
+    "{} starts phase 1 with ballot {}.",
+    "{} proposes {}.",
+    "{} queries the other replicas.",
+    "{} sends {} to the other replicas.",
+    "{}'s write is acknowledged.",
+    "{} reads {}.",
+    "{} reads {} and gets {}.",
+    "{} sends {} a full copy of its state.",
+    "{} forwards the request to {}.",
+    "{} calls {}.{}({}), which returns {}.",
+    "{} asks the participants to prepare {}.",
+    "{} asks the others for the decision.",
+    "{} transfers its state to {}.",
+    "{} forwards the update to {}.",
+    "{} writes to {}.",
+    "{} rejects {}'s request.",
+    "{} says {}.",
+    "{} forwards {}.",
+    "{} sends its number around the ring.",
+    "{} send their numbers around the ring.",
+    "Request {} is sent to {}.",
+    "{} routes request {} to {}.",
+    "{} starts processing request {}.",
+    "{} finishes request {}.",
     "Request {} is complete.",
-    "{} asks {} for {}.", "{} sends {} the update {}.", "{} proposes {} for slot {}.",
-    "{} sends shard {} to {}.", "{} sends shards {} to {}.", "Configuration {} begins.",
-}  # fmt: skip
+    "{} asks {} for {}.",
+    "{} sends {} the update {}.",
+    "{} proposes {} for slot {}.",
+    "{} sends shard {} to {}.",
+    "{} sends shards {} to {}.",
+    "Configuration {} begins.",
+}
 
 WHYS: dict[str, Callable[..., bool]] = {
     "Its variable “{}” is now {}.": lambda facts, name, value: CAPTIONS["{} sets {} to {}."](
@@ -391,8 +425,11 @@ WHYS: dict[str, Callable[..., bool]] = {
     "Only {} of {} nodes voted for it, which is not a majority!": lambda facts, count, size: (
         count < facts.majority and len(facts.granted(facts.node)) == count
     ),
-    "It hasn't heard from {} for {}, so it requests votes for term {}.": lambda facts, other, span, term: (
-        facts.of(facts.node, "term") == term and _about(facts.last_heard(facts.node, other), span)
+    "It hasn't heard from {} for {}, so it requests votes for term {}.": (
+        lambda facts, other, span, term: (
+            facts.of(facts.node, "term") == term
+            and _about(facts.last_heard(facts.node, other), span)
+        )
     ),
     "It hasn't heard from {} for {}.": lambda facts, other, span: _about(
         facts.last_heard(facts.node, other), span
@@ -419,8 +456,8 @@ WHYS: dict[str, Callable[..., bool]] = {
         if event.seq <= facts.seq
     ),
     "{} has released it.": lambda facts, node: "Release" in facts.heard_from(node),
-    "{} of {} acceptors have accepted it, so every majority includes one of them.": lambda facts, count, size: (
-        count > size / 2
+    "{} of {} acceptors have accepted it, so every majority includes one of them.": (
+        lambda facts, count, size: count > size / 2
     ),
     "The queue at {} is empty.": lambda facts, nodes: all(
         facts.of(node, "queue") == 0 for node in nodes
@@ -429,7 +466,7 @@ WHYS: dict[str, Callable[..., bool]] = {
 
 
 def _about(seconds: float | None, said: str) -> bool:
-    """Whether a span of time is what the words say, to the digits that they have."""
+    """Return whether a duration matches its text in a caption, to the digits shown."""
     number, unit = said.split()
     told = float(number) / (1000 if unit == "ms" else 1)
     return seconds is not None and abs(seconds - told) <= (0.0006 if unit == "ms" else 0.006 * told)
@@ -441,9 +478,7 @@ def tell(trace: Trace) -> list[dict[str, Any]]:
 
 
 def false_claims(trace: Trace, captions: Sequence[dict[str, Any]]) -> list[str]:
-    """The sentences of a story that contradict its trace: that are true after none of the events of
-    their instant.
-    """
+    """Return the sentences of a story that are true after none of the events of their instant."""
     return [
         f"{caption['from']:.4f} s: {say(caption['words'])} {say(caption.get('why', ()))}"
         for caption in captions
@@ -452,7 +487,7 @@ def false_claims(trace: Trace, captions: Sequence[dict[str, Any]]) -> list[str]:
 
 
 def _instant(trace: Trace, caption: dict[str, Any]) -> Iterator[Facts]:
-    """The run after each event of the moment at which a caption happens, the last one first."""
+    """Return the facts after each event of a caption's instant, the last event first."""
     time = caption.get("at", caption["from"])
     last = trace.count(time) - 1
     node = next(iter(caption.get("nodes", ())), "")

@@ -1,4 +1,4 @@
-"""Recorded runs of small programs that place, spread, merge and queue: what the views of data show."""
+"""Recorded runs of small programs for the chart views: ring, load, gossip and convergence."""
 
 import zlib
 from functools import cache
@@ -125,7 +125,7 @@ class Server(Node):
 
 
 class Secretive(Node):
-    """A server that does not say how much it has to do."""
+    """A server that keeps its queue private, so that its load must be inferred from messages."""
 
     MEAN = 0.02
 
@@ -259,7 +259,7 @@ def counter_run(size: int = 5) -> dict:
 
 @cache
 def lossy_run() -> dict:
-    """Raft with a log over links that lose and double messages, with the operations of a client."""
+    """Raft with a client, over links that lose and duplicate messages."""
     cluster = Cluster(raft_log.RaftLog, size=5, seed=4, title="Raft over bad links")
     cluster.run(0.6)
     cluster.link(loss=0.08, duplicate=0.06)

@@ -20,9 +20,7 @@ def leader(cluster: Cluster) -> str:
 
 @cache
 def divergent_logs() -> dict:
-    """Five servers: a leader cut off with one other stores what is never committed, and a new one
-    is elected.
-    """
+    """Five servers: a leader in a minority stores entries that never commit, and is replaced."""
     cluster = Cluster(raft_log.RaftLog, size=5, seed=4, title="Raft with a log")
     cluster.run(0.6)
     old = leader(cluster)
@@ -62,7 +60,7 @@ class Write(Message):
 
 
 class Read(Message):
-    """Read it."""
+    """Read the register."""
 
 
 class Answer(Message):
@@ -91,7 +89,7 @@ class Copy(Node):
 
 
 def copies() -> Cluster:
-    """A read on n3 that comes too early: n2 was already read, and had the new value."""
+    """A stale read: n3 returns the old value after n2 has returned the new one."""
     cluster = Cluster(Copy, size=3, seed=2, title="Copies without agreement")
     cluster.run(0.1)
     cluster.link("n1", "n3", latency=0.2)

@@ -1,4 +1,4 @@
-"""What the views of data must show, read out of a run's document in plain Python."""
+"""The values that the chart views must show, computed from a run's document in plain Python."""
 
 import math
 from typing import Any
@@ -25,12 +25,12 @@ def attribute(document: dict, name: str, upto: float) -> dict[str, Any]:
 
 
 def percentile(values: list[float], percent: int) -> float:
-    """By the nearest rank."""
+    """Return a percentile by the nearest-rank method."""
     return sorted(values)[max(0, math.ceil(percent / 100 * len(values)) - 1)]
 
 
 def flights(document: dict, upto: float) -> list[float]:
-    """The seconds that each message took that has arrived."""
+    """Return the latency of each delivered message, in seconds."""
     sent: dict[int, float] = {}
     took = []
     for _, time, kind, _, _, number, _ in events(document, upto):
@@ -42,7 +42,7 @@ def flights(document: dict, upto: float) -> list[float]:
 
 
 def operations(document: dict, upto: float) -> list[float]:
-    """The seconds that each answered operation took."""
+    """Return the latency of each answered operation, in seconds."""
     asked: dict[tuple, float] = {}
     took = []
     for _, time, kind, node, _, number, _ in events(document, upto):

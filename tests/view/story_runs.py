@@ -47,7 +47,7 @@ def leader(cluster: Cluster) -> str:
 
 
 class Gossip(gossip.Gossip):
-    """n1 hears of a fire."""
+    """A gossip node. n1 starts a rumour about a fire."""
 
     FANOUT = 2
 
@@ -98,7 +98,7 @@ def _backed_up() -> dict[str, type[Node]]:
     return {"views": primary_backup.ViewService, **servers, "client1": primary_backup.Clerk}
 
 
-Request = tuple[str, Message]  # to which node, and what
+Request = tuple[str, Message]  # the receiver and the message
 PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
     "raft": (raft.RaftElection, 5, []),
     "raft log": (
@@ -172,7 +172,7 @@ def run(name: str, seed: int, *, faulty: bool = False) -> Cluster:
         target = _leader_or_first(cluster) if to == "leader" else to
         cluster.client(f"c{number + 1}").invoke(target, request, timeout=1.0)
         cluster.run(0.05 if number % 2 else 0.2)
-    if name == "heartbeats" and not faulty:  # without a crash there is nothing to say
+    if name == "heartbeats" and not faulty:  # without a crash there would be no captions
         cluster.crash(ids[-1])
     cluster.run(max(0.0, seconds - cluster.now))
     return cluster

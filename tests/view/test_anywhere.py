@@ -1,5 +1,7 @@
-"""What holds in every host by construction: JupyterLite has no sockets, threads, processes or large
-libraries, and Colab's widgets get no binary buffers.
+"""The view works within the limits of every host.
+
+JupyterLite has no sockets, threads, processes or large libraries, and Colab's widgets get no binary
+buffers.
 """
 
 import asyncio
@@ -13,7 +15,7 @@ from labkit import Cluster
 from tests.view.election import Raft
 from tests.view.test_live import FakeView
 
-# As in a browser: the modules can be imported (asyncio does), but what they stand for is not there.
+# As in a browser, these modules can be imported (asyncio needs them), but using them fails.
 PROGRAM = """
 import asyncio, os, socket, subprocess, sys, threading
 
@@ -43,7 +45,7 @@ assert "crashed" in cluster._repr_mimebundle_()["text/html"]
 assert "<iframe" in Replay(cluster.trace).fragment()
 cluster.trace.save(sys.argv[1])
 assert Trace.open(sys.argv[1]).digest() == cluster.trace.digest()
-print("ran", sorted(name for name in sys.modules if name in ("numpy", "matplotlib", "multiprocessing")))
+print("ran", sorted(sys.modules.keys() & {"numpy", "matplotlib", "multiprocessing"}))
 """
 
 

@@ -21,7 +21,7 @@ class Ping(Message):
 
 
 class Player(Node):
-    """A program that labkit has no words for."""
+    """A program for which there is no narrator."""
 
     def start(self):
         self.rallies = 0
@@ -53,7 +53,7 @@ def sentences(cluster: Cluster) -> list[str]:
 
 
 class Villager(Node):
-    """Its attribute has a name that doesn't matter in some protocols. This is none of them."""
+    """An unknown program, with an attribute that some protocols' narrators call minor."""
 
     def start(self):
         self.heard = False

@@ -1,4 +1,4 @@
-"""The page about time shows a program that runs."""
+"""The example program in the guide on time runs."""
 
 import re
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A node class may say how it is drawn; what it says travels with the trace."""
+"""A node class can declare how it is drawn, and the trace keeps that declaration."""
 
 import pytest
 
@@ -74,7 +74,8 @@ def test_the_still_picture_respects_drawn():
     [
         (
             {"lable": "x"},
-            r"Odd.drawn has the unknown key 'lable'. Did you mean 'label'\? The valid keys are label, badge",
+            r"Odd.drawn has the unknown key 'lable'. Did you mean 'label'\? "
+            r"The valid keys are label, badge",
         ),
         ({"label": "_x"}, "use the name of a public attribute"),
         ({"label": 3}, "use the name of a public attribute"),

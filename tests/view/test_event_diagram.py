@@ -1,4 +1,4 @@
-"""Space-time diagrams as figures: what is drawn is what the trace says."""
+"""The matplotlib space-time diagram matches the trace."""
 
 import matplotlib
 

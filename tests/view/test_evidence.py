@@ -1,4 +1,4 @@
-"""A verdict reaches the trace's document as plain data, and a replay opens at what it found."""
+"""A verdict is stored in the trace's document, and a replay opens at its violation."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Figures draw what the trace says: the number of bars and arrows, their places and their words."""
+"""Figures match the trace in the number, the positions and the labels of their shapes."""
 
 import re
 import subprocess

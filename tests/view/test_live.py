@@ -1,4 +1,4 @@
-"""The kernel's side of the live view, with a browser that is only a list of messages."""
+"""The kernel's side of the live view. A list of messages stands in for the browser."""
 
 import asyncio
 import threading
@@ -48,7 +48,7 @@ def in_a_loop(test):
 
 
 @in_a_loop
-async def test_every_answer_brings_the_story_as_far_as_it_has_come():
+async def test_every_reply_includes_the_story_so_far():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     view.answer({"type": "advance", "to": 0.4, "have": 0})
@@ -76,7 +76,7 @@ async def test_an_advance_runs_the_cluster_and_sends_only_what_is_new():
 
 
 @in_a_loop
-async def test_a_long_trace_is_sent_in_windows():
+async def test_a_long_trace_is_sent_in_several_messages():
     cluster = Cluster(Raft, size=20, seed=1)
     view = view_of(cluster)
     cluster.run(3)
@@ -91,7 +91,7 @@ async def test_a_long_trace_is_sent_in_windows():
 
 @pytest.mark.slow
 @in_a_loop
-async def test_one_request_holds_the_kernel_for_a_slice_of_time_only():
+async def test_one_request_blocks_the_kernel_only_for_its_time_budget():
     cluster = Cluster(Raft, size=40, seed=1)
     view = view_of(cluster)
     view.answer({"type": "advance", "to": 2000.0, "have": 0})
@@ -99,7 +99,7 @@ async def test_one_request_holds_the_kernel_for_a_slice_of_time_only():
 
 
 @in_a_loop
-async def test_a_click_is_a_fault_like_any_other():
+async def test_a_fault_from_the_player_is_recorded_like_any_other():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     cluster.run(0.5)
@@ -111,7 +111,7 @@ async def test_a_click_is_a_fault_like_any_other():
 
 
 @in_a_loop
-async def test_what_labkit_refuses_is_told_in_its_own_words():
+async def test_a_refused_fault_is_answered_with_its_error_message():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     view.answer({"type": "fault", "action": "crash", "args": ["n9"], "have": 0})
@@ -121,7 +121,7 @@ async def test_what_labkit_refuses_is_told_in_its_own_words():
 
 
 @in_a_loop
-async def test_a_run_in_a_cell_is_announced_seldom():
+async def test_notices_of_a_growing_trace_are_rate_limited():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     for _ in range(200):
@@ -132,7 +132,7 @@ async def test_a_run_in_a_cell_is_announced_seldom():
 
 
 @in_a_loop
-async def test_the_first_view_opens_where_the_cluster_stood_and_a_reloaded_page_at_now():
+async def test_a_view_opens_at_its_creation_time_and_after_a_reload_at_the_current_time():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     cluster.run(0.5)
@@ -143,7 +143,7 @@ async def test_the_first_view_opens_where_the_cluster_stood_and_a_reloaded_page_
 
 
 @in_a_loop
-async def test_a_pause_keeps_a_recording_once():
+async def test_pausing_saves_one_recording():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     handle = FakeDisplay()
@@ -170,7 +170,7 @@ async def test_a_message_on_another_thread_is_answered_on_the_kernels_loop():
 
 
 @in_a_loop
-async def test_a_closed_view_lets_go_of_the_cluster():
+async def test_a_closed_view_stops_watching_the_cluster():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     view.close()

@@ -14,8 +14,9 @@ NAMES = sorted(
     | {"next", "result"}
 )
 MESSAGES = (
-    "RequestVote", "Vote", "Prepare", "Promise", "Accept", "Accepted", "Request", "Reply", "Response", "Marker",
-    "Store", "Value", "Update", "Copy", "Forward", "Write", "Push", "Garbage", "Decision", "Transact", "Result",
+    "RequestVote", "Vote", "Prepare", "Promise", "Accept", "Accepted", "Request", "Reply",
+    "Response", "Marker", "Store", "Value", "Update", "Copy", "Forward", "Write", "Push",
+    "Garbage", "Decision", "Transact", "Result",
 )  # fmt: skip
 FIELDS = (
     "term",

@@ -1,4 +1,4 @@
-"""A node that contains a Raft is drawn, and told of, like any Raft."""
+"""A node that contains a Raft is drawn and captioned like any Raft."""
 
 from labkit import Cluster, Node
 from labkit.protocols.raft import RaftElection

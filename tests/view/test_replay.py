@@ -1,4 +1,4 @@
-"""A replay is one piece of HTML that needs nothing else; its still says the same as its player."""
+"""A replay is self-contained HTML, and its still picture agrees with its player."""
 
 import base64
 import json

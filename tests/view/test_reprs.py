@@ -1,4 +1,4 @@
-"""Values show themselves in a cell without a widget: as HTML that needs nothing else, and as text."""
+"""Values are displayed in a cell without a widget, as self-contained HTML and as text."""
 
 import base64
 import re

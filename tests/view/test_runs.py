@@ -1,4 +1,4 @@
-"""The runs of a live view: what is done in the past begins a fork, and the kernel keeps them all."""
+"""A fault in the past of a live view forks a new run, and the kernel keeps all runs."""
 
 import asyncio
 
@@ -28,7 +28,7 @@ EACH = [
 
 
 def pasted(text: str, node=Raft, **options) -> Cluster:
-    """The cluster of a cell into which the faults were pasted."""
+    """Return the cluster that a cell creates from the printed code of these faults."""
     return Cluster(
         node, size=3, seed=1, faults=eval(text, {"Fault": Fault, "Faults": Faults}), **options
     )
@@ -68,7 +68,7 @@ def test_a_fault_of_one_message_is_injected_by_id_and_replays_from_its_printed_c
 
 
 @in_a_loop
-async def test_what_is_done_in_the_past_begins_a_run_of_its_own_that_goes_on():
+async def test_a_fault_in_the_past_forks_a_new_run_that_can_advance():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     cluster.run(1.0)
@@ -98,7 +98,7 @@ async def test_what_is_done_in_the_past_begins_a_run_of_its_own_that_goes_on():
 
 
 @in_a_loop
-async def test_between_two_events_of_an_instant_a_fork_begins_between_them():
+async def test_a_fork_can_begin_between_two_events_of_one_instant():
     cluster = Cluster(Source, size=4, seed=1, latency=0.05)
     view = view_of(cluster)
     cluster.run(0.5)
@@ -116,7 +116,7 @@ async def test_between_two_events_of_an_instant_a_fork_begins_between_them():
 
 
 @in_a_loop
-async def test_the_recording_kept_is_of_the_run_looked_at_last_and_holds_the_bookmarks():
+async def test_the_recording_shows_the_last_viewed_run_and_holds_the_bookmarks():
     cluster = Cluster(Raft, size=3, seed=1)
     view = view_of(cluster)
     view.keep_in(FakeDisplay())
@@ -135,14 +135,14 @@ async def test_the_recording_kept_is_of_the_run_looked_at_last_and_holds_the_boo
 
 
 @in_a_loop
-async def test_a_run_that_the_kernel_does_not_know_is_not_answered():
+async def test_a_request_for_an_unknown_run_is_ignored():
     view = view_of(Cluster(Raft, size=3, seed=1))
     view.answer({"type": "pull", "run": 7, "have": 0})
     assert view.sent == []
 
 
 @in_a_loop
-async def test_a_view_that_is_opened_at_a_moment_stays_there():
+async def test_a_view_opened_at_a_given_time_stays_there():
     cluster = Cluster(Raft, size=3, seed=1)
     cluster.run(1.0)
     view = view_of(cluster, at=0.4)
@@ -158,7 +158,7 @@ def test_a_view_can_open_only_at_a_time_that_the_run_has_reached():
 
 
 def grown_tree() -> Branches:
-    """A first run, a fork of it, a fork of that, and a second one of the first."""
+    """Return four runs: the original, a fork of it, a fork of that, and a second fork of it."""
     cluster = Cluster(Raft, size=3, seed=1, title="A tree")
     cluster.run(0.8)
     runs = Branches(cluster)

@@ -1,6 +1,6 @@
 """The captions of each protocol are true, with and without faults.
 
-Those of mutants are checked where these run.
+The tests that run the mutants check the mutants' captions.
 """
 
 import pytest

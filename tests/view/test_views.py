@@ -26,7 +26,8 @@ def test_every_module_of_a_view_is_in_the_menu():
 def test_an_unknown_view_name_gets_a_suggestion_and_the_list_of_views():
     with pytest.raises(
         LabkitError,
-        match=r"there is no view 'clutser'. Did you mean 'cluster'\? The views are ballots, cluster, ",
+        match=r"there is no view 'clutser'. Did you mean 'cluster'\? "
+        r"The views are ballots, cluster, ",
     ):
         Cluster(Raft, size=3).view("clutser")
     with pytest.raises(LabkitError, match="'table' is requested twice"):

@@ -1,6 +1,4 @@
-"""A long run is cut to its last part for a saved notebook, and every moment of that part is as it
-was.
-"""
+"""A long run is cut to its last events for a saved notebook, without changing their scenes."""
 
 import pytest
 
