@@ -67,7 +67,7 @@ def test_past_future_and_vector_clock_are_those_of_the_definition(page: Page, ru
           const trace = new light.Trace(header);
           trace.append(events);
           return chosen.map((seq) => {
-            const lit = light.lightUp(trace, seq);
+            const lit = light.lightConeOf(trace, seq);
             const stands = seqs.map((other) => light.relation(trace, lit, other));
             return { clock: Object.fromEntries(lit.clock), counts: lit.counts, stands };
           });

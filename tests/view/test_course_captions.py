@@ -61,8 +61,7 @@ def test_the_narrator_that_needs_more_attributes_takes_precedence():
     [
         (
             "1 / 0",
-            r"01-tokens/captions.py, line \d+: the narrator TokenNarrator "
-            r"failed at 0.100 s "
+            r"01-tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s "
             r"with ZeroDivision",
         ),
         ('Caption("It has the token.")', "a phrase is a tuple"),

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from labkit.engine.descriptions import sides
+from labkit.engine.values import is_number
 from labkit.view.director.caption import DETAIL, HEADLINE, STEP, Caption, Narrator, RunState, Step
 from labkit.view.director.templates import Phrase, duration, short
 
@@ -97,7 +98,7 @@ class DefaultNarrator(Narrator):
             if drawn.get(purpose) in names:
                 return drawn[purpose]
         for name in names:
-            if not _is_number(step.changed[name]):
+            if not is_number(step.changed[name]):
                 return name
         return names[0] if names else None
 
@@ -144,10 +145,6 @@ def _cause(step: Step) -> Phrase:
     if step.kind == "timer" and isinstance(step.data, str):
         return "{}'s timer “{}” expires.", step.node, step.data
     return "{} updates its state.", step.node
-
-
-def _is_number(value: Any) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool)
 
 
 def _describe_change(name: str, old: Any, new: Any) -> Phrase:
@@ -327,7 +324,7 @@ def _link_effect(settings: Mapping[str, Any]) -> Phrase:
             continue
         if name == "latency":
             return template, _format_latency(value)
-        if _is_number(value):
+        if is_number(value):
             return template, f"{value:.0%}"
         return (template,)
     return ("messages are delivered normally",)
@@ -335,7 +332,7 @@ def _link_effect(settings: Mapping[str, Any]) -> Phrase:
 
 def _format_latency(latency: Any) -> str:
     bounds = latency if isinstance(latency, list | tuple) else [latency]
-    return " to ".join(duration(bound) if _is_number(bound) else short(bound) for bound in bounds)
+    return " to ".join(duration(bound) if is_number(bound) else short(bound) for bound in bounds)
 
 
 def _slow(step: Step) -> Sequence[Caption]:

@@ -1,5 +1,5 @@
 /* The caption beside the picture: what happens, why, and buttons for the reader's questions. */
-import { lightUp, relation } from "./causality.js";
+import { lightConeOf, relation } from "./causality.js";
 import { causesOf, eventOfCaption, SAME_INSTANT } from "./causes.js";
 import { button, html, setChildren, setText } from "./dom.js";
 import { eventTime, isGap } from "./film.js";
@@ -117,7 +117,7 @@ export class CaptionPanel {
    */
   listConsequences(send) {
     const { trace, film } = this.player;
-    const lightCone = lightUp(trace, send);
+    const lightCone = lightConeOf(trace, send);
     const consequences = film.captions.filter((caption) => {
       if (caption.kind !== "step") return false;
       const seq = eventOfCaption(trace, caption);

@@ -3,7 +3,7 @@
  * The director chooses the attribute; see Carry in types.d.ts.
  */
 import { setAttribute, svg } from "./dom.js";
-import { commandOf, entriesOf, NOTHING } from "./entries.js";
+import { commandOf, entriesOf, NO_COMMAND } from "./entries.js";
 import { brief, clip, textWidth } from "./words.js";
 
 /** @import { Carry, SceneNode, Value, Values } from "./types.d.ts" */
@@ -133,7 +133,7 @@ function logBlocks(state, carry) {
     style: discardedCount + i < committedCount ? SETTLED : TENTATIVE,
   }));
   // A new leader's first entry often has no command.
-  return blocks.filter(({ text }) => text !== NOTHING);
+  return blocks.filter(({ text }) => text !== NO_COMMAND);
 }
 
 export class CarryShape {

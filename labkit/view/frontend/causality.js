@@ -149,7 +149,7 @@ export function vectorClock(trace, past) {
  * @param {number} seq
  * @returns {LightCone}
  */
-export function lightUp(trace, seq) {
+export function lightConeOf(trace, seq) {
   const past = pastOf(trace, seq);
   const future = futureOf(trace, seq);
   const clock = vectorClock(trace, past);

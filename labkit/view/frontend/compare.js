@@ -2,16 +2,12 @@
 import { findMarked } from "./banner.js";
 import { button, html, setChildren } from "./dom.js";
 import { TIME_EPSILON } from "./numbers.js";
-import { scene } from "./scene.js";
+import { LOSS_FADE_SECONDS, NOTE_SECONDS, scene } from "./scene.js";
 import { describeEvent, formatSeconds } from "./words.js";
 
 /** @import { Player } from "./player.js" */
 /** @import { Trace } from "./trace.js" */
 /** @import { Emphasis, Scene, Selection } from "./types.d.ts" */
-
-/* In real seconds: for how long the cross of a lost message fades, and a note stays up. */
-const LOSS_FADE_SECONDS = 0.4;
-const NOTE_SECONDS = 1.3;
 
 /** For these kinds of events, `describeEvent` does not name the node. */
 const KINDS_WITHOUT_SUBJECT = new Set(["send", "note", "disk", "state"]);
@@ -21,7 +17,7 @@ export class Comparison {
   /** @type {Trace | null} The second run, or null if there is no comparison. */
   other = null;
   /** The line that says where the runs diverge. */
-  words = html("div", { class: "lk-versus", role: "status", hidden: true });
+  element = html("div", { class: "lk-versus", role: "status", hidden: true });
 
   /** How many events the runs are known to share. */
   _sharedCount = 0;
@@ -43,11 +39,11 @@ export class Comparison {
    * @param {string} [details.own] The heading of the player's run.
    * @param {number} [details.shared] How many events the runs are known to share.
    */
-  with(other, { name = "the other run", own = "this run", shared = 0 } = {}) {
+  setOther(other, { name = "the other run", own = "this run", shared = 0 } = {}) {
     this.other = other;
     this._sharedCount = shared;
     this._lengthsKey = "";
-    this.words.hidden = !other;
+    this.element.hidden = !other;
     this._player.frame.compare(other, { own, name }, (seq) => this._goToEventOfOther(seq));
   }
 
@@ -57,7 +53,7 @@ export class Comparison {
    * @returns {{scene: Scene, emphasis: Emphasis, over: boolean} | null} `over` is true if the
    *   other run ends before the cursor.
    */
-  moment(emphasis) {
+  otherRunAtCursor(emphasis) {
     const { other } = this;
     if (!other) return null;
     this._updateFirstDifference();
@@ -103,7 +99,7 @@ export class Comparison {
       kind: "lk-tiny",
       onclick: () => this._player.compare(null),
     });
-    setChildren(this.words, this._describeDifference(), endButton);
+    setChildren(this.element, this._describeDifference(), endButton);
   }
 
   _describeDifference() {

@@ -4,7 +4,7 @@ import { formatArguments, formatCall, messageFields, repr } from "./words.js";
 /** @import { Value } from "./types.d.ts" */
 
 /** The text of an entry without a command. */
-export const NOTHING = "·";
+export const NO_COMMAND = "·";
 
 /**
  * Return the entries of a log. Some programs store a log on disk as a list that begins with the
@@ -42,7 +42,7 @@ export function commandOf(entry) {
     const { term: _term, index: _index, ...command } = entry;
     return formatCommand(command);
   }
-  if (entry.command === null) return NOTHING;
+  if (entry.command === null) return NO_COMMAND;
   // The entry may hold a client's request, which in turn holds the command.
   if (entry.command?.command) return commandOf(entry.command);
   return formatCommand(entry.command);

@@ -1,4 +1,4 @@
-/* Small helpers that build the class lists and sentences of views. */
+/* Small helpers for the labels and sentences of views. */
 import { plural } from "./words.js";
 
 /** The approximate width of a character in the 11-pixel font of labels, in pixels. */
@@ -14,14 +14,6 @@ export const HUE_COUNT = 6;
  */
 export function joinPresent(separator, parts) {
   return parts.filter(Boolean).join(separator);
-}
-
-/**
- * Join the CSS classes that are present, as in `classList("lk-op", isWrong && "lk-op-wrong")`.
- * @param {...(string | false | null | undefined)} names
- */
-export function classList(...names) {
-  return joinPresent(" ", names);
 }
 
 /**

@@ -41,9 +41,9 @@ export class Grid {
   /** The available width. The default applies until `resize` is called. */
   _width = 600;
   /** How many columns are shown at once. */
-  pageSize = 6;
+  _pageSize = 6;
   /** How many columns the reader has paged away from the cursor. */
-  pageOffset = 0;
+  _pageOffset = 0;
   /** @type {number | null} */
   _cursorColumn = null;
   _hasEarlierColumns = false;
@@ -98,7 +98,7 @@ export class Grid {
 
   /** @param {number} columnWidth In pixels. */
   setColumnWidth(columnWidth) {
-    this.pageSize = this.columnsThatFit(columnWidth);
+    this._pageSize = this.columnsThatFit(columnWidth);
     this.table.style.setProperty("--lk-wide", `${columnWidth}px`);
     this.table.classList.toggle("lk-narrow", columnWidth < NARROW_COLUMN);
   }
@@ -110,13 +110,13 @@ export class Grid {
    * @returns {[number, number]} The first column, and one past the last.
    */
   visibleRange(columnCount, cursorColumn) {
-    if (cursorColumn !== this._cursorColumn) this.pageOffset = 0;
+    if (cursorColumn !== this._cursorColumn) this._pageOffset = 0;
     this._cursorColumn = cursorColumn;
 
-    const columnsBeforeCursor = Math.floor(this.pageSize * CURSOR_ANCHOR) - 1;
-    const lastPageStart = Math.max(0, columnCount - this.pageSize);
-    const first = clamp(cursorColumn - columnsBeforeCursor + this.pageOffset, 0, lastPageStart);
-    const end = Math.min(columnCount, first + this.pageSize);
+    const columnsBeforeCursor = Math.floor(this._pageSize * CURSOR_ANCHOR) - 1;
+    const lastPageStart = Math.max(0, columnCount - this._pageSize);
+    const first = clamp(cursorColumn - columnsBeforeCursor + this._pageOffset, 0, lastPageStart);
+    const end = Math.min(columnCount, first + this._pageSize);
     this._hasEarlierColumns = first > 0;
     this._hasLaterColumns = end < columnCount;
     return [first, end];
@@ -164,7 +164,7 @@ export class Grid {
   _turnPage(direction) {
     const hasMore = direction > 0 ? this._hasLaterColumns : this._hasEarlierColumns;
     if (!hasMore) return;
-    this.pageOffset += direction * (this.pageSize - 1); // Two pages overlap by one column.
+    this._pageOffset += direction * (this._pageSize - 1); // Two pages overlap by one column.
     this.onpage();
   }
 

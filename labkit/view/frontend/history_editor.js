@@ -4,8 +4,7 @@
        Ann: W(x)1-----------
        Bob:     R(x)nil  R(x)1
 */
-import { focusedElement, html, setChildren } from "./dom.js";
-import { classList } from "./format.js";
+import { classes, focusedElement, html, setChildren } from "./dom.js";
 
 /** @import { WidgetModel } from "./types.d.ts" */
 
@@ -372,7 +371,7 @@ class Editor {
     return html("button", {
       type: "button",
       "data-key": "op",
-      class: classList("op", !isWrite && "read", isMarked && "marked", isSelected && "chosen"),
+      class: classes("op", !isWrite && "read", isMarked && "marked", isSelected && "chosen"),
       style: `left:${cssWidth(from - firstColumn)};width:${cssWidth(to - from)}`,
       "aria-label": `${subjectAndVerb(operation)} ${key} = ${value}`,
       title: "Drag it, or drag one end. Keys: ← → move it, Shift+← → resize it, Delete",

@@ -15,7 +15,7 @@ import { upperBound } from "./numbers.js";
 import { watchSize, watchTheme, watchVisibility } from "./page.js";
 import { Playback } from "./playback.js";
 import { RunStrip } from "./runs.js";
-import { scene } from "./scene.js";
+import { CHANGE_HIGHLIGHT_SECONDS, LOSS_FADE_SECONDS, NOTE_SECONDS, scene } from "./scene.js";
 import { Timeline } from "./timeline.js";
 import { formatPhrase } from "./words.js";
 
@@ -31,11 +31,6 @@ const MESSAGE_FAULTS = new Set(["drop", "delay", "duplicate", "deliver"]);
 
 /** A frame advances playback by at most this many real seconds, so a late frame skips nothing. */
 const MAX_FRAME_SECONDS = 0.1;
-
-// For how many real seconds short-lived details stay visible.
-const LOSS_FADE_SECONDS = 0.4;
-const CHANGE_HIGHLIGHT_SECONDS = 0.35;
-const NOTE_SECONDS = 1.3;
 
 /**
  * @typedef {object} PlayerOptions
@@ -142,7 +137,7 @@ export class Player extends Playback {
       this.header.element,
       this.alert,
       this.banner.element,
-      this.comparison.words,
+      this.comparison.element,
       frame.stage,
       html("div", { class: "lk-bar" }, controls.playButton, this.timeline.element),
       html(
@@ -265,10 +260,10 @@ export class Player extends Playback {
   /**
    * Show another run beside this one.
    * @param {Trace | null} other Null ends the comparison.
-   * @param {Parameters<Comparison["with"]>[1]} [details]
+   * @param {Parameters<Comparison["setOther"]>[1]} [details]
    */
   compare(other, details) {
-    this.comparison.with(other, details);
+    this.comparison.setOther(other, details);
     this._glyphs = null;
     if (!other && this.session) this.session.compared = null;
     this.frame.resize({ force: true });
@@ -432,7 +427,7 @@ export class Player extends Playback {
     const drewAll = this.frame.draw(this.scene, emphasis, {
       drawAll: drawAll || hasMovedOn,
       stamp,
-      otherRun: this.comparison.moment(emphasis),
+      otherRun: this.comparison.otherRunAtCursor(emphasis),
     });
     if (!drewAll) return;
 

@@ -68,14 +68,14 @@ class RecordedTree extends RunTree {
     /** The run that is stored in full and shown first. */
     this.mainRun = recording.shown ?? 0;
     this.bookmarks = recording.bookmarks ?? [];
-    this._open(this.mainRun, { speed: recording.speed, views: recording.views });
+    this._openPlayer(this.mainRun, { speed: recording.speed, views: recording.views });
   }
 
   /**
    * @param {number} run
    * @override
    */
-  _begin(run) {
+  _createTrace(run) {
     const { recording } = this;
     if (run === this.mainRun) {
       const trace = new Trace(recording);

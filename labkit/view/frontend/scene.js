@@ -35,6 +35,11 @@ const CANDIDATE_ROLES = new Set([
   "campaigning",
 ]);
 
+// For how many real seconds short-lived details stay visible.
+export const LOSS_FADE_SECONDS = 0.4;
+export const CHANGE_HIGHLIGHT_SECONDS = 0.35;
+export const NOTE_SECONDS = 1.3;
+
 /**
  * Compute the scene at a time.
  * @param {Trace} trace

@@ -24,7 +24,7 @@ export class Session extends RunTree {
     this.model = model;
     this.header = model.get("header");
     model.on("msg:custom", this._receive);
-    this._open(0, { speed: model.get("speed") });
+    this._openPlayer(0, { speed: model.get("speed") });
   }
 
   close() {
@@ -62,7 +62,7 @@ export class Session extends RunTree {
    * @param {number} run
    * @override
    */
-  _begin(run) {
+  _createTrace(run) {
     const trace = new Trace({ ...this.header, now: 0 });
     if (run !== 0) {
       const { parent, count, at } = this.runs[run];
@@ -78,7 +78,7 @@ export class Session extends RunTree {
    * @returns {PlayerOptions}
    * @override
    */
-  _options(run) {
+  _playerOptions(run) {
     if (!this._ports.has(run)) this._ports.set(run, new KernelPort(this.model, this.root, run));
     const port = this._ports.get(run);
     return {
@@ -93,7 +93,7 @@ export class Session extends RunTree {
    * @param {number} run
    * @override
    */
-  _leave(run) {
+  _onRunHidden(run) {
     this._ports.get(run)?.disconnect();
   }
 
@@ -102,8 +102,8 @@ export class Session extends RunTree {
    * @param {PlayerOptions} options
    * @override
    */
-  _open(run, options) {
-    const player = super._open(run, options);
+  _openPlayer(run, options) {
+    const player = super._openPlayer(run, options);
     this._ports.get(run).connect(player);
     return player;
   }
@@ -113,7 +113,7 @@ export class Session extends RunTree {
    * @param {number} run
    * @override
    */
-  _fetch(run) {
+  _fetchEvents(run) {
     if (!this._ports.has(run)) this._pull(run);
   }
 

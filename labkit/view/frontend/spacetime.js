@@ -14,9 +14,10 @@ import {
   ticks,
   zoomButtons,
 } from "./axis.js";
-import { isNodeEvent, lightUp } from "./causality.js";
+import { isNodeEvent, lightConeOf } from "./causality.js";
 import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { clamp, upperBound } from "./numbers.js";
+import { canvasScale } from "./page.js";
 import { messageLines, paintPeriod, strokeLines, SYMBOL_OVERHANG } from "./spacepaint.js";
 import { clip, describeEvent, messageFields, plural, repr } from "./words.js";
 
@@ -37,8 +38,6 @@ const FONT = `${FONT_SIZE}px system-ui, sans-serif`;
 /** The pointer picks a message within this distance. */
 const PICK_DISTANCE = 6;
 const TOOLTIP_WIDTH = 250;
-/** A higher ratio of device pixels would cost painting time for little gain. */
-const MAX_PIXEL_RATIO = 2;
 
 /** The layer extends beyond the window's right edge by this fraction of the window. */
 const LAYER_RESERVE = 0.35;
@@ -169,7 +168,7 @@ export class SpaceTime {
     this._rowHeight = (this._height - AXIS_HEIGHT - TOP_MARGIN) / Math.max(1, rows.length);
     this._rowY = new Map(rows.map((id, i) => [id, TOP_MARGIN + this._rowHeight * (i + 0.5)]));
 
-    this._pixelRatio = Math.min(MAX_PIXEL_RATIO, globalThis.devicePixelRatio || 1);
+    this._pixelRatio = canvasScale();
     this._canvas.width = Math.round(width * this._pixelRatio);
     this._canvas.height = Math.round(this._height * this._pixelRatio);
     this._canvas.style.height = `${this._height}px`;
@@ -364,7 +363,7 @@ export class SpaceTime {
     if (key === this._coneKey) return;
     this._coneKey = key;
 
-    this._cone = seq === null ? null : lightUp(trace, seq);
+    this._cone = seq === null ? null : lightConeOf(trace, seq);
     const note = this._causesNote;
     if (this._cone) setChildren(note, describeCone(trace, this._cone));
     else if (!this._showsCauses) setText(note, "");

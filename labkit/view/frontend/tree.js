@@ -9,7 +9,7 @@ import { Player } from "./player.js";
 
 /**
  * The base class for the runs of a live view and for those of a recording. A subclass implements
- * `_begin`, and calls `_open` to show the first run.
+ * `_createTrace`, and calls `_openPlayer` to show the first run.
  */
 export class RunTree {
   /** The number of the run that is shown. */
@@ -37,7 +37,7 @@ export class RunTree {
    * @param {number} run
    */
   trace(run) {
-    if (!this._traces.has(run)) this._traces.set(run, this._begin(run));
+    if (!this._traces.has(run)) this._traces.set(run, this._createTrace(run));
     return this._traces.get(run);
   }
 
@@ -60,7 +60,7 @@ export class RunTree {
     const { speed, paceFactor, selected, unit } = this.player;
     const views = this.player.frame.names;
     this.player.dispose();
-    const player = this._open(run, { speed, views });
+    const player = this._openPlayer(run, { speed, views });
     player.unit = unit;
     player.paceFactor = paceFactor;
     player.select(selected);
@@ -81,7 +81,7 @@ export class RunTree {
       this.player.compare(null);
       return;
     }
-    this._fetch(run);
+    this._fetchEvents(run);
     const other = this.trace(run);
     this.player.compare(other, {
       name: this._heading(run),
@@ -100,14 +100,14 @@ export class RunTree {
    * @param {PlayerOptions} options
    * @returns {Player}
    */
-  _open(run, options) {
-    this._leave(this.current);
+  _openPlayer(run, options) {
+    this._onRunHidden(this.current);
     this.current = run;
     this.player = new Player(this.root, this.trace(run), {
       run,
       session: this,
       bookmarks: this.bookmarks,
-      ...this._options(run),
+      ...this._playerOptions(run),
       ...options,
     });
     return this.player;
@@ -165,7 +165,7 @@ export class RunTree {
    * @param {number} _run
    * @returns {Trace}
    */
-  _begin(_run) {
+  _createTrace(_run) {
     throw new Error("a subclass of RunTree must implement this method");
   }
 
@@ -174,7 +174,7 @@ export class RunTree {
    * @param {number} _run
    * @returns {PlayerOptions}
    */
-  _options(_run) {
+  _playerOptions(_run) {
     return {};
   }
 
@@ -182,11 +182,11 @@ export class RunTree {
    * Called when a run is no longer the current one.
    * @param {number} _run
    */
-  _leave(_run) {}
+  _onRunHidden(_run) {}
 
   /**
    * Called when all events of a run are needed for a comparison.
    * @param {number} _run
    */
-  _fetch(_run) {}
+  _fetchEvents(_run) {}
 }

@@ -346,9 +346,10 @@ export function formatPhrase([template = "", ...values]) {
   let nextIndex = 0;
   /** @type {unknown} */
   let lastValue = null;
-  return template.replace(/\{(\d?)\}|\(s\)/g, (placeholder, number) => {
+  return template.replace(/\{\}|\(s\)/g, (placeholder) => {
     if (placeholder === "(s)") return lastValue === 1 ? "" : "s";
-    lastValue = values[number ? Number(number) - 1 : nextIndex++];
+    lastValue = values[nextIndex];
+    nextIndex += 1;
     return Array.isArray(lastValue) ? joinNames(lastValue.map(String)) : String(lastValue);
   });
 }

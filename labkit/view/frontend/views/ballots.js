@@ -1,7 +1,7 @@
 /* The ballots of Paxos, with a column for each ballot and a row for each node: who promised, who
    accepted which value, and whether that value was chosen. */
-import { html } from "../dom.js";
-import { classList, hiddenColumns } from "../format.js";
+import { classes, html } from "../dom.js";
+import { hiddenColumns } from "../format.js";
 import { gather, readAttribute } from "../gather.js";
 import { Grid } from "../grid.js";
 import { currentIndex, updatedAttributes } from "../indexes.js";
@@ -256,7 +256,7 @@ class BallotsPanel {
     return {
       text: `ballot ${clip(format(ballot.number), 9)}\n${proposal}\n${status}`,
       title: isViolation ? "Two different values were chosen!" : `Go to ${name}, ${status}`,
-      kind: classList(
+      kind: classes(
         isChosen && "lk-is-won",
         isCurrent && "lk-is-here",
         !hasBegun && "lk-is-future",
@@ -329,6 +329,6 @@ class BallotsPanel {
         clickable: true,
       };
     }
-    return { text: "·", kind: classList("lk-is-none", !hasBegun && "lk-is-future") };
+    return { text: "·", kind: classes("lk-is-none", !hasBegun && "lk-is-future") };
   }
 }

@@ -1,7 +1,7 @@
 /* Atomic commitment. A table shows what each node knows about each transaction at the cursor. Below
    it, one transaction is drawn over time: the votes, the periods of doubt, and the decision. */
-import { html, setText, svg } from "../dom.js";
-import { CHARACTER_WIDTH, classList, hiddenColumns } from "../format.js";
+import { classes, html, setText, svg } from "../dom.js";
+import { CHARACTER_WIDTH, hiddenColumns } from "../format.js";
 import { gather } from "../gather.js";
 import { Grid } from "../grid.js";
 import { appendTo, currentIndex, getOrCreate, latestChange } from "../indexes.js";
@@ -415,7 +415,7 @@ class CommitPanel {
     return {
       text: `${nameOf(transaction)}\n${text}`,
       title: `Go to ${nameOf(transaction)}`,
-      kind: classList(
+      kind: classes(
         isViolation && "lk-is-alarm",
         transaction === this._current && "lk-is-here",
         transaction.seq >= count && "lk-is-future",
@@ -439,7 +439,7 @@ class CommitPanel {
       sign,
       text,
       title: `${id}, ${nameOf(transaction)}: ${text} since ${since}`,
-      kind: classList(cellClass, !up && "lk-is-future"),
+      kind: classes(cellClass, !up && "lk-is-future"),
       clickable: true,
     };
     if (change.phase === "asks") {

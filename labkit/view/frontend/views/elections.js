@@ -1,7 +1,7 @@
 /* Elections, with a column for each term and a row for each node: who stood, who voted for whom,
    and who won. */
-import { html } from "../dom.js";
-import { classList, hiddenColumns } from "../format.js";
+import { classes, html } from "../dom.js";
+import { hiddenColumns } from "../format.js";
 import { gather } from "../gather.js";
 import { Grid } from "../grid.js";
 import { currentIndex, updatedAttributes } from "../indexes.js";
@@ -231,7 +231,7 @@ class ElectionsPanel {
     return {
       text: `term ${term.number}\n${outcome}\n${formatSeconds(this._trace.time[seq])}`,
       title: `Go to term ${term.number}: ${outcome}`,
-      kind: classList(
+      kind: classes(
         winners.length > 1 && "lk-is-alarm",
         winners.length === 1 && "lk-is-won",
         isCurrent && "lk-is-here",
@@ -287,7 +287,7 @@ class ElectionsPanel {
         clickable: true,
       };
     }
-    return { text: "·", kind: classList("lk-is-none", !hasBegun && "lk-is-future") };
+    return { text: "·", kind: classes("lk-is-none", !hasBegun && "lk-is-future") };
   }
 }
 

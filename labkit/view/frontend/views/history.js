@@ -1,8 +1,8 @@
 /* The clients' history, with a bar for each operation from its invocation to its reply. Given a
    checker's verdict, it also shows the instants at which the operations appear to take effect, and
    the operation that fits no order. */
-import { button, html, setText, svg } from "../dom.js";
-import { CHARACTER_WIDTH, classList } from "../format.js";
+import { button, classes, html, setText, svg } from "../dom.js";
+import { CHARACTER_WIDTH } from "../format.js";
 import { gather } from "../gather.js";
 import { Lanes } from "../lanes.js";
 import { TIME_EPSILON, upperBound } from "../numbers.js";
@@ -400,7 +400,7 @@ class HistoryPanel {
     const y = this._laneY(area, operation);
     const width = Math.max(MIN_BAR_WIDTH, area.x(completed === null ? now : time[completed]) - x);
     const height = barHeight(area);
-    const kind = classList(
+    const kind = classes(
       `lk-op lk-op-${status} lk-goes`,
       operation === this._linearization.culprit && "lk-op-wrong",
       operation === this._selected && "lk-op-chosen",

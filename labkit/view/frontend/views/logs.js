@@ -1,8 +1,8 @@
 /* Replicated logs, with a row for each node and a column for each index. An entry's box shows its
    term, whether it is committed or applied, and whether it differs from the leader's log. */
-import { html, setText } from "../dom.js";
+import { classes, html, setText } from "../dom.js";
 import { commandOf, entriesOf, termOf } from "../entries.js";
-import { classList, HUE_COUNT, joinPresent } from "../format.js";
+import { HUE_COUNT, joinPresent } from "../format.js";
 import { gather, readAttribute } from "../gather.js";
 import { Grid } from "../grid.js";
 import { appendTo, countHappened } from "../indexes.js";
@@ -307,7 +307,7 @@ class LogsPanel {
       joinPresent(", ", [status, difference]),
       clip(repr(entry), 300),
     ];
-    const kind = classList(
+    const kind = classes(
       "lk-is-entry",
       isApplied && "lk-is-done",
       `lk-is-hue-${(term ?? 0) % HUE_COUNT}`,

@@ -1,8 +1,8 @@
 /* Message rates and latencies: how many messages of each type are sent over time, which are lost or
    duplicated, and how long flights and client operations take. */
 import { Bins, percentiles } from "../bins.js";
-import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
-import { classList, joinPresent } from "../format.js";
+import { classes, html, setAttribute, setChildren, setText, svg } from "../dom.js";
+import { joinPresent } from "../format.js";
 import { gather } from "../gather.js";
 import { outline } from "../glyphs.js";
 import { addTo, appendTo, countHappened } from "../indexes.js";
@@ -232,7 +232,7 @@ function glyphIcon({ shape, color, hollow }) {
   return svg(
     "svg",
     { viewBox: "-10 -10 20 20", width: 15, height: 15, "aria-hidden": "true" },
-    svg("g", { class: classList(`lk-flight lk-${color}`, hollow && "lk-hollow") }, path),
+    svg("g", { class: classes(`lk-flight lk-${color}`, hollow && "lk-hollow") }, path),
   );
 }
 
@@ -344,7 +344,7 @@ class RatesPanel {
     const shapes = () => {
       const counts = bins.all.map(({ sent }) => sent.get(type) ?? 0);
       return [{
-        kind: classList(`lk-area lk-${glyph.color}`, glyph.hollow && "lk-area-hollow"),
+        kind: classes(`lk-area lk-${glyph.color}`, glyph.hollow && "lk-area-hollow"),
         d: strip.areaPath(counts, bins.binSeconds, maxPerBin),
       }];
     };

@@ -1,6 +1,6 @@
 /* The hash ring: the nodes' tokens, the arcs that they own, the keys, and the latest change. */
-import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
-import { classList, HUE_COUNT, joinPresent } from "../format.js";
+import { classes, html, setAttribute, setChildren, setText, svg } from "../dom.js";
+import { HUE_COUNT, joinPresent } from "../format.js";
 import { gather, readAttribute } from "../gather.js";
 import {
   fractionOf,
@@ -158,7 +158,7 @@ class RingPanel {
   _drawRing({ size, tokens, keys, change }, selectedNode) {
     const hasSelection = this._trace.nodes.includes(selectedNode);
     const classesOf = (/** @type {string} */ id) =>
-      classList(this._nodeClasses(id), hasSelection && id !== selectedNode && "lk-faint");
+      classes(this._nodeClasses(id), hasSelection && id !== selectedNode && "lk-faint");
     const arcs = ownedArcs(tokens, size);
 
     const arcShapes = arcs.map((arc) => {
@@ -485,7 +485,7 @@ function tokenShapes(tokens, ringSize) {
     const inner = pointAt(position, ringSize, RING_RADIUS - halfLength);
     const outer = pointAt(position, ringSize, RING_RADIUS + halfLength);
     return svg("line", {
-      class: classList("lk-token", isCrowded && "lk-token-thin"),
+      class: classes("lk-token", isCrowded && "lk-token-thin"),
       x1: inner.x.toFixed(1),
       y1: inner.y.toFixed(1),
       x2: outer.x.toFixed(1),

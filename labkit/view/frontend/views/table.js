@@ -1,6 +1,5 @@
 /* A table of every node's public attributes, in which recent changes are highlighted. */
-import { html, setAttribute, setChildren, setText } from "../dom.js";
-import { classList } from "../format.js";
+import { classes, html, setAttribute, setChildren, setText } from "../dom.js";
 import { clamp } from "../numbers.js";
 import { brief, repr } from "../words.js";
 
@@ -75,7 +74,7 @@ class StateTable {
       const row = this._rows.get(node.id);
       if (!row) continue;
       const isSelected = selected?.type === "node" && selected.id === node.id;
-      setAttribute(row, "class", classList(`lk-row-${node.look}`, isSelected && "lk-selected"));
+      setAttribute(row, "class", classes(`lk-row-${node.look}`, isSelected && "lk-selected"));
       names.forEach((name, i) => {
         const cell = row.cells[i + 1];
         if (name === "role") drawStatus(cell, node);
