@@ -1,8 +1,10 @@
 """Checkers: functions from a trace, or the history of its clients, to a verdict with evidence.
 
-`linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) check a `History`
-of operations on single objects, and `serializable` checks transactions. `timeline` shows a history
-over time, with its faults and what went wrong. A `Rule` is a property of a whole run.
+A `Rule` is a property of a whole run. Its handlers see each `Step` of the nodes, and the `Past`.
+
+A `History` holds only what the clients saw. `linearizable`, `consistent` (for one weaker model) and
+`consistency` (for a table of all models) check operations on single objects, and `serializable`
+checks transactions. `timeline` shows a history over time, with its faults and its anomalies.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -70,7 +72,7 @@ __all__ = [
 
 
 def __getattr__(name: str) -> Any:
-    """`serializable` is loaded when it is asked for: it needs networkx."""
+    """Import `serializable` on first use, because it needs networkx, which is slow to import."""
     if name == "serializable":
         from labkit.check.transactions import serializable
 

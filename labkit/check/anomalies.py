@@ -1,5 +1,6 @@
-"""Anomalies of transactions, under the names of Adya (1999), Berenson and others (1995) and
-Kleppmann's Hermitage.
+"""Anomalies of transactions.
+
+Their names come from Adya (1999), Berenson and others (1995), and Kleppmann's Hermitage tests.
 """
 
 from __future__ import annotations
@@ -7,13 +8,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-# The anomalies that have a common name, the most telling first: a further name for each, and what
-# it means.
+# The anomalies that have a common name, the most informative first. Each has a further name, which
+# may be empty, and a description.
 TEXTBOOK = {
     "garbage read": (
         "",
-        "a transaction read a value that nobody wrote (or that is missing from the initial "
-        "values).",
+        (
+            "a transaction read a value that nobody wrote (or that is missing from the initial "
+            "values)."
+        ),
     ),
     "write cycle": ("dirty write", "each transaction overwrote a write of the other."),
     "aborted read": ("", "a transaction read a write that was then rolled back."),
@@ -24,8 +27,10 @@ TEXTBOOK = {
     "circular information flow": ("", "each transaction depends on a write of the other."),
     "lost update": (
         "P4",
-        "two transactions read the same value and both wrote, so one did not see the other's "
-        "update.",
+        (
+            "two transactions read the same value and both wrote, so one did not see the other's "
+            "update."
+        ),
     ),
     "dirty write": (
         "as after G0",
@@ -59,17 +64,28 @@ TEXTBOOK = {
         "a transaction's read does not follow from its own earlier reads and writes.",
     ),
 }
-# Those that databases show by design, and the strongest level that allows each.
-ALLOWED = dict.fromkeys(
-    ("lost update", "read skew", "non-repeatable read", "phantom", "long fork"), "read-committed"
-)
-ALLOWED |= dict.fromkeys(("write skew", "write skew on a predicate"), "snapshot-isolation")
+# The anomalies that databases permit by design, each with the strongest level that allows it.
+ALLOWED_BY = {
+    "lost update": "read-committed",
+    "read skew": "read-committed",
+    "non-repeatable read": "read-committed",
+    "phantom": "read-committed",
+    "long fork": "read-committed",
+    "write skew": "snapshot-isolation",
+    "write skew on a predicate": "snapshot-isolation",
+}
 
 
 @dataclass(frozen=True)
 class Dependency:
-    """One edge of an anomaly: `source` comes before `target`, because of `kind` ("ww", "wr", "rw",
-    "process" or "realtime").
+    """One edge in the cycle of an anomaly.
+
+    Attributes:
+        source: The name of the transaction that must come first.
+        target: The name of the transaction that must come second.
+        kind: "ww", "wr", "rw", "process" or "realtime".
+        words: An explanation of the edge.
+        key: The key that causes the edge, if any.
     """
 
     source: str
@@ -83,10 +99,14 @@ class Dependency:
 class Anomaly:
     """A pattern of transactions that an isolation level forbids.
 
-    name: Adya's (1999) where it has one, such as "G-single"; known_as: its common name, such as
-    "lost update"; transactions: those concerned, by name; words: what happened; steps: the edges of
-    its cycle, if it is one; exhaustive: whether a search of all executions found it, so that it
-    concerns no transaction in particular.
+    Attributes:
+        name: Its formal name, which is Adya's where he has one, such as "G-single".
+        known_as: Its common name, such as "lost update", or "".
+        transactions: The names of the transactions involved.
+        words: A description of what happened.
+        steps: The edges of its cycle, if it is a cycle.
+        exhaustive: Whether it was found by trying all executions, so that it involves no
+            transaction in particular.
     """
 
     name: str
@@ -98,35 +118,39 @@ class Anomaly:
 
     @property
     def kind(self) -> str:
-        """Its common name if it has one, else its name."""
+        """Its common name if it has one, and otherwise its formal name."""
         return self.known_as or self.name
 
     @property
     def rank(self) -> int:
-        """Its place in `TEXTBOOK`, or after all of those."""
-        return [*TEXTBOOK, self.kind].index(self.kind)
+        """Its position in `TEXTBOOK`. Anomalies that are not listed there come last."""
+        return list(TEXTBOOK).index(self.kind) if self.kind in TEXTBOOK else len(TEXTBOOK)
 
     @property
     def title(self) -> str:
-        """All its names: "Lost update (P4, G-single)"."""
-        adya = self.name if self.known_as and self.name.startswith("G") else ""
-        others = ", ".join(filter(None, (TEXTBOOK.get(self.kind, ("",))[0], adya)))
-        return self.kind[0].upper() + self.kind[1:] + (f" ({others})" if others else "")
+        """A heading with all its names, such as "Lost update (P4, G-single)"."""
+        other_names = []
+        further_name, _ = TEXTBOOK.get(self.kind, ("", ""))
+        if further_name:
+            other_names.append(further_name)
+        if self.known_as and self.name.startswith("G"):
+            other_names.append(self.name)
+
+        title = self.kind[0].upper() + self.kind[1:]
+        return f"{title} ({', '.join(other_names)})" if other_names else title
 
     @property
     def meaning(self) -> str:
-        """What anomalies of this kind have in common, as a sentence without its capital."""
-        vague = (
-            "each transaction must come before the next, in a cycle."
-            if self.steps
-            else "no order explains this."
-        )
-        return TEXTBOOK.get(self.kind, ("", vague))[1]
+        """A sentence, starting in lower case, that describes anomalies of this kind."""
+        if self.kind in TEXTBOOK:
+            _, description = TEXTBOOK[self.kind]
+            return description
+        if self.steps:
+            return "each transaction must come before the next, in a cycle."
+        return "no order explains this."
 
     def __str__(self) -> str:
         alias = f" ({self.known_as})" if self.known_as else ""
-        lines = [
-            f"{self.name}{alias}: {self.words}",
-            *(f"  {n}. {step.words}" for n, step in enumerate(self.steps, 1)),
-        ]
+        lines = [f"{self.name}{alias}: {self.words}"]
+        lines += [f"  {number}. {step.words}" for number, step in enumerate(self.steps, 1)]
         return "\n".join(lines)

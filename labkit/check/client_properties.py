@@ -5,154 +5,208 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.check.explain import explain_violation
 from labkit.check.fault_periods import TRACE_KINDS, nemesis_events
 from labkit.check.history import History
 from labkit.check.invariants import Violation
 from labkit.check.linearizability import Linearizability, linearizable
-from labkit.check.operation import READS
 from labkit.check.runner import MAX_STEPS_PER_RUN
-from labkit.check.semantics import Meaning, by_name
+from labkit.check.semantics import Meaning, by_name, history_event
 from labkit.check.verdict import UNKNOWN, VIOLATED, Verdict
 from labkit.engine.trace import Event, Trace
-from labkit.engine.values import plain
 from labkit.errors import Undecided
 
-# with `of_clients` if operations of clients are all that it looks at
+# A property of a run. One that looks only at the clients' operations tells the exhaustive search so
+# by having the attribute `of_clients`.
 Property = Callable[[Trace], Violation | None]
+
+# An event of a history, after the sequence number of the trace event that it comes from.
+_SequencedEvent = tuple[int, dict[str, Any]]
+
+
+class _AttemptOutcome(NamedTuple):
+    """How one attempt at a command ended.
+
+    Attributes:
+        type: "ok", "fail" or "info".
+        completion: The trace event of the reply or the timeout, or None if it is still pending.
+        operation: The interpretation of the request and its reply.
+    """
+
+    type: str
+    completion: Event | None
+    operation: dict[str, Any]
 
 
 def session_history(trace: Trace, meaning: Meaning = by_name, until: int | None = None) -> History:
-    """The history of a `trace` in which clients retry, with all attempts at one command merged into
-    one operation.
+    """Return the history of clients that retry, with all attempts at a command as one operation.
 
     A request is a retry if it has the same `serial` as its client's previous one (Ongaro 2014,
     section 6.3). The operation lasts from the first attempt to the first answer, and fails only if
-    every attempt was refused. meaning: as for `History.of`. until: the number of the last event to
-    consider.
+    every attempt was refused.
+
+    Args:
+        trace: The run.
+        meaning: As for `History.of`.
+        until: The sequence number of the last event to consider. By default, all are considered.
     """
     last_seq = len(trace) if until is None else until
-    answers = {(e.node, e.id): e for e in trace.select("ok", "info") if e.seq <= last_seq}
+    completions = {
+        (event.node, event.id): event
+        for event in trace.select("ok", "info")
+        if event.seq <= last_seq
+    }
+
+    events: list[_SequencedEvent] = []
+    for fault in trace.select(*TRACE_KINDS):
+        if fault.seq <= last_seq:
+            events += [(fault.seq, event) for event in nemesis_events(fault)]
+    for attempts in _group_attempts(trace, meaning, last_seq):
+        outcomes = _attempt_outcomes(attempts, completions, meaning)
+        if outcomes:
+            events += _command_events(attempts[0], outcomes)
+
+    events.sort(key=lambda sequenced: sequenced[0])
+    return History([event for _, event in events], independent=False)
+
+
+def _group_attempts(trace: Trace, meaning: Meaning, last_seq: int) -> list[list[Event]]:
+    """Return the "invoke" events of each command: its first attempt, and its retries."""
     commands: list[list[Event]] = []
-    latest: dict[Any, list[Event]] = {}
+    latest_commands: dict[Any, list[Event]] = {}  # by client
     for event in trace.select("invoke"):
         if event.seq > last_seq:
             break
         if meaning(event.data, None) is None:
             continue
+
         serial = getattr(event.data, "serial", None)
-        last = latest.get(event.node)
-        if last and serial is not None and getattr(last[0].data, "serial", None) == serial:
-            last.append(event)
+        latest = latest_commands.get(event.node)
+        if latest and serial is not None and getattr(latest[0].data, "serial", None) == serial:
+            latest.append(event)
         else:
-            latest[event.node] = [event]
-            commands.append(latest[event.node])
-    lines = [
-        (e.seq, line)
-        for e in trace.select(*TRACE_KINDS)
-        if e.seq <= last_seq
-        for line in nemesis_events(e)
-    ]
-    for attempts in commands:
-        outcomes = []
-        for attempt in attempts:
-            end = answers.get((attempt.node, attempt.id))
-            said = meaning(attempt.data, end.data if end and end.kind == "ok" else None)
-            if said is not None:
-                kind = "info" if end is None or end.kind == "info" else said.get("type", "ok")
-                outcomes.append((kind, end, said))
-        if outcomes:
-            lines += _lines(attempts[0], outcomes)
-    return History([line for _, line in sorted(lines, key=lambda line: line[0])], independent=False)
+            latest_commands[event.node] = [event]
+            commands.append(latest_commands[event.node])
+    return commands
 
 
-def _lines(
-    first: Event, outcomes: list[tuple[str, Event | None, dict[str, Any]]]
-) -> list[tuple[int, dict[str, Any]]]:
-    """The events of one command: what its attempts came to, together."""
-    kinds = [kind for kind, _, _ in outcomes]
-    kind = "ok" if "ok" in kinds else "info" if "info" in kinds else "fail"
-    _, end, said = outcomes[kinds.index("ok")] if kind == "ok" else outcomes[-1]
-    line = {"process": first.node, "type": "invoke", "time": first.time}
-    line |= {name: plain(said[name]) for name in ("f", "key", "value") if name in said}
-    found = [(first.seq, line)]
-    if end is not None:
-        line = line | {"type": kind, "time": end.time}
-        if kind == "ok" and "result" in said:
-            line["value" if line["f"] in READS or line["f"] == "txn" else "result"] = plain(
-                said["result"]
-            )
-        found.append((end.seq, line))
-    return found
+def _attempt_outcomes(
+    attempts: list[Event], completions: dict[Any, Event], meaning: Meaning
+) -> list[_AttemptOutcome]:
+    outcomes = []
+    for attempt in attempts:
+        completion = completions.get((attempt.node, attempt.id))
+        if completion is not None and completion.kind == "ok":
+            operation = meaning(attempt.data, completion.data)
+            if operation is not None:
+                outcomes.append(_AttemptOutcome(operation.get("type", "ok"), completion, operation))
+        elif (operation := meaning(attempt.data, None)) is not None:
+            outcomes.append(_AttemptOutcome("info", completion, operation))
+    return outcomes
+
+
+def _command_events(first_attempt: Event, outcomes: list[_AttemptOutcome]) -> list[_SequencedEvent]:
+    """Return the invocation of a command and, if it has ended, its completion."""
+    types = [outcome.type for outcome in outcomes]
+    if "ok" in types:
+        command_type = "ok"
+        _, completion, operation = outcomes[types.index("ok")]
+    else:
+        command_type = "info" if "info" in types else "fail"
+        _, completion, operation = outcomes[-1]
+
+    client = first_attempt.node
+    events = [(first_attempt.seq, history_event(operation, "invoke", client, first_attempt.time))]
+    if completion is not None:
+        completion_event = history_event(operation, command_type, client, completion.time)
+        events.append((completion.seq, completion_event))
+    return events
 
 
 def answers_linearizable(
     model: Any = "kv", meaning: Meaning = by_name, max_steps: int = MAX_STEPS_PER_RUN
 ) -> Property:
-    """Return the property that the clients' history is linearizable; it raises Undecided beyond
-    `max_steps`.
+    """Return the property that the clients' history, with retries merged, is linearizable.
 
-    model: as for `linearizable`. meaning: as for `History.of`.
+    Args:
+        model: As for `linearizable`.
+        meaning: As for `History.of`.
+        max_steps: The checker's budget. If it runs out, the property raises `Undecided`.
     """
 
-    def linearizable_answers(trace: Trace) -> Violation | None:
-        found = judged(trace, None)
-        if found is None or judged(trace, found.seq) is not None:
-            return found
-        # What else was pending then explains the answer, until it is answered too: when is nothing
-        # left that does?
-        answers = [event for event in trace.select("ok") if event.seq > found.seq]
-        first = bisect_left(answers, True, key=lambda event: judged(trace, event.seq) is not None)
-        if first == len(answers):
-            return found
-        told = answers[first]
-        known = judged(trace, told.seq) or found
-        return replace(
-            known,
-            seq=told.seq,
-            time=told.time,
-            nodes=tuple(dict.fromkeys((*known.nodes, str(told.node)))),
-        )
-
-    def judged(trace: Trace, until: int | None) -> Violation | None:
+    def check_prefix(trace: Trace, until: int | None) -> Violation | None:
         history = session_history(trace, meaning, until)
         verdict = linearizable(history, model, max_steps=max_steps)
         if until is not None and verdict.outcome == UNKNOWN:
-            return None  # prefixes only locate a violation that is already proved
+            return None  # Prefixes only help to locate a violation that is already proved.
         return violation_of(trace, "Linearizability", verdict)
+
+    def linearizable_answers(trace: Trace) -> Violation | None:
+        violation = check_prefix(trace, None)
+        if violation is None or check_prefix(trace, violation.seq) is not None:
+            return violation
+
+        # When the offending reply arrived, an operation that was still pending could explain it.
+        # Search for the first later reply after which no explanation is left.
+        def is_violated_at(reply: Event) -> bool:
+            return check_prefix(trace, reply.seq) is not None
+
+        later_replies = [event for event in trace.select("ok") if event.seq > violation.seq]
+        index = bisect_left(later_replies, True, key=is_violated_at)
+        if index == len(later_replies):
+            return violation
+
+        reply = later_replies[index]
+        violation = check_prefix(trace, reply.seq) or violation
+        nodes = tuple(dict.fromkeys((*violation.nodes, str(reply.node))))
+        return replace(violation, seq=reply.seq, time=reply.time, nodes=nodes)
 
     linearizable_answers.of_clients = True  # type: ignore[attr-defined]
     return linearizable_answers
 
 
 def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | None:
-    """Convert a history checker's verdict into a violation at the event that delivered the
-    offending reply, naming the clients involved.
+    """Convert a history checker's verdict to a violation, or to None if it is "holds".
 
-    Returns None if the verdict is "holds", and raises Undecided if it is "unknown".
+    The violation is located at the event that delivered the offending reply, and names the clients
+    involved.
+
+    Raises:
+        Undecided: The verdict is "unknown".
     """
     if verdict.outcome == UNKNOWN:
         raise Undecided(f"{property}: {verdict.why}")
     if verdict.outcome != VIOLATED:
         return None
-    why = explain_violation(verdict) if isinstance(verdict, Linearizability) else verdict.why
-    core = tuple(getattr(verdict, "core", ()) or getattr(verdict, "operations", ()))
-    operation = getattr(verdict, "operation", None) or max(
-        core, key=lambda op: op.end or 0.0, default=None
-    )
-    if operation is None or operation.end is None:
-        return Violation(property, why, max(len(trace) - 1, 0), trace.now, verdict=verdict)
-    first = str(operation.process)
-    ends = [
-        e.seq for e in trace.select("ok", "info") if e.time == operation.end and e.node == first
+    message = explain_violation(verdict) if isinstance(verdict, Linearizability) else verdict.why
+
+    # A verdict on a weaker model names no single operation, so the last one of its core is blamed.
+    involved = tuple(getattr(verdict, "core", ()) or getattr(verdict, "operations", ()))
+    culprit = getattr(verdict, "operation", None)
+    if culprit is None:
+        culprit = max(involved, key=lambda op: op.end or 0.0, default=None)
+    last_seq = max(len(trace) - 1, 0)
+    if culprit is None or culprit.end is None:
+        return Violation(property, message, last_seq, trace.now, verdict=verdict)
+
+    client = str(culprit.process)
+    completion_seqs = [
+        event.seq
+        for event in trace.select("ok", "info")
+        if event.time == culprit.end and event.node == client
     ]
-    seq = ends[0] if ends else max(len(trace) - 1, 0)
-    others = (
+    other_clients = [
         str(op.process)
-        for op in core
-        if op.key == operation.key and (op.time or 0.0) < operation.end
+        for op in involved
+        if op.key == culprit.key and (op.time or 0.0) < culprit.end
+    ]
+    return Violation(
+        property=property,
+        message=message,
+        seq=completion_seqs[0] if completion_seqs else last_seq,
+        time=culprit.end,
+        nodes=tuple(dict.fromkeys([client, *other_clients])),
+        verdict=verdict,
     )
-    nodes = tuple(dict.fromkeys((first, *others)))
-    return Violation(property, why, seq, operation.end, nodes, verdict)

@@ -1,26 +1,26 @@
-"""Consistency models weaker than linearizability, and a table of those that a history keeps to.
+"""Consistency models weaker than linearizability, and a table of those that a history satisfies.
 
-The strong ones ask: is there an order of the operations, one after the other, that explains the
-answers? They differ in who gets an order of its own, and in what it must keep (Viotti and Vukolić
-2016, "Consistency in non-transactional distributed storage systems"; Steinke and Nutt 2004, "A
-unified theory of shared memory consistency").
+The strong models all ask whether some sequential order of the operations explains their results.
+They differ in whether all processes share one order, and in what that order must preserve (Viotti
+and Vukolić 2016, "Consistency in non-transactional distributed storage systems"; Steinke and Nutt
+2004, "A unified theory of shared memory consistency"):
 
-| model | whose order | what it keeps |
-|---|---|---|
-| linearizable | one for all | what came before in real time (Herlihy and Wing 1990) |
-| sequential | one for all | the order in which each process made its requests (Lamport 1979) |
-| causal | one for each process | the same, and each write before what its readers did then (Ahamad and others 1995) |
-| pram | one for each process | the order in which each process made its requests (Lipton and Sandberg 1988) |
+- linearizable: one order, which preserves real time (Herlihy and Wing 1990).
+- sequential: one order, which preserves the order of each process's requests (Lamport 1979).
+- pram: an order for each process, which preserves the order of every process's requests (Lipton
+  and Sandberg 1988).
+- causal: like pram, but a write also precedes everything that a process did after reading it
+  (Ahamad and others 1995).
 
-The order of a process has its own operations and all updates of the others, whose answers it need
-not explain. The four session guarantees are about reads that show something too old: see
-`labkit.check.sessions`. The last two models are about the end (`labkit.check.convergence`): no
-history that stops can break "eventually", so at most they are "unknown".
+The order of a process contains its own operations and all updates of the others, whose results it
+need not explain (`labkit.check.views`).
 
-| model | what it promises |
-|---|---|
-| strong-eventual | reads that show the same updates agree, and "eventual" (Shapiro and others 2011) |
-| eventual | once the updates stop, all processes read the same in the end, and always something that was written |
+The four session guarantees forbid reads of values that are too old (`labkit.check.sessions`). Two
+further models are about the end of a history (`labkit.check.convergence`):
+
+- eventual: once the updates stop, all processes eventually read the same value, and they only ever
+  read values that were written.
+- strong-eventual: in addition, reads that show the same updates agree (Shapiro and others 2011).
 """
 
 from __future__ import annotations
@@ -29,26 +29,27 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.check import models
-from labkit.check.convergence import Answer, eventual, strong_eventual, unwritten
+from labkit.check.convergence import (
+    Conclusion,
+    check_eventual,
+    check_strong_eventual,
+    find_unwritten_read,
+)
+from labkit.check.diagram import figure, picture, verdict_table
 from labkit.check.history import History
 from labkit.check.linearizability import linearizable
-from labkit.check.operation import Op
-from labkit.check.runner import MAX_STEPS, Budget, judging
+from labkit.check.models import resolve_model
+from labkit.check.operation import REGISTER_READS, REGISTER_WRITES, Op
+from labkit.check.runner import MAX_STEPS, Budget, judging, model_name
 from labkit.check.sessions import GUARANTEES, first_stale_read
-from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, describe
+from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, operation_document
 from labkit.check.views import Views
 from labkit.display import Displayable
 from labkit.errors import BudgetExceeded, LabkitError
 
-SHOWN = 20  # operations that are told in words; the data has all
-READS_AND_WRITES = frozenset({"read", "get", "write", "put"})
-NO_ORDER = {
-    "sequential": "explains every result",
-    "causal": "explains the results that {} saw and puts causes before effects",
-    "pram": "explains the results that {} saw and preserves each process's order",
-}
-# Each model, and the models that it implies.
+__all__ = ["IMPLIES", "ConsistencyTable", "Consistent", "consistency", "consistent"]
+
+# Each model, with the models that it directly implies. A model comes before those that it implies.
 IMPLIES: dict[str, tuple[str, ...]] = {
     "linearizable": ("sequential",),
     "sequential": ("causal",),
@@ -62,31 +63,45 @@ IMPLIES: dict[str, tuple[str, ...]] = {
     "eventual": (),
 }
 
+_MAX_PRINTED_OPERATIONS = 20
+_NO_ORDER_MESSAGES = {
+    "sequential": "No single order of these {count} operations explains every result.",
+    "causal": (
+        "No order of these {count} operations explains the results that {process} saw and puts "
+        "causes before effects."
+    ),
+    "pram": (
+        "No order of these {count} operations explains the results that {process} saw and "
+        "preserves each process's order."
+    ),
+}
+
 
 @dataclass(frozen=True, repr=False)
 class Consistent(Verdict):
     """A verdict on one of the weaker consistency models.
 
-    process: the process whose view has no valid order, in models with one order per process. core:
-    a set of operations that has no valid order; it is minimal if the budget allowed.
+    Attributes:
+        process: The process whose view has no valid order, in models with an order per process.
+        core: A set of operations that has no valid order. It is minimal if the budget allowed.
     """
 
     process: Any = None
     core: tuple[Op, ...] = ()
 
     def text(self) -> str:
-        more = [f"  … and {len(self.core) - SHOWN} more"] if len(self.core) > SHOWN else []
-        return "\n".join([super().text(), *(f"  {op}" for op in self.core[:SHOWN]), *more])
+        lines = [super().text(), *(f"  {op}" for op in self.core[:_MAX_PRINTED_OPERATIONS])]
+        if len(self.core) > _MAX_PRINTED_OPERATIONS:
+            lines.append(f"  … and {len(self.core) - _MAX_PRINTED_OPERATIONS} more")
+        return "\n".join(lines)
 
     def document(self) -> dict[str, Any]:
         return super().document() | {
             "process": self.process,
-            "core": [describe(op) for op in self.core],
+            "core": [operation_document(op) for op in self.core],
         }
 
     def _as_html(self) -> str:
-        from labkit.check.diagram import figure, picture
-
         return figure(picture(self.core), super().text(), self.outcome)
 
 
@@ -97,127 +112,152 @@ def consistent(
     *,
     max_steps: int = MAX_STEPS,
 ) -> Verdict:
-    """Check a history against one consistency model, a key of `IMPLIES`.
+    """Check a history against one consistency model.
 
-    `model`, the sequential specification, and `max_steps`, the budget, are as for `linearizable`.
-    Reads are matched to writes by value, so if two writes of a key have the same value, "causal"
-    and the session guarantees may be "unknown". So are session guarantees for operations other than
-    reads and writes, and searches that run out of steps (deciding sequential consistency is
-    NP-complete: Gibbons and Korach 1997).
+    Reads are matched to writes by value. So if two writes of a key have the same value, "causal"
+    and the session guarantees may be "unknown". The session guarantees are also "unknown" for
+    operations other than reads and writes. And any search can run out of steps, because deciding
+    sequential consistency is NP-complete (Gibbons and Korach 1997).
 
-    Raises LabkitError for an unknown model or operation, and if the model raises.
+    Args:
+        history: As for `linearizable`.
+        model: The sequential specification, as for `linearizable`.
+        consistency: "linearizable", "sequential", "causal", "pram", "writes-follow-reads",
+            "monotonic-writes", "monotonic-reads", "read-your-writes", "strong-eventual" or
+            "eventual".
+        max_steps: The budget, as for `linearizable`.
+
+    Raises:
+        LabkitError: A model or an operation is unknown, or the specification raises an exception.
     """
-    history = history if isinstance(history, History) else History(history)
+    if not isinstance(history, History):
+        history = History(history)
     if consistency not in IMPLIES:
         raise LabkitError(
             f"unknown consistency model {consistency!r}: choose one of {', '.join(IMPLIES)}"
         )
     if consistency == "linearizable":
         return linearizable(history, model, max_steps=max_steps)
+
     operations = [op for op in history if op.type != "fail"]
-    judge = models.find(model, operations, history)
-    with judging(judge, operations, history.place):
-        return _judge(operations, judge, consistency, max_steps)
+    model = resolve_model(model, operations, history)
+    with judging(model, operations, history.place):
+        if consistency == "eventual":
+            conclusion = check_eventual(operations, model)
+        elif consistency == "strong-eventual":
+            conclusion = check_strong_eventual(operations, model)
+        elif consistency in GUARANTEES:
+            conclusion = _check_session_guarantee(Views(operations, model), consistency, max_steps)
+        else:
+            conclusion = _check_views(Views(operations, model), consistency, max_steps)
+    return Consistent(consistency, model_name(model), *conclusion)
 
 
-def _judge(operations: list[Op], model: Any, consistency: str, max_steps: int) -> Consistent:
-    name = getattr(model, "name", type(model).__name__)
-    if consistency in ("eventual", "strong-eventual"):
-        found = (eventual if consistency == "eventual" else strong_eventual)(operations, model)
-        return Consistent(consistency, name, *found)
+def _check_views(views: Views, consistency: str, max_steps: int) -> Conclusion:
+    """Check sequential, causal or PRAM consistency by searching for an order of each view."""
     budget = Budget(max_steps)
-    views = Views(operations, model)
-    if consistency in GUARANTEES:
-        return Consistent(consistency, name, *_session(operations, views, consistency, budget))
-    found_all = True
-    for process, view in views.of(consistency):
-        answer = views.explained(view, consistency, process, budget)
-        if answer is False:
-            core = views.core(view, consistency, process, budget)
-            one = "single order" if consistency == "sequential" else "order"
-            why = (
-                f"No {one} of these {len(core)} operations {NO_ORDER[consistency].format(process)}."
-            )
-            return Consistent(consistency, name, VIOLATED, why, process, tuple(core))
-        found_all = found_all and answer is True
-    if not found_all:
+    ran_out_of_steps = False
+    for view in views.required_by(consistency):
+        has_order = views.has_order(view, consistency, budget)
+        if has_order is None:
+            ran_out_of_steps = True
+        elif not has_order:
+            core = views.minimal_core(view.process, consistency, budget)
+            why = _NO_ORDER_MESSAGES[consistency].format(count=len(core), process=view.process)
+            return Conclusion(VIOLATED, why, view.process, tuple(core))
+
+    if ran_out_of_steps:
         why = (
             f"The search reached its limit of {max_steps:,} steps without finding an order that "
             "explains the results."
         )
-        return Consistent(consistency, name, UNKNOWN, why)
-    if consistency == "causal" and views.unclear:
+        return Conclusion(UNKNOWN, why)
+    if consistency == "causal" and views.ambiguous:
         why = (
-            f"It is not known which write {next(iter(views.unclear))} saw, so the causal order "
+            f"It is not known which write {next(iter(views.ambiguous))} saw, so the causal order "
             "cannot be determined."
         )
-        return Consistent(consistency, name, UNKNOWN, why)
-    return Consistent(consistency, name, HOLDS, "There is an order that explains the results.")
+        return Conclusion(UNKNOWN, why)
+    return Conclusion(HOLDS, "There is an order that explains the results.")
 
 
-def _session(operations: list[Op], views: Views, guarantee: str, budget: Budget) -> Answer:
-    """Whether a history of reads and writes keeps to a session guarantee."""
-    other = next((op for op in operations if op.f not in READS_AND_WRITES), None)
-    if other is not None:
-        return (
-            UNKNOWN,
-            f"Session guarantees apply only to reads and writes, but the history contains {other}.",
-            None,
-            (),
-        )
-    if wrong := unwritten(operations, views.model):
-        return wrong
+def _check_session_guarantee(views: Views, guarantee: str, max_steps: int) -> Conclusion:
+    for op in views.operations:
+        if op.f not in REGISTER_READS + REGISTER_WRITES:
+            why = (
+                f"Session guarantees apply only to reads and writes, but the history contains {op}."
+            )
+            return Conclusion(UNKNOWN, why)
+    if violation := find_unwritten_read(views.operations, views.model):
+        return violation
+
+    source_of = {read: sources[0] for read, sources in views.sources.items()}
     try:
-        found = first_stale_read(
-            operations, {op: sources[0] for op, sources in views.sources.items()}, guarantee, budget
-        )
+        stale = first_stale_read(views.operations, source_of, guarantee, Budget(max_steps))
     except BudgetExceeded:
-        return UNKNOWN, "The search reached its step limit before all reads were checked.", None, ()
-    if found is not None:
-        return VIOLATED, found.why, found.read.process, found.core
-    if views.unclear:
-        return UNKNOWN, f"It is not known which write {next(iter(views.unclear))} saw.", None, ()
-    return HOLDS, "No read returns a value that is stale for its session.", None, ()
+        why = "The search reached its step limit before all reads were checked."
+        return Conclusion(UNKNOWN, why)
+
+    if stale is not None:
+        return Conclusion(VIOLATED, stale.why, stale.read.process, stale.core)
+    if views.ambiguous:
+        why = f"It is not known which write {next(iter(views.ambiguous))} saw."
+        return Conclusion(UNKNOWN, why)
+    return Conclusion(HOLDS, "No read returns a value that is stale for its session.")
 
 
 @dataclass(frozen=True)
 class ConsistencyTable(Displayable):
-    """The verdicts of all consistency models on one history, strongest first.
+    """The verdicts of all consistency models on one history. Index it by the name of a model.
 
-    Index it by name: `table["causal"]`.
+    Attributes:
+        verdicts: The verdicts by name, strongest model first.
+
+    Example:
+        Bob reads the old value after Ann's write has completed:
+
+        >>> from labkit.check import consistency
+        >>> table = consistency('''
+        ...     Ann: W(x)1
+        ...     Bob:        R(x)nil
+        ... ''', "register")
+        >>> table["linearizable"].outcome, table["sequential"].outcome
+        ('violated', 'holds')
     """
 
     verdicts: dict[str, Verdict]
 
     @property
     def outcome(self) -> str:
-        """The strongest verdict's: a table holds if the history is linearizable."""
+        """The outcome for the strongest model, which is linearizability."""
         return next(iter(self.verdicts.values())).outcome
 
     def __getitem__(self, consistency: str) -> Verdict:
         return self.verdicts[consistency]
 
     def document(self) -> dict[str, Any]:
-        """The table as JSON data."""
+        """Return the table as JSON data."""
         return {name: verdict.document() for name, verdict in self.verdicts.items()}
 
     def __repr__(self) -> str:
         return self.text()
 
     def text(self) -> str:
-        """The table for a terminal."""
-        width = max(map(len, self.verdicts))
-        lines = []
+        """Return the table as text, for a terminal."""
+        name_width = max(map(len, self.verdicts))
+        indentation = " " * (name_width + 10)
+        rows = []
         for name, verdict in self.verdicts.items():
-            said = verdict.text().split(". ", 1)[1] if verdict.outcome != HOLDS else ""
-            line = f"{name:{width}}  {verdict.outcome:8}  {said}".rstrip()
-            lines.append(line.replace("\n", "\n" + " " * (width + 10)))
-        return "\n".join(lines)
+            evidence = ""
+            if verdict.outcome != HOLDS:
+                # The first sentence only repeats the name and the outcome.
+                _, _, evidence = verdict.text().partition(". ")
+            row = f"{name:{name_width}}  {verdict.outcome:8}  {evidence}".rstrip()
+            rows.append(row.replace("\n", "\n" + indentation))
+        return "\n".join(rows)
 
     def _as_html(self) -> str:
-        from labkit.check.diagram import table
-
-        return table(self.verdicts)
+        return verdict_table(self.verdicts)
 
 
 def consistency(
@@ -225,21 +265,23 @@ def consistency(
 ) -> ConsistencyTable:
     """Check a history against all consistency models, and return the verdicts as a table.
 
-    `model` and `max_steps` (per consistency model) are as for `linearizable`. Models that a
-    stronger one implies are not checked again.
+    If a model holds, the weaker models that it implies are not checked separately.
+
+    Args:
+        history: As for `linearizable`.
+        model: The sequential specification, as for `linearizable`.
+        max_steps: The budget for each consistency model.
     """
-    history = history if isinstance(history, History) else History(history)
+    if not isinstance(history, History):
+        history = History(history)
+
     verdicts: dict[str, Verdict] = {}
     for name in IMPLIES:
-        stronger = next(
-            (other for other in verdicts if verdicts[other] and name in IMPLIES[other]), None
-        )
-        if stronger is not None:
+        implied_by = [other for other in verdicts if verdicts[other] and name in IMPLIES[other]]
+        if implied_by:
+            stronger = implied_by[0]
             why = f"Every history that is {stronger} is also {name}."
             verdicts[name] = Consistent(name, verdicts[stronger].model, HOLDS, why)
         else:
             verdicts[name] = consistent(history, model, name, max_steps=max_steps)
     return ConsistencyTable(verdicts)
-
-
-__all__ = ["IMPLIES", "ConsistencyTable", "Consistent", "consistency", "consistent"]

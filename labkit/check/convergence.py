@@ -1,124 +1,140 @@
-"""Eventual consistency, as far as a finite history can show it (Terry and others 1995; Shapiro and
-others 2011).
+"""Eventual consistency, as far as a finite history can show it.
 
-Replicas that disagree may still converge later. So the verdict is "holds" if all processes have
-read the same value since the last update, and "unknown" otherwise. Only a read of a value that
-nobody wrote violates eventual consistency.
+Replicas that disagree may still converge later (Terry and others 1995; Shapiro and others 2011). So
+the verdict is "holds" if all processes have read the same value since the last update, and
+"unknown" otherwise. Only a read of a value that nobody wrote violates eventual consistency.
 """
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
-from labkit.check.operation import Op, show
+from labkit.check.operation import REGISTER_READS, REGISTER_WRITES, Op, completion_index, show
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED
 
-Answer = tuple[str, str, Any, tuple[Op, ...]]  # outcome, why, process, core
+
+class Conclusion(NamedTuple):
+    """The result of checking a weak consistency model: the last four fields of a `Consistent`."""
+
+    outcome: str
+    why: str
+    process: Any = None
+    core: tuple[Op, ...] = ()
 
 
-def eventual(operations: list[Op], model: Any) -> Answer:
-    """After the last update of a key, the last read of every process gives the same, and nothing
-    else than what was written.
-    """
-    if wrong := unwritten(operations, model):
-        return wrong
-    reads = getattr(model, "reads", ())
-    waits = ""
-    for key in dict.fromkeys(op.key for op in operations):
-        mine = [op for op in operations if op.key == key]
-        updates = [op for op in mine if op.f not in reads]
-        if any(op.completed is None for op in updates):
-            waits = "An update is still pending and may yet take effect."
-            continue
-        over = max((op.completed or 0 for op in updates), default=-1)
-        last: dict[Any, Op] = {}
-        for op in mine:
-            if op.f in ("read", "get") and op.completed is not None and op.invoked > over:
-                last[op.process] = op
-        answers = list(last.values())
-        for op in answers[1:]:
-            if _content(op, model) != _content(answers[0], model):
-                where = "" if key is None else f" about {show(key)}"
-                why = (
-                    f"{answers[0].process} and {op.process} do not agree{where} yet. They may "
-                    "still converge."
-                )
-                return UNKNOWN, why, op.process, (answers[0], op)
-        if updates and not answers:
-            waits = "There has been no read since the last update."
-        elif updates and _out_of_date(answers[0], updates, model):
-            waits = f"{answers[0].process} still reads a stale value, but may catch up."
-    if waits:
-        return UNKNOWN, waits, None, ()
-    return HOLDS, "After the last update, all processes read the same value.", None, ()
+def check_eventual(operations: list[Op], model: Any) -> Conclusion:
+    """Check that only written values are read, and that the last reads of each key agree."""
+    if violation := find_unwritten_read(operations, model):
+        return violation
 
-
-def strong_eventual(operations: list[Op], model: Any) -> Answer:
-    """Two reads that show the same updates show the same state.
-
-    Only lists tell: their elements are the updates, and their order the state.
-    """
-    shown: dict[tuple[Any, frozenset[Any]], Op] = {}
+    operations_by_key: dict[Any, list[Op]] = {}
     for op in operations:
-        if op.f in ("read", "get") and op.completed is not None and isinstance(op.result, tuple):
-            first = shown.setdefault((op.key, frozenset(op.result)), op)
-            if _content(first, model) != _content(op, model):
-                return (
-                    VIOLATED,
-                    "Two reads show the same updates in different orders.",
-                    op.process,
-                    (first, op),
-                )
-    return eventual(operations, model)
+        operations_by_key.setdefault(op.key, []).append(op)
+
+    doubt = ""  # a reason why convergence is not certain
+    for key, key_operations in operations_by_key.items():
+        updates = [op for op in key_operations if op.f not in getattr(model, "reads", ())]
+        if any(op.completed is None for op in updates):
+            doubt = "An update is still pending and may yet take effect."
+            continue
+
+        final_reads = _final_reads(key_operations, updates)
+        if disagreement := _find_disagreement(key, final_reads, model):
+            return disagreement
+        if updates and not final_reads:
+            doubt = "There has been no read since the last update."
+        elif updates and _is_stale(final_reads[0], updates, model):
+            doubt = f"{final_reads[0].process} still reads a stale value, but may catch up."
+
+    if doubt:
+        return Conclusion(UNKNOWN, doubt)
+    return Conclusion(HOLDS, "After the last update, all processes read the same value.")
 
 
-def _content(op: Op, model: Any) -> Any:
-    """What a read shows; the order does not count in a set."""
-    return frozenset(op.result) if isinstance(op.result, tuple) and _is_set(model) else op.result
+def check_strong_eventual(operations: list[Op], model: Any) -> Conclusion:
+    """Check eventual consistency, and that reads which show the same updates show the same state.
+
+    Only a list reveals both: its elements are the updates, and their order is the state.
+    """
+    first_reads: dict[tuple[Any, frozenset[Any]], Op] = {}  # by key and elements
+    for op in operations:
+        if _is_completed_read(op) and isinstance(op.result, tuple):
+            first = first_reads.setdefault((op.key, frozenset(op.result)), op)
+            if _state_read(first, model) != _state_read(op, model):
+                why = "Two reads show the same updates in different orders."
+                return Conclusion(VIOLATED, why, op.process, core=(first, op))
+    return check_eventual(operations, model)
+
+
+def find_unwritten_read(operations: list[Op], model: Any) -> Conclusion | None:
+    """Return a violation for the first read of a value that provably nobody wrote."""
+    read_names = getattr(model, "reads", ())
+    updates_by_key: dict[Any, list[Op]] = {}
+    for op in operations:
+        if op.f not in read_names:
+            updates_by_key.setdefault(op.key, []).append(op)
+
+    for read in filter(_is_completed_read, operations):
+        if values := _unwritten_values(read, updates_by_key.get(read.key, []), model):
+            why = f"{read.process} read {show(values[0])}, which was never written."
+            return Conclusion(VIOLATED, why, read.process, core=(read,))
+    return None
+
+
+def _unwritten_values(read: Op, updates: list[Op], model: Any) -> list[Any]:
+    """Return the values or elements in a read's result that are neither initial nor written."""
+    written = [update.value[1] if update.f == "cas" else update.value for update in updates]
+    start = getattr(model, "start", None)
+    if _is_set(model) or isinstance(read.result, tuple):
+        elements = read.result or ()
+        return [value for value in elements if value not in written and value not in (start or ())]
+
+    # The result of concatenations, or of a custom model, need not be any single value written.
+    if any(update.f == "append" for update in updates) or not isinstance(start, tuple):
+        return []
+    if read.result is None or read.result == start[0] or read.result in written:
+        return []
+    return [read.result]
+
+
+def _final_reads(operations: list[Op], updates: list[Op]) -> list[Op]:
+    """Return each process's last read, if it began after all updates had completed."""
+    updates_end = max(map(completion_index, updates), default=-1)
+    late_reads = [op for op in operations if _is_completed_read(op) and op.invoked > updates_end]
+    return list({read.process: read for read in late_reads}.values())
+
+
+def _find_disagreement(key: Any, reads: list[Op], model: Any) -> Conclusion | None:
+    for read in reads[1:]:
+        if _state_read(read, model) != _state_read(reads[0], model):
+            about_key = "" if key is None else f" about {show(key)}"
+            why = (
+                f"{reads[0].process} and {read.process} do not agree{about_key} yet. They may "
+                "still converge."
+            )
+            return Conclusion(UNKNOWN, why, read.process, core=(reads[0], read))
+    return None
+
+
+def _is_stale(read: Op, updates: list[Op], model: Any) -> bool:
+    """Return whether a register's read shows the initial value, or a surely overwritten one."""
+    has_register_state = isinstance(getattr(model, "start", None), tuple)
+    if not has_register_state or any(op.f not in REGISTER_WRITES for op in updates):
+        return False
+    last_start = max(op.invoked for op in updates)
+    return all(completion_index(op) < last_start for op in updates if op.value == read.result)
+
+
+def _is_completed_read(op: Op) -> bool:
+    return op.f in REGISTER_READS and op.completed is not None
+
+
+def _state_read(read: Op, model: Any) -> Any:
+    """Return a read's result, ignoring the order of the elements if the object is a set."""
+    if _is_set(model) and isinstance(read.result, tuple):
+        return frozenset(read.result)
+    return read.result
 
 
 def _is_set(model: Any) -> bool:
     return isinstance(getattr(model, "start", None), frozenset)
-
-
-def unwritten(operations: list[Op], model: Any) -> Answer | None:
-    """The first read of something that nobody wrote, if it can be told."""
-    reads = getattr(model, "reads", ())
-    updates: dict[Any, list[Op]] = {}
-    for op in operations:
-        if op.f not in reads:
-            updates.setdefault(op.key, []).append(op)
-    for op in operations:
-        answered = op.f in ("read", "get") and op.completed is not None
-        if answered and (wrong := _alien(op, updates.get(op.key, []), model)):
-            return VIOLATED, wrong, op.process, (op,)
-    return None
-
-
-def _out_of_date(read: Op, updates: list[Op], model: Any) -> bool:
-    """Whether a read of a register shows a value that was certainly written over, or the initial
-    one.
-    """
-    if not isinstance(getattr(model, "start", None), tuple) or any(
-        op.f not in ("write", "put") for op in updates
-    ):
-        return False
-    newest = max(op.invoked for op in updates)
-    return all(op.value != read.result or (op.completed or newest) < newest for op in updates)
-
-
-def _alien(op: Op, updates: list[Op], model: Any) -> str:
-    """What is wrong with a read of something that nobody wrote."""
-    values = [update.value[1] if update.f == "cas" else update.value for update in updates]
-    start = getattr(model, "start", None)
-    if _is_set(model) or isinstance(op.result, tuple):
-        alien = [
-            value for value in op.result or () if value not in values and value not in (start or ())
-        ]
-    elif any(update.f == "append" for update in updates) or not isinstance(start, tuple):
-        return ""
-    else:
-        alien = (
-            [] if op.result in values or op.result == start[0] or op.result is None else [op.result]
-        )
-    return f"{op.process} read {show(alien[0])}, which was never written." if alien else ""

@@ -1,310 +1,416 @@
-"""The dependencies between transactions, and their cycles (Adya 1999, chapter 4; Elle, section 4).
+"""The dependency graph of transactions, and its cycles (Adya 1999, chapter 4; Elle, section 4).
 
-| edge | from | to |
-|---|---|---|
-| ww | who wrote a version | who wrote the next |
-| wr | who wrote a version | who read it |
-| rw | who read a version | who wrote the next |
-| process | a transaction | the next one of the same process |
-| realtime | a transaction that had its answer | one that began later |
+An edge from one transaction to another means that the first must precede the second in any
+equivalent serial order. There are five kinds of edge:
+
+- ww: the first wrote a version, and the second wrote the next one.
+- wr: the first wrote a version, and the second read it.
+- rw (an anti-dependency): the first read a version, and the second wrote the next one.
+- process: one process ran the first and then the second.
+- realtime: the first completed before the second began.
+
+The last two matter only for the levels above serializability. A cycle proves that no serial order
+exists. Its rw edges determine its name, and thereby which isolation levels forbid it:
+
+- G0: only ww edges.
+- G1c: ww and wr edges.
+- G-single: exactly one rw edge.
+- G-nonadjacent: several rw edges, but never two in a row.
+- G2-item: two rw edges in a row. This is the only kind that snapshot isolation allows.
 """
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Iterable, Iterator
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice, pairwise
+from typing import Any, NamedTuple
 
 import networkx as nx
 
 from labkit.check.anomalies import Anomaly, Dependency
-from labkit.check.operation import show
+from labkit.check.operation import completion_index, show
 from labkit.check.versions import Txn, VersionHistory
 
-KINDS = ("ww", "wr", "rw", "process", "realtime")
+DATA_KINDS = ("ww", "wr", "rw")
+# If two transactions are linked in several ways, a cycle is shown with the first of these.
+_KINDS_BY_PREFERENCE = (*DATA_KINDS, "process", "realtime")
 
-LOOKED_AT = 300  # cycles among which the shortest are chosen
-# paths that are tried for them; one that gives no cycle of the kind sought counts as an empty cycle
-TRIED = 1_000
+# A graph can have very many cycles. For each name, the search tries a limited number of paths, and
+# chooses the shortest among the first cycles that they yield.
+_MAX_PATHS_TRIED = 1_000
+_MAX_CYCLES_COMPARED = 300
 
 
-def dependencies(facts: VersionHistory) -> nx.DiGraph:
-    """The graph of the transactions that took effect, by number.
+class Reason(NamedTuple):
+    """The key and the versions that cause an edge. In a wr edge, both versions are the one read."""
 
-    An edge has for each of its kinds why it is there.
+    key: Any = None
+    old: Any = None
+    new: Any = None
+
+
+class _Edge(NamedTuple):
+    """An edge of a cycle, between two transaction numbers."""
+
+    source: int
+    target: int
+    kind: str
+    reason: Reason
+
+
+_Cycle = list[_Edge]
+_Pairs = list[tuple[int, int]]
+
+
+# --- The graph
+
+
+def dependency_graph(versions: VersionHistory) -> nx.DiGraph:
+    """Return the dependencies between the transactions that took effect.
+
+    The nodes are transaction numbers. The attribute "reasons" of an edge maps each of its kinds to
+    a `Reason`.
     """
+    effective = versions.effective_transactions()
     graph = nx.DiGraph()
-    graph.add_nodes_from(sorted(facts.took_effect()))
+    graph.add_nodes_from(sorted(effective))
 
-    def add(
-        source: Txn | None, target: Txn | None, kind: str, key: Any, old: Any, new: Any
-    ) -> None:
-        if (
-            source
-            and target
-            and source is not target
-            and source.number in graph
-            and target.number in graph
-        ):
-            if not graph.has_edge(source.number, target.number):
-                graph.add_edge(source.number, target.number, why={})
-            graph.edges[source.number, target.number]["why"].setdefault(kind, (key, old, new))
+    def add(source: Txn | None, target: Txn | None, kind: str, reason: Reason) -> None:
+        if source is None or target is None or source is target:
+            return
+        if source.number in effective and target.number in effective:
+            add_dependency(graph, source.number, target.number, kind, reason)
 
-    for key, follows in facts.after.items():
-        for old, later in follows.items():
-            for new in later:
-                add(facts.writer.get((key, old)), facts.writer.get((key, new)), "ww", key, old, new)
-    for reader, key, version in facts.reads:
-        add(facts.writer.get((key, version)), reader, "wr", key, version, version)
-        for new in facts.after.get(key, {}).get(version, ()):
-            add(reader, facts.writer.get((key, new)), "rw", key, version, new)
-    for first, second, kind in _order_of_time([txn for txn in facts.txns if txn.number in graph]):
-        add(first, second, kind, None, None, None)
+    writer_of = versions.writers.get
+    for key, successors in versions.successors.items():
+        for old, newer in successors.items():
+            for new in newer:
+                add(writer_of((key, old)), writer_of((key, new)), "ww", Reason(key, old, new))
+
+    for reader, key, version in versions.reads:
+        add(writer_of((key, version)), reader, "wr", Reason(key, version, version))
+        for new in versions.successors.get(key, {}).get(version, ()):
+            add(reader, writer_of((key, new)), "rw", Reason(key, version, new))
+
+    transactions = [txn for txn in versions.transactions if txn.number in effective]
+    no_key = Reason()
+    for earlier, later, kind in (*_process_edges(transactions), *_realtime_edges(transactions)):
+        add(earlier, later, kind, no_key)
     return graph
 
 
-def _order_of_time(txns: list[Txn]) -> Iterator[tuple[Txn, Txn, str]]:
-    """Process edges, and as few realtime edges as imply the others."""
-    last: dict[Any, Txn] = {}
-    for txn in txns:
-        if txn.op.process in last and last[txn.op.process].op.completed is not None:
-            yield last[txn.op.process], txn, "process"
-        last[txn.op.process] = txn
-    events = [(txn.op.invoked, txn) for txn in txns]
-    events += [(txn.op.completed, txn) for txn in txns if txn.op.completed is not None]
+def add_dependency(graph: nx.DiGraph, source: int, target: int, kind: str, reason: Reason) -> None:
+    """Add a kind to the edge between two transactions, unless the edge already has that kind."""
+    if graph.has_edge(source, target):
+        graph.edges[source, target]["reasons"].setdefault(kind, reason)
+    else:
+        graph.add_edge(source, target, reasons={kind: reason})
+
+
+def edges_of_kinds(graph: nx.DiGraph, *kinds: str) -> nx.DiGraph:
+    """Return a copy of the graph that has only these kinds of edge."""
+    subgraph = nx.DiGraph()
+    subgraph.add_nodes_from(graph)
+    for source, target, attributes in graph.edges(data=True):
+        reasons = attributes["reasons"]
+        kept = {kind: reasons[kind] for kind in kinds if kind in reasons}
+        if kept:
+            subgraph.add_edge(source, target, reasons=kept)
+    return subgraph
+
+
+def _process_edges(transactions: list[Txn]) -> Iterator[tuple[Txn, Txn, str]]:
+    latest: dict[Any, Txn] = {}  # by process
+    for txn in transactions:
+        previous = latest.get(txn.op.process)
+        if previous is not None and previous.op.completed is not None:
+            yield previous, txn, "process"
+        latest[txn.op.process] = txn
+
+
+def _realtime_edges(transactions: list[Txn]) -> Iterator[tuple[Txn, Txn, str]]:
+    """Yield the realtime edges, except those that follow from others by transitivity."""
+    by_event = {txn.op.invoked: txn for txn in transactions}
+    by_event |= {txn.op.completed: txn for txn in transactions if txn.op.completed is not None}
+
+    # The completed transactions that do not precede another completed one.
     frontier: list[Txn] = []
-    for place, txn in sorted(events, key=lambda event: event[0]):
-        if place == txn.op.invoked:
-            for before in frontier:
-                yield before, txn, "realtime"
+    for index in sorted(by_event):
+        txn = by_event[index]
+        if index == txn.op.invoked:
+            for earlier in frontier:
+                yield earlier, txn, "realtime"
         else:
-            frontier = [t for t in frontier if not (t.op.completed or 0) < txn.op.invoked] + [txn]
+            frontier = [other for other in frontier if completion_index(other.op) > txn.op.invoked]
+            frontier.append(txn)
 
 
-def part(graph: nx.DiGraph, *kinds: str) -> nx.DiGraph:
-    """The graph with the edges of these kinds alone."""
-    chosen = nx.DiGraph()
-    chosen.add_nodes_from(graph)
-    for a, b, data in graph.edges(data=True):
-        why = {kind: data["why"][kind] for kind in kinds if kind in data["why"]}
-        if why:
-            chosen.add_edge(a, b, why=why)
-    return chosen
+# --- Finding cycles
 
 
-def cycles(facts: VersionHistory, graph: nx.DiGraph) -> list[Anomaly]:
-    """The anomalies that are cycles: for each name the shortest ones, no two among the same
-    transactions.
+def find_cycle_anomalies(versions: VersionHistory, graph: nx.DiGraph) -> list[Anomaly]:
+    """Return, for each name, some short cycles that share no transaction.
 
-    If there is any cycle, there is an anomaly. The order of processes, and then that of time, are
-    looked at only where nothing weaker has shown a cycle: what a weaker level rules out, the
-    stronger rule out as well.
+    If the graph has any cycle, the result is not empty. Process edges, and then realtime edges, are
+    considered only if there is no cycle without them, because whatever a weaker level forbids, the
+    stronger levels forbid too.
     """
-    for suffix, extra in (("", ()), ("-process", ("process",)), ("-realtime", ("realtime",))):
-        whole = part(graph, "ww", "wr", "rw", *extra)
-        if not nx.is_directed_acyclic_graph(whole):
-            return [_explain(facts, cycle, name, suffix) for name, cycle in _named(whole, extra)]
+    for extra_kinds in ((), ("process",), ("realtime",)):
+        subgraph = edges_of_kinds(graph, *DATA_KINDS, *extra_kinds)
+        if nx.is_directed_acyclic_graph(subgraph):
+            continue
+        suffix = "".join(f"-{kind}" for kind in extra_kinds)
+        return [
+            _to_anomaly(versions, cycle, name, suffix)
+            for name, cycles in _cycles_by_name(subgraph, extra_kinds).items()
+            for cycle in cycles
+        ]
     return []
 
 
-Cycle = list[tuple[int, int, str, tuple[Any, Any, Any]]]
-
-
-def _named(whole: nx.DiGraph, extra: tuple[str, ...]) -> Iterator[tuple[str, Cycle]]:
-    """The cycles of a graph that has some, under their names."""
-    knots = [group for group in nx.strongly_connected_components(whole) if len(group) > 1]
-    graph = whole.subgraph(set().union(*knots)).copy()
-    reads = part(graph, "ww", "wr", *extra)
-    knot = {node: n for n, group in enumerate(knots) for node in group}
-    anti = [
-        (a, b)
-        for a, b, data in graph.edges(data=True)
-        if "rw" in data["why"] and knot[a] == knot[b]
+def _cycles_by_name(
+    cyclic_graph: nx.DiGraph, extra_kinds: tuple[str, ...]
+) -> dict[str, list[_Cycle]]:
+    # Every cycle lies within one strongly connected component.
+    components = [
+        nodes for nodes in nx.strongly_connected_components(cyclic_graph) if len(nodes) > 1
     ]
-    found: dict[str, list[Cycle]] = {
-        "G0": _first_of(_without_anti(part(graph, "ww", *extra), "ww")),
-        "G1c": _first_of(_without_anti(reads, "wr")),
-        "G-single": _first_of(_single(graph, reads, anti)),
-        "G-nonadjacent": _first_of(_far_apart(graph, reads, anti)),
-        "G2-item": _first_of(_adjacent(graph, anti)),
+    component_of = {node: index for index, nodes in enumerate(components) for node in nodes}
+    graph = cyclic_graph.subgraph(set().union(*components)).copy()
+
+    only_ww = edges_of_kinds(graph, "ww", *extra_kinds)
+    without_rw = edges_of_kinds(graph, "ww", "wr", *extra_kinds)
+    rw_edges = [
+        (source, target)
+        for source, target, reasons in graph.edges(data="reasons")
+        if "rw" in reasons and component_of[source] == component_of[target]
+    ]
+    cycles = {
+        "G0": _shortest_disjoint(_cycles_through(only_ww, "ww")),
+        "G1c": _shortest_disjoint(_cycles_through(without_rw, "wr")),
+        "G-single": _shortest_disjoint(_single_rw_cycles(graph, without_rw, rw_edges)),
+        "G-nonadjacent": _shortest_disjoint(_nonadjacent_rw_cycles(graph, without_rw, rw_edges)),
+        "G2-item": _shortest_disjoint(_adjacent_rw_cycles(graph, rw_edges)),
     }
-    if not any(found.values()):
-        found["G2-item"] = [
-            _walk(graph, [a for a, _ in nx.find_cycle(graph)] * 2, {})[: len(nx.find_cycle(graph))]
-        ]
-    return ((name, cycle) for name, some in found.items() for cycle in some)
+
+    if not any(cycles.values()):
+        # The limited searches have missed every cycle. Report any, under the mildest name.
+        nodes = [source for source, _ in nx.find_cycle(graph)]
+        cycles["G2-item"] = [_edges_along(graph, [*nodes, nodes[0]], {})]
+    return cycles
 
 
-def _first_of(candidates: Iterable[Cycle]) -> list[Cycle]:
-    """The shortest of the first cycles, no two of them among the same transactions."""
+def _shortest_disjoint(attempts: Iterable[_Cycle | None]) -> list[_Cycle]:
+    """Choose short cycles that share no transaction. An attempt that found no cycle is None."""
+    cycles = (cycle for cycle in islice(attempts, _MAX_PATHS_TRIED) if cycle is not None)
     chosen = []
-    taken: set[int] = set()
-    for cycle in sorted(
-        itertools.islice(filter(None, itertools.islice(candidates, TRIED)), LOOKED_AT), key=len
-    ):
-        if taken.isdisjoint(members := {a for a, *_ in cycle}):
+    used: set[int] = set()
+    for cycle in sorted(islice(cycles, _MAX_CYCLES_COMPARED), key=len):
+        members = {edge.source for edge in cycle}
+        if used.isdisjoint(members):
             chosen.append(cycle)
-            taken |= members
+            used |= members
     return chosen
 
 
-def _without_anti(graph: nx.DiGraph, first: str) -> Iterator[Cycle]:
-    """Cycles of ww (and wr) edges alone that have one of kind `first`."""
-    for group in nx.strongly_connected_components(graph):
-        inside = graph.subgraph(group)
-        for a, b, data in inside.edges(data=True) if len(group) > 1 else ():
-            if first in data["why"]:
-                yield _walk(graph, [a, *nx.shortest_path(graph, b, a)], {0: first})
+def _edges_along(graph: nx.DiGraph, nodes: list[int], forced_kinds: Mapping[int, str]) -> _Cycle:
+    """Return the edges of a path. `forced_kinds` fixes the kinds of some, by their position."""
+    edges = []
+    for position, (source, target) in enumerate(pairwise(nodes)):
+        reasons = graph.edges[source, target]["reasons"]
+        kind = forced_kinds.get(position) or min(reasons, key=_KINDS_BY_PREFERENCE.index)
+        edges.append(_Edge(source, target, kind, reasons[kind]))
+    return edges
 
 
-def _walk(graph: nx.DiGraph, nodes: list[int], kinds: dict[int, str]) -> Cycle:
-    """The edges along nodes, each of the kind asked for, else of its strongest."""
-    cycle = []
-    for n, (a, b) in enumerate(itertools.pairwise(nodes)):
-        why = graph.edges[a, b]["why"]
-        kind = kinds.get(n) or next(kind for kind in KINDS if kind in why)
-        cycle.append((a, b, kind, why[kind]))
-    return cycle
+def _edges_on_cycles(graph: nx.DiGraph) -> Iterator[tuple[int, int, dict[str, Any]]]:
+    """Yield the edges inside strongly connected components, with their attributes."""
+    for component in nx.strongly_connected_components(graph):
+        if len(component) > 1:
+            yield from graph.subgraph(component).edges(data=True)
 
 
-def _single(graph: nx.DiGraph, reads: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]:
-    """One rw edge, and a way back without any."""
-    after = _reachable(reads)
-    for a, b in anti:
-        if after[b] >> a & 1:
-            yield _walk(graph, [a, *nx.shortest_path(reads, b, a)], {0: "rw"})
+def _cycles_through(graph: nx.DiGraph, kind: str) -> Iterator[_Cycle]:
+    """Yield a shortest cycle through each edge of one kind that lies on a cycle."""
+    for source, target, attributes in _edges_on_cycles(graph):
+        if kind in attributes["reasons"]:
+            way_back = nx.shortest_path(graph, target, source)
+            yield _edges_along(graph, [source, *way_back], {0: kind})
 
 
-def _reachable(graph: nx.DiGraph) -> dict[int, int]:
-    """For each node the bits of all that can be reached from it."""
-    knots = nx.condensation(graph)
-    bits: dict[int, int] = {}
-    for knot in reversed(list(nx.topological_sort(knots))):
-        mask = sum(1 << node for node in knots.nodes[knot]["members"])
-        for later in knots.successors(knot):
-            mask |= bits[later]
-        bits[knot] = mask
-    return {node: bits[knot] for node, knot in knots.graph["mapping"].items()}
+def _single_rw_cycles(
+    graph: nx.DiGraph, without_rw: nx.DiGraph, rw_edges: _Pairs
+) -> Iterator[_Cycle]:
+    """Yield cycles that consist of one rw edge and a way back without any."""
+    reachable = _reachability_masks(without_rw)
+    for source, target in rw_edges:
+        if reachable[target] & (1 << source):
+            way_back = nx.shortest_path(without_rw, target, source)
+            yield _edges_along(graph, [source, *way_back], {0: "rw"})
 
 
-def _far_apart(
-    graph: nx.DiGraph, reads: nx.DiGraph, anti: list[tuple[int, int]]
-) -> Iterator[Cycle]:
-    """Two rw edges or more, with other edges between them: what snapshot isolation rules out
-    (Cerone and Gotsman 2018, "Analysing snapshot isolation").
+def _reachability_masks(graph: nx.DiGraph) -> dict[int, int]:
+    """Return, for each node, the bit mask of all nodes that are reachable from it."""
+    # The condensation has one node for each strongly connected component, and no cycles.
+    condensation = nx.condensation(graph)
+    masks: dict[int, int] = {}
+    for component in reversed(list(nx.topological_sort(condensation))):
+        mask = sum(1 << node for node in condensation.nodes[component]["members"])
+        for successor in condensation.successors(component):
+            mask |= masks[successor]
+        masks[component] = mask
+    return {node: masks[component] for node, component in condensation.graph["mapping"].items()}
+
+
+def _nonadjacent_rw_cycles(
+    graph: nx.DiGraph, without_rw: nx.DiGraph, rw_edges: _Pairs
+) -> Iterator[_Cycle | None]:
+    """Yield cycles with several rw edges, no two of them in a row.
+
+    Snapshot isolation forbids these (Cerone and Gotsman 2018, "Analysing snapshot isolation"). They
+    are found in a graph of *hops*, where a hop is an edge other than rw, optionally followed by one
+    rw edge. The attribute "via" of a hop lists the nodes that it passes after its source.
     """
-    steps = nx.DiGraph()
-    steps.add_edges_from((a, b, {"by": [a, b]}) for a, b in reads.edges)
-    for a, b in anti:
-        for before in reads.predecessors(a):
-            if not steps.has_edge(before, b) and before != b:
-                steps.add_edge(before, b, by=[before, a, b])
-    for group in nx.strongly_connected_components(steps):
-        inside = steps.subgraph(group)
-        for a, b, data in inside.edges(data=True) if len(group) > 1 else ():
-            if len(data["by"]) == 3:
-                nodes = [a]
-                for x, y in itertools.pairwise([a, *nx.shortest_path(steps, b, a)]):
-                    nodes += steps.edges[x, y]["by"][1:]
-                anti_at = {
-                    n: "rw"
-                    for n, (x, y) in enumerate(itertools.pairwise(nodes))
-                    if not reads.has_edge(x, y)
-                }
-                yield _walk(graph, nodes, anti_at) if len(anti_at) > 1 else []
+    hops = nx.DiGraph()
+    hops.add_edges_from((source, target, {"via": [target]}) for source, target in without_rw.edges)
+    for source, target in rw_edges:
+        for earlier in without_rw.predecessors(source):
+            if earlier != target and not hops.has_edge(earlier, target):
+                hops.add_edge(earlier, target, via=[source, target])
+
+    for source, target, attributes in _edges_on_cycles(hops):
+        includes_rw = len(attributes["via"]) == 2
+        if not includes_rw:
+            continue
+        nodes = [source]
+        for hop in pairwise([source, *nx.shortest_path(hops, target, source)]):
+            nodes += hops.edges[hop]["via"]
+        rw_positions = {
+            position: "rw"
+            for position, edge in enumerate(pairwise(nodes))
+            if not without_rw.has_edge(*edge)
+        }
+        yield _edges_along(graph, nodes, rw_positions) if len(rw_positions) > 1 else None
 
 
-def _adjacent(graph: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]:
-    """Two rw edges in a row, and any way back."""
-    follows: dict[int, list[int]] = {}
-    for a, b in anti:
-        follows.setdefault(a, []).append(b)
-    for a, b in anti:
-        for c in follows.get(b, ()):
-            way = [a] if c == a else nx.shortest_path(graph, c, a)
-            yield _walk(graph, [a, b, *way], {0: "rw", 1: "rw"}) if b not in way else []
+def _adjacent_rw_cycles(graph: nx.DiGraph, rw_edges: _Pairs) -> Iterator[_Cycle | None]:
+    """Yield cycles that consist of two rw edges in a row and any way back."""
+    rw_targets: dict[int, list[int]] = {}
+    for source, target in rw_edges:
+        rw_targets.setdefault(source, []).append(target)
+
+    for first, second in rw_edges:
+        for third in rw_targets.get(second, ()):
+            way_back = nx.shortest_path(graph, third, first)
+            if second in way_back:
+                yield None  # The cycle would visit a transaction twice.
+            else:
+                yield _edges_along(graph, [first, second, *way_back], {0: "rw", 1: "rw"})
 
 
-def _explain(facts: VersionHistory, cycle: Cycle, name: str, suffix: str) -> Anomaly:
-    """A cycle in words, beginning at its earliest transaction."""
-    start = min(range(len(cycle)), key=lambda n: cycle[n][0])
+# --- Describing cycles
+
+
+def _to_anomaly(versions: VersionHistory, cycle: _Cycle, name: str, suffix: str) -> Anomaly:
+    """Describe a cycle, beginning at its earliest transaction."""
+    sources = [edge.source for edge in cycle]
+    start = sources.index(min(sources))
     cycle = cycle[start:] + cycle[:start]
-    steps = tuple(_step(facts, *edge) for edge in cycle)
-    names = tuple(step.source for step in steps)
-    alias = _common_name(facts, cycle, name)
-    around = " before ".join([*names, names[0]])
-    name = "G2" if alias == "write skew on a predicate" else name
-    return Anomaly(name + suffix, alias, names, f"{around}: no order can satisfy this cycle", steps)
+
+    known_as = _common_name(versions, cycle, name)
+    if known_as == "write skew on a predicate":
+        name = "G2"  # Adya's G2-item excludes predicates.
+    steps = tuple(_to_dependency(versions, edge) for edge in cycle)
+    txn_names = tuple(step.source for step in steps)
+    chain = " before ".join([*txn_names, txn_names[0]])
+    words = f"{chain}: no order can satisfy this cycle"
+    return Anomaly(name + suffix, known_as, txn_names, words, steps)
 
 
-def _common_name(facts: VersionHistory, cycle: Cycle, name: str) -> str:
-    kinds = sorted(kind for _, _, kind, _ in cycle)
-    keys = {why[0] for _, _, kind, why in cycle if kind in ("ww", "wr", "rw")}
-    if not set(kinds) <= {"ww", "wr", "rw"}:
-        return "stale read" if name == "G-single" and not {"ww", "wr"} & set(kinds) else ""
-    if len(keys) == 1 and kinds in (["rw", "ww"], ["rw", "rw"]) and _both_read(facts, cycle):
+def _common_name(versions: VersionHistory, cycle: _Cycle, name: str) -> str:
+    """Return the textbook name of a cycle whose formal name is `name`, or "" if it has none."""
+    kinds = sorted(edge.kind for edge in cycle)
+    if any(kind not in DATA_KINDS for kind in kinds):
+        only_misses_a_write = name == "G-single" and "ww" not in kinds and "wr" not in kinds
+        return "stale read" if only_misses_a_write else ""
+
+    key_count = len({edge.reason.key for edge in cycle})
+    is_pair_on_one_key = key_count == 1 and kinds in (["rw", "ww"], ["rw", "rw"])
+    if is_pair_on_one_key and _both_read_the_same_version(versions, cycle):
         return "lost update"
     if name == "G-single":
-        if kinds == ["rw", "wr"] and len(keys) == 2:
-            (reader, _, _, (missed, *_)), (_, _, _, (seen, *_)) = sorted(
-                cycle, key=lambda edge: edge[2]
-            )
-            order = [key for f, key, _ in facts.txns[reader - 1].steps if f == "r"]
-            return (
-                "observed transaction vanishes"
-                if order.index(seen) < order.index(missed)
-                else "read skew"
-            )
-        return (
-            "read skew" if len(keys) > 1 else "non-repeatable read" if kinds == ["rw", "wr"] else ""
-        )
-    if name == "G-nonadjacent":
-        return "long fork" if kinds == ["rw", "rw", "wr", "wr"] and len(keys) == 2 else ""
-    if name == "G2-item" and len(cycle) == 2 and len(keys) == 2:
-        # Where some rows exist from the start, to find that another does not is the simplest query
-        # by a predicate.
-        inserts = facts.initial and all(
-            key not in facts.initial and old is None for *_, (key, old, _) in cycle
-        )
-        return "write skew on a predicate" if inserts else "write skew"
+        return _name_single_rw_cycle(versions, cycle, kinds, key_count)
+    if name == "G-nonadjacent" and kinds == ["rw", "rw", "wr", "wr"] and key_count == 2:
+        return "long fork"
+    if name == "G2-item" and len(cycle) == 2 and key_count == 2:
+        return "write skew on a predicate" if _only_inserts(versions, cycle) else "write skew"
     return {"G0": "write cycle", "G1c": "circular information flow"}.get(name, "")
 
 
-def _both_read(facts: VersionHistory, cycle: Cycle) -> bool:
-    key = cycle[0][3][0]
-    numbers = {a for a, *_ in cycle}
-    versions = {
-        (txn.number, version)
-        for txn, k, version in facts.reads
-        if k == key and txn.number in numbers
-    }
-    return len({n for n, _ in versions}) == 2 and len({version for _, version in versions}) == 1
+def _name_single_rw_cycle(
+    versions: VersionHistory, cycle: _Cycle, kinds: list[str], key_count: int
+) -> str:
+    if kinds != ["rw", "wr"]:
+        return "read skew" if key_count > 1 else ""
+    if key_count == 1:
+        return "non-repeatable read"
+
+    # A reader saw one write of another transaction and missed a second. The name depends on which
+    # key it read first.
+    edges = {edge.kind: edge for edge in cycle}
+    reader = versions.transaction(edges["rw"].source)
+    keys_read = [key for f, key, _ in reader.steps if f == "r"]
+    if keys_read.index(edges["wr"].reason.key) < keys_read.index(edges["rw"].reason.key):
+        return "observed transaction vanishes"
+    return "read skew"
 
 
-def _step(
-    facts: VersionHistory, a: int, b: int, kind: str, why: tuple[Any, Any, Any]
-) -> Dependency:
-    one = facts.txns[a - 1]
-    two = facts.txns[b - 1]
-    key, old, new = why
-    lists = (a, key, old) in facts.lists or (b, key, old) in facts.lists
-    did = "appended" if lists or any(f == "append" for f, _, _ in two.steps) else "wrote"
-    if kind == "ww":
-        words = f"{one.name} {did} {show(old)} to {show(key)} before {two.name} {did} {show(new)}"
-    elif kind == "wr":
-        value = show(facts.lists.get((b, key, old), old))
+def _both_read_the_same_version(versions: VersionHistory, cycle: _Cycle) -> bool:
+    """Return whether both transactions of a cycle on one key read one and the same version."""
+    key = cycle[0].reason.key
+    members = {edge.source for edge in cycle}
+    reads = [read for read in versions.reads if read.key == key and read.reader.number in members]
+    return len({read.reader for read in reads}) == 2 and len({read.version for read in reads}) == 1
+
+
+def _only_inserts(versions: VersionHistory, cycle: _Cycle) -> bool:
+    """Return whether each transaction found a row absent that the other then inserted.
+
+    If some rows exist from the start, finding that another does not is the simplest form of a query
+    by a predicate.
+    """
+    if not versions.initial:
+        return False
+    return all(
+        edge.reason.key not in versions.initial and edge.reason.old is None for edge in cycle
+    )
+
+
+def _to_dependency(versions: VersionHistory, edge: _Edge) -> Dependency:
+    first = versions.transaction(edge.source)
+    second = versions.transaction(edge.target)
+    key, old, new = edge.reason
+    wrote = "appended" if versions.is_list_append else "wrote"
+
+    if edge.kind == "ww":
         words = (
-            f"{one.name} {did} {show(old)} to {show(key)}, and {two.name} saw it: it read "
-            f"{show(key)} = {value}"
+            f"{first.name} {wrote} {show(old)} to {show(key)} before {second.name} {wrote} "
+            f"{show(new)}"
         )
-    elif kind == "rw":
-        value = show(facts.lists.get((a, key, old), old))
+    elif edge.kind == "wr":
+        value = versions.value_read(second.number, key, old)
         words = (
-            f"{one.name} read {show(key)} = {value}, and did not see the {show(new)} that "
-            f"{two.name} {did}"
+            f"{first.name} {wrote} {show(old)} to {show(key)}, and {second.name} saw it: it read "
+            f"{show(key)} = {show(value)}"
         )
-    elif kind == "process":
-        words = f"process {one.op.process} executed {one.name} before {two.name}"
+    elif edge.kind == "rw":
+        value = versions.value_read(first.number, key, old)
+        words = (
+            f"{first.name} read {show(key)} = {show(value)}, and did not see the {show(new)} that "
+            f"{second.name} {wrote}"
+        )
+    elif edge.kind == "process":
+        words = f"process {first.op.process} executed {first.name} before {second.name}"
     else:
-        words = f"{one.name} completed before {two.name} began"
-    return Dependency(one.name, two.name, kind, words, key)
+        words = f"{first.name} completed before {second.name} began"
+    return Dependency(first.name, second.name, edge.kind, words, key)

@@ -1,7 +1,8 @@
-"""Histories as pictures: each process a row, each operation a bar from its invocation to its
-response, in SVG that follows the theme.
+"""Pictures of short histories and of dependency cycles, as SVG that follows the reader's theme.
 
-The order of the events is drawn, not their times, so that every event can be seen.
+In a history, each process is a row, and each operation is a bar from its invocation to its
+response. The horizontal axis shows the order of the events and not their times, so that every event
+can be seen. All lengths are in pixels.
 """
 
 from __future__ import annotations
@@ -9,245 +10,321 @@ from __future__ import annotations
 import base64
 import math
 from collections.abc import Iterable, Sequence
-from html import escape
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from labkit.check.operation import Op
-from labkit.check.verdict import SIGNS
-from labkit.display import STYLE, SVG_STYLE, bundle, ink
+from labkit.check.operation import Op, completion_index
+from labkit.check.verdict import SIGNS, VIOLATED, Verdict, html_card, html_summary
+from labkit.display import SVG_STYLE, bundle, ink, markup
 from labkit.engine.descriptions import brief
 
 if TYPE_CHECKING:
-    from labkit.check.anomalies import Anomaly
+    from markupsafe import Markup
 
-ROW = 40
-BAR = 24
-RIGHT = 24
-TOP = 14
-# between two events; the width of a letter
-STEP = 26.0
-CHARACTER = 7.0
-NAME = 24  # letters of a process's name at most
-MOST = 40  # operations in one picture
+    from labkit.check.anomalies import Anomaly, Dependency
+
+MAX_DRAWN_OPERATIONS = 40
+MAX_NAME_LENGTH = 24  # in characters, for the label of a row
+# How many of the operations that took effect before a violation are drawn with it.
+_OPERATIONS_BEFORE_VIOLATION = 12
+
+_ROW_HEIGHT = 40
+_BAR_HEIGHT = 24
+_RIGHT_MARGIN = 24
+_VERTICAL_MARGIN = 14
+# The space after an event, and after a point at which an operation takes effect.
+_EVENT_SPACING = 26.0
+_POINT_SPACING = 0.8 * _EVENT_SPACING
+# Estimates of the average width of a character.
+_CHARACTER_WIDTH = 7.0
+_BOLD_CHARACTER_WIDTH = 7.6
+# A point lies this far after an event index or another point. Only the resulting order matters.
+_POINT_OFFSET = 0.001
+
+_DASHED = ' stroke-dasharray="5 4"'
+_ARROWHEAD = (
+    '<defs><marker id="head" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="8" markerHeight="8" '
+    f'orient="auto"><path d="M0 0L8 4L0 8Z" {ink(fill="fault")}/></marker></defs>'
+)
+
+_SVG = (
+    '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {{ width }} {{ height }}" '
+    'width="{{ width }}" role="img" aria-label="{{ description }}" '
+    'font-family="system-ui, sans-serif" font-size="12">{{ content|safe }}</svg>'
+)
+_TEXT = "<text {{ attributes|safe }}>{{ text }}</text>"
+_TOOLTIP = "<title>{{ text }}</title>"
+_IMAGE = '<img alt="{{ description }}" src="data:image/svg+xml;base64,{{ data }}">'
+_VERDICT_TABLE = """
+<table>
+  {% for name, verdict in verdicts.items() %}
+    <tr>
+      <td>{{ signs[verdict.outcome] }} {{ verdict.outcome }}</td>
+      <th>{{ name }}</th>
+      <td>
+        {% if name in evidence %}
+          <details><summary>{{ verdict.why }}</summary>{{ evidence[name]|safe }}</details>
+        {% else %}
+          {{ verdict.why }}
+        {% endif %}
+      </td>
+    </tr>
+  {% endfor %}
+</table>
+"""
+
+_Position = tuple[float, float]
 
 
-def picture(operations: Iterable[Op], order: Iterable[Op] = (), wrong: Op | None = None) -> str:
-    """The operations as SVG. `order` are those that take effect, first to last: each gets a
-    numbered point; `wrong` is drawn as the one that cannot.
-    """
-    shown = [op for op in operations if op.type != "fail" or op is wrong][:MOST]
-    marks = sorted(
-        {place for op in shown for place in (op.invoked, op.completed) if place is not None}
+# --- SVG and HTML elements. All text from a history passes through these functions, to be escaped.
+
+
+def svg_document(
+    width: float, height: float, description: str, elements: Iterable[str], definitions: str = ""
+) -> str:
+    """Return a picture that has these elements on a background, and a text alternative."""
+    background = f'<rect width="{width:.0f}" height="{height:.0f}" rx="8" {ink(fill="page")}/>'
+    document = markup(
+        _SVG,
+        width=f"{width:.0f}",
+        height=f"{height:.0f}",
+        description=description,
+        content="".join([SVG_STYLE, definitions, background, *elements]),
     )
-    points = _points(shown, list(order), marks)
-    rows = {process: row for row, process in enumerate(dict.fromkeys(op.process for op in shown))}
-    left = 28 + (CHARACTER + 0.6) * max(
-        (min(NAME, len(str(process))) for process in rows), default=4
-    )
-    stops = _spread(shown, points, marks, left)
-    right = (
-        max(
-            [
-                *(stops[op.invoked] + _room(op) for op in shown if op.completed is None),
-                *stops.values(),
-                left,
-            ]
-        )
-        + 10
-    )
-    width = right + RIGHT
-    height = TOP * 2 + ROW * max(len(rows), 1)
-    said = escape("; ".join(map(str, shown)) or "no operations")
-    parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width:.0f} {height}" width="{width:.0f}" role="img" '
-        f'aria-label="{said}" font-family="system-ui, sans-serif" font-size="12">{SVG_STYLE}'
-        f'<rect width="{width:.0f}" height="{height}" rx="8" {ink(fill="page")}/>'
-    ]
-    for process, row in rows.items():
-        y = TOP + ROW * row + ROW / 2
-        name = escape(brief(str(process), NAME))
-        parts.append(
-            f'<text x="12" y="{y + 4:.0f}" font-weight="600" {ink(fill="text")}>{name}</text>'
-        )
-        parts.append(
-            f'<line x1="{left - 8:.0f}" x2="{right:.0f}" y1="{y}" y2="{y}" {ink(stroke="line")} opacity=".5"/>'
-        )
-    for op in shown:
-        y = TOP + ROW * rows[op.process] + (ROW - BAR) / 2
-        parts.append(
-            _bar(
-                op,
-                stops[op.invoked],
-                right if op.completed is None else stops[op.completed],
-                y,
-                op is wrong,
-            )
-        )
-    line = [
-        (stops[point], TOP + ROW * rows[op.process] + (ROW + BAR) / 2)
-        for op, point in points.items()
-    ]
-    if len(line) > 1:
-        path = " ".join(f"{x:.1f},{y:.0f}" for x, y in line)
-        parts.append(
-            f'<polyline points="{path}" fill="none" {ink(stroke="blue")} stroke-dasharray="2 3" opacity=".7"/>'
-        )
-    for number, (x, y) in enumerate(line, 1):
-        parts.append(
-            f'<circle cx="{x:.1f}" cy="{y:.0f}" r="7.5" {ink(fill="blue", stroke="page")}/>'
-        )
-        text = f'x="{x:.1f}" y="{y + 3:.0f}" text-anchor="middle" font-size="9" font-weight="700"'
-        parts.append(f"<text {text} {ink(fill='page')}>{number}</text>")
-    return "".join([*parts, "</svg>"])
+    return str(document)
 
 
-def _points(shown: list[Op], order: list[Op], marks: list[int]) -> dict[Op, float]:
-    """Where between the events each operation takes effect: a fraction of a step after the event
-    before.
-    """
-    points: dict[Op, float] = {}
-    at = float(marks[0]) if marks else 0.0
-    for op in order:
-        if op in shown:
-            at = max(at + 0.001, op.invoked + 0.001)
-            points[op] = at
-    return points
+def svg_text(text: str, attributes: str) -> str:
+    """Return a text element. The text is escaped, but the attributes must be trusted."""
+    return str(markup(_TEXT, text=text, attributes=attributes))
 
 
-def _spread(
-    shown: list[Op], points: dict[Op, float], marks: list[int], left: float
-) -> dict[float, float]:
-    """The x of every event and point: in order, with room for each operation's words."""
-    stops = sorted({float(mark) for mark in marks} | set(points.values()))
-    ends = {op.completed: op for op in shown if op.completed is not None}
-    x = left
-    places: dict[float, float] = {}
-    for stop in stops:
-        op = ends.get(int(stop)) if stop == int(stop) else None
-        if op is not None:
-            x = max(x, places[float(op.invoked)] + _room(op))
-        places[stop] = x
-        x += STEP if stop == int(stop) else STEP * 0.8
-    return places
-
-
-def _room(op: Op) -> float:
-    return (len(op.call) + 2) * CHARACTER + 8
-
-
-def _bar(op: Op, start: float, end: float, y: float, wrong: bool) -> str:
-    fill, edge = ("fault-soft", "fault") if wrong else ("soft", "blue")
-    dash = ' stroke-dasharray="5 4"' if op.completed is None else ""
-    thick = 2.5 if wrong else 1.2
-    sign = "✗ " if wrong else ""
-    return (
-        f'<rect x="{start:.1f}" y="{y:.0f}" width="{end - start:.1f}" height="{BAR}" rx="5" '
-        f'stroke-width="{thick}"{dash} '
-        f"{ink(fill=fill, stroke=edge)}><title>{escape(str(op))}</title></rect>"
-        f'<text x="{start + 7:.1f}" y="{y + 14:.0f}" {ink(fill="text")}>{sign}{escape(op.call)}</text>'
-    )
-
-
-def violation_picture(operations: Iterable[Op], order: Sequence[Op], wrong: Op | None) -> str:
-    """The operations around a violation, or the first ones of a linearization, with the points
-    where they take effect.
-    """
-    if wrong is None:
-        some = list(order)[:MOST]
-        return picture(sorted(some, key=lambda op: op.invoked), some)
-    completed = wrong.completed or 0
-    before = [op for op in operations if op.invoked < completed]
-    near = set(order[-12:]) | {
-        op for op in before if op.completed is None or op.completed >= wrong.invoked
-    }
-    some = [op for op in before if op in near or op is wrong][-MOST:]
-    return picture(some, [op for op in order if op in near], wrong)
-
-
-def figure(svg: str, words: str, outcome: str = "") -> str:
-    """A picture and its words as HTML; the picture as an image, which an untrusted notebook shows
-    too.
-    """
-    sign = f"{SIGNS[outcome]} " if outcome else ""
-    return (
-        f'<div class="labkit-verdict"><style>{STYLE}</style><p class="said {outcome}">{sign}{escape(words)}</p>'
-        f"{image(svg, words)}</div>"
-    )
+def _svg_tooltip(text: str) -> str:
+    return str(markup(_TOOLTIP, text=text))
 
 
 def image(svg: str, words: str) -> str:
-    """A picture as an HTML image."""
-    data = base64.b64encode(svg.encode()).decode()
-    return f'<img alt="{escape(words)}" src="data:image/svg+xml;base64,{data}">'
+    """Return a picture as an HTML image, which even an untrusted notebook shows."""
+    return str(_image_markup(svg, words))
 
 
-def table(verdicts: dict[str, Any]) -> str:
-    """Verdicts as an HTML table, each with its evidence folded in."""
-    rows = []
-    for name, verdict in verdicts.items():
-        why = escape(verdict.why)
-        if verdict.outcome == "violated":
-            why = f"<details><summary>{why}</summary>{bundle(verdict)['text/html']}</details>"
-        rows.append(
-            f"<tr><td>{SIGNS[verdict.outcome]} "
-            f"{verdict.outcome}</td><th>{escape(name)}</th><td>{why}</td></tr>"
-        )
-    return f'<div class="labkit-verdict"><style>{STYLE}</style><table>{"".join(rows)}</table></div>'
+def _image_markup(svg: str, description: str) -> Markup:
+    return markup(_IMAGE, description=description, data=base64.b64encode(svg.encode()).decode())
+
+
+def figure(svg: str, words: str, outcome: str = "") -> str:
+    """Return HTML for a picture below a caption, which is marked with the outcome if given."""
+    return html_card(html_summary(words, outcome), _image_markup(svg, words))
+
+
+def verdict_table(verdicts: dict[str, Verdict]) -> str:
+    """Return verdicts as an HTML table, in which each violation unfolds to show its evidence."""
+    evidence = {
+        name: bundle(verdict)["text/html"]
+        for name, verdict in verdicts.items()
+        if verdict.outcome == VIOLATED
+    }
+    return html_card(markup(_VERDICT_TABLE, verdicts=verdicts, evidence=evidence, signs=SIGNS))
+
+
+# --- Histories
+
+
+def picture(operations: Iterable[Op], order: Iterable[Op] = (), culprit: Op | None = None) -> str:
+    """Draw a history as SVG.
+
+    Args:
+        operations: The operations. Failed ones are left out, and so are those beyond the limit.
+        order: A linearization. Each of its operations gets a numbered point where it takes effect.
+        culprit: An operation to mark as the one that cannot take effect.
+    """
+    drawn = [op for op in operations if op.type != "fail" or op is culprit][:MAX_DRAWN_OPERATIONS]
+    processes = dict.fromkeys(op.process for op in drawn)
+    row_centres = {
+        process: _VERTICAL_MARGIN + _ROW_HEIGHT * (row + 0.5)
+        for row, process in enumerate(processes)
+    }
+    name_length = max((min(MAX_NAME_LENGTH, len(str(name))) for name in processes), default=4)
+    left = 28 + _BOLD_CHARACTER_WIDTH * name_length
+
+    points = _linearization_points(drawn, order)
+    xs = _horizontal_layout(drawn, points.values(), left)
+    # An operation of unknown outcome extends to the right edge, and its label must fit before that.
+    label_ends = [xs[op.invoked] + _label_width(op) for op in drawn if op.completed is None]
+    right = max([left, *xs.values(), *label_ends]) + 10
+
+    elements = [_row(str(process), y, left, right) for process, y in row_centres.items()]
+    for op in drawn:
+        end = right if op.completed is None else xs[op.completed]
+        top = row_centres[op.process] - _BAR_HEIGHT / 2
+        elements.append(_bar(op, xs[op.invoked], end, top, is_culprit=op is culprit))
+    positions = [
+        (xs[point], row_centres[op.process] + _BAR_HEIGHT / 2) for op, point in points.items()
+    ]
+    elements += _numbered_points(positions)
+
+    height = 2 * _VERTICAL_MARGIN + _ROW_HEIGHT * max(len(processes), 1)
+    description = "; ".join(map(str, drawn)) or "no operations"
+    return svg_document(right + _RIGHT_MARGIN, height, description, elements)
+
+
+def violation_picture(operations: Iterable[Op], order: Sequence[Op], culprit: Op | None) -> str:
+    """Draw the operations around a violation or, without one, the start of a linearization."""
+    if culprit is None:
+        prefix = order[:MAX_DRAWN_OPERATIONS]
+        return picture(sorted(prefix, key=lambda op: op.invoked), prefix)
+
+    started = [op for op in operations if op.invoked < completion_index(culprit)]
+    concurrent = {op for op in started if completion_index(op) >= culprit.invoked}
+    relevant = concurrent | set(order[-_OPERATIONS_BEFORE_VIOLATION:])
+    drawn = [op for op in started if op in relevant][-MAX_DRAWN_OPERATIONS:]
+    return picture(drawn, [op for op in order if op in relevant], culprit)
+
+
+def _linearization_points(drawn: list[Op], order: Iterable[Op]) -> dict[Op, float]:
+    """Place each operation's effect as early as its order allows, as a fractional event index."""
+    points: dict[Op, float] = {}
+    point = 0.0
+    for op in order:
+        if op in drawn:
+            point = max(point, op.invoked) + _POINT_OFFSET
+            points[op] = point
+    return points
+
+
+def _horizontal_layout(drawn: list[Op], points: Iterable[float], left: float) -> dict[float, float]:
+    """Map each event index and each point to its x, leaving room for the operations' labels."""
+    completions: dict[float, Op] = {op.completed: op for op in drawn if op.completed is not None}
+    events = {op.invoked for op in drawn} | completions.keys()
+
+    xs: dict[float, float] = {}
+    x = left
+    for index in sorted({*events, *points}):
+        if index in completions:
+            op = completions[index]
+            x = max(x, xs[op.invoked] + _label_width(op))
+        xs[index] = x
+        x += _EVENT_SPACING if index in events else _POINT_SPACING
+    return xs
+
+
+def _label_width(op: Op) -> float:
+    """Return the width that a bar needs for its text, with room for a cross in front of it."""
+    return (len(op.call) + 2) * _CHARACTER_WIDTH + 8
+
+
+def _row(name: str, y: float, left: float, right: float) -> str:
+    """Draw a process's name and its horizontal line."""
+    label_attributes = f'x="12" y="{y + 4:.0f}" font-weight="600" {ink(fill="text")}'
+    label = svg_text(brief(name, MAX_NAME_LENGTH), label_attributes)
+    ends = f'x1="{left - 8:.0f}" x2="{right:.0f}" y1="{y}" y2="{y}"'
+    return f'{label}<line {ends} {ink(stroke="line")} opacity=".5"/>'
+
+
+def _bar(op: Op, start: float, end: float, top: float, *, is_culprit: bool) -> str:
+    if is_culprit:
+        text = f"✗ {op.call}"
+        colours = ink(fill="fault-soft", stroke="fault")
+        outline = 'stroke-width="2.5"'
+    else:
+        text = op.call
+        colours = ink(fill="soft", stroke="blue")
+        outline = 'stroke-width="1.2"'
+    if op.completed is None:
+        outline += _DASHED
+
+    box = f'x="{start:.1f}" y="{top:.0f}" width="{end - start:.1f}" height="{_BAR_HEIGHT}" rx="5"'
+    label = svg_text(text, f'x="{start + 7:.1f}" y="{top + 14:.0f}" {ink(fill="text")}')
+    return f"<rect {box} {outline} {colours}>{_svg_tooltip(str(op))}</rect>{label}"
+
+
+def _numbered_points(positions: list[_Position]) -> list[str]:
+    """Draw a numbered disc at each position, and a dotted line through all of them."""
+    elements = []
+    if len(positions) > 1:
+        coordinates = " ".join(f"{x:.1f},{y:.0f}" for x, y in positions)
+        style = f'fill="none" {ink(stroke="blue")} stroke-dasharray="2 3" opacity=".7"'
+        elements.append(f'<polyline points="{coordinates}" {style}/>')
+
+    disc_colours = ink(fill="blue", stroke="page")
+    font = f'text-anchor="middle" font-size="9" font-weight="700" {ink(fill="page")}'
+    for number, (x, y) in enumerate(positions, 1):
+        elements.append(f'<circle cx="{x:.1f}" cy="{y:.0f}" r="7.5" {disc_colours}/>')
+        elements.append(svg_text(str(number), f'x="{x:.1f}" y="{y + 3:.0f}" {font}'))
+    return elements
+
+
+# --- Cycles of transactions
 
 
 def cycle_picture(anomaly: Anomaly, transactions: dict[str, Op]) -> str:
-    """The cycle of an anomaly as SVG: its transactions in a ring, an arrow for each edge with its
-    kind and key.
-    """
+    """Draw an anomaly's cycle as SVG: its transactions on an ellipse, joined by labelled arrows."""
     names = [step.source for step in anomaly.steps]
     labels = {name: f"{name}: {transactions[name].call}" for name in names}
-    room = max(len(label) for label in labels.values()) * CHARACTER / 2 + 16
-    across = max(110.0, room + 40)
-    down = 0.0 if len(names) == 2 else 40.0 + 22 * len(names)
-    width = 2 * (across + room) + 8
-    height = 2 * down + (120 if len(names) == 2 else 70)
-    at = {}
-    for n, name in enumerate(names):
-        turn = 2 * math.pi * n / len(names) + (math.pi if len(names) == 2 else -math.pi / 2)
-        at[name] = (width / 2 + across * math.cos(turn), height / 2 + down * math.sin(turn))
-    words = escape(str(anomaly))
-    parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width:.0f} {height:.0f}" width="{width:.0f}" '
-        f'role="img" aria-label="{words}" font-family="system-ui, sans-serif" font-size="12">{SVG_STYLE}'
-        f'<defs><marker id="head" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="8" markerHeight="8" orient="auto">'
-        f'<path d="M0 0L8 4L0 8Z" {ink(fill="fault")}/></marker></defs>'
-        f'<rect width="{width:.0f}" height="{height:.0f}" rx="8" {ink(fill="page")}/>'
-    ]
-    for step in anomaly.steps:
-        parts.append(_arrow(at[step.source], at[step.target], step))
-    for name, (x, y) in at.items():
-        half = len(labels[name]) * CHARACTER / 2 + 8
-        box = f'x="{x - half:.0f}" y="{y - 14:.0f}" width="{2 * half:.0f}" height="28" rx="6"'
-        parts.append(f"<rect {box} {ink(fill='soft', stroke='blue')}/>")
-        parts.append(
-            f'<text x="{x:.0f}" y="{y + 4:.0f}" text-anchor="middle" {ink(fill="text")}>'
-            f"{escape(labels[name])}</text>"
-        )
-    return "".join([*parts, "</svg>"])
+    half_label_width = max(map(len, labels.values())) * _CHARACTER_WIDTH / 2 + 16
+
+    x_radius = max(110.0, half_label_width + 40)
+    width = 2 * (x_radius + half_label_width) + 8
+    if len(names) == 2:
+        # Two transactions stand side by side, the first on the left.
+        y_radius = 0.0
+        height = 120.0
+        first_angle = math.pi
+    else:
+        # More go clockwise from the top.
+        y_radius = 40.0 + 22 * len(names)
+        height = 2 * y_radius + 70
+        first_angle = -math.pi / 2
+
+    centres = {}
+    for index, name in enumerate(names):
+        angle = 2 * math.pi * index / len(names) + first_angle
+        x = width / 2 + x_radius * math.cos(angle)
+        y = height / 2 + y_radius * math.sin(angle)
+        centres[name] = (x, y)
+
+    arrows = [_arrow(centres[step.source], centres[step.target], step) for step in anomaly.steps]
+    boxes = [_transaction_box(labels[name], centre) for name, centre in centres.items()]
+    return svg_document(width, height, str(anomaly), arrows + boxes, definitions=_ARROWHEAD)
 
 
-def _arrow(start: tuple[float, float], end: tuple[float, float], step: Any) -> str:
-    """A curved arrow, bent to its left so that two between the same boxes lie apart, with its words
-    at the bend.
-    """
-    (x1, y1), (x2, y2) = start, end
+def _transaction_box(label: str, centre: _Position) -> str:
+    x, y = centre
+    half_width = len(label) * _CHARACTER_WIDTH / 2 + 8
+    box = f'x="{x - half_width:.0f}" y="{y - 14:.0f}" width="{2 * half_width:.0f}" height="28"'
+    text = svg_text(label, f'x="{x:.0f}" y="{y + 4:.0f}" text-anchor="middle" {ink(fill="text")}')
+    return f'<rect {box} rx="6" {ink(fill="soft", stroke="blue")}/>{text}'
+
+
+def _arrow(start: _Position, end: _Position, dependency: Dependency) -> str:
+    """Draw a labelled arrow that curves to its left, so that two opposite arrows lie apart."""
+    x1, y1 = start
+    x2, y2 = end
     length = math.dist(start, end) or 1.0
-    bend_x = (x1 + x2) / 2 + (y2 - y1) / length * 34
-    bend_y = (y1 + y2) / 2 - (x2 - x1) / length * 58
-    y1 += 15 if bend_y > y1 + 4 else -15 if bend_y < y1 - 4 else 0
-    y2 += 16 if bend_y > y2 + 4 else -16 if bend_y < y2 - 4 else 0
-    label = step.kind + (f" {step.key}" if step.key is not None else "")
-    x = (x1 + x2) / 4 + bend_x / 2
-    y = (y1 + y2) / 4 + bend_y / 2
-    dash = ' stroke-dasharray="5 4"' if step.kind == "rw" else ""
-    return (
-        f'<path d="M{x1:.0f} {y1:.0f}Q{bend_x:.0f} {bend_y:.0f} {x2:.0f} {y2:.0f}" fill="none" stroke-width="1.8"'
-        f'{dash} {ink(stroke="fault")} marker-end="url(#head)"><title>{escape(step.words)}</title></path>'
-        f'<text x="{x:.0f}" y="{y + 4:.0f}" text-anchor="middle" font-weight="700" paint-order="stroke" '
-        f'stroke-width="4" {ink(fill="fault", stroke="page")}>{escape(label)}</text>'
+    control_x = (x1 + x2) / 2 + (y2 - y1) / length * 34
+    control_y = (y1 + y2) / 2 - (x2 - x1) / length * 58
+    y1 = _box_edge_facing(y1, control_y, distance=15)
+    y2 = _box_edge_facing(y2, control_y, distance=16)
+
+    curve = f"M{x1:.0f} {y1:.0f}Q{control_x:.0f} {control_y:.0f} {x2:.0f} {y2:.0f}"
+    dashes = _DASHED if dependency.kind == "rw" else ""
+    path = (
+        f'<path d="{curve}" fill="none" stroke-width="1.8"{dashes} {ink(stroke="fault")} '
+        f'marker-end="url(#head)">{_svg_tooltip(dependency.words)}</path>'
     )
+
+    # The label is at the midpoint of the curve. Its outline hides the line behind it.
+    label = dependency.kind if dependency.key is None else f"{dependency.kind} {dependency.key}"
+    label_x = (x1 + x2) / 4 + control_x / 2
+    label_y = (y1 + y2) / 4 + control_y / 2
+    attributes = (
+        f'x="{label_x:.0f}" y="{label_y + 4:.0f}" text-anchor="middle" font-weight="700" '
+        f'paint-order="stroke" stroke-width="4" {ink(fill="fault", stroke="page")}'
+    )
+    return path + svg_text(label, attributes)
+
+
+def _box_edge_facing(centre_y: float, target_y: float, *, distance: float) -> float:
+    """Move from a box's centre up or down towards a target, unless that is at about its height."""
+    if abs(target_y - centre_y) <= 4:
+        return centre_y
+    return centre_y + math.copysign(distance, target_y - centre_y)

@@ -1,142 +1,187 @@
-"""Searches for a serial or snapshot-isolated execution that explains what the transactions read."""
+"""Searches for a serial or snapshot-isolated execution that explains what the transactions read.
+
+A cycle of dependencies proves a violation, but the absence of cycles proves nothing while the order
+of some versions is unknown. An execution does. These searches simulate a database, whose state is a
+tuple with the current version of each key.
+"""
 
 from __future__ import annotations
 
 from itertools import pairwise
-from typing import Any
+from typing import Any, NamedTuple
 
 import networkx as nx
 
-from labkit.check.dependencies import part
-from labkit.check.ordering import Ordering, explain
+from labkit.check.dependencies import DATA_KINDS, Reason, add_dependency, edges_of_kinds
+from labkit.check.operation import completion_index
+from labkit.check.ordering import Ordering, find_order
 from labkit.check.runner import Budget
 from labkit.check.versions import VersionHistory
 
+_Database = tuple[Any, ...]
+
 
 class _Accesses:
-    """What each transaction read of others, and what it left behind, with the keys numbered."""
+    """The reads and writes of some transactions, with each key replaced by its slot in a database.
 
-    def __init__(self, facts: VersionHistory, numbers: list[int]):
-        keys = {
-            key: n
-            for n, key in enumerate(
-                dict.fromkeys(key for txn in facts.txns for _, key, _ in txn.steps)
-            )
-        }
-        self.start: tuple[Any, ...] = tuple(map(facts.first, keys))
+    Attributes:
+        initial: The database before the first transaction.
+        reads: By transaction number, the (slot, version) of each read of another's write.
+        writes: By transaction number, the last version that it wrote to each slot.
+    """
+
+    def __init__(self, versions: VersionHistory, numbers: list[int]):
+        keys = dict.fromkeys(key for txn in versions.transactions for _, key, _ in txn.steps)
+        slots = {key: slot for slot, key in enumerate(keys)}
+        self.initial: _Database = tuple(versions.initial_version(key) for key in keys)
+
         self.reads: dict[int, list[tuple[int, Any]]] = {number: [] for number in numbers}
-        for txn, key, version in facts.reads:
-            if txn.number in self.reads:
-                self.reads[txn.number].append((keys[key], version))
+        for reader, key, version in versions.reads:
+            if reader.number in self.reads:
+                self.reads[reader.number].append((slots[key], version))
         self.writes = {
-            n: {keys[key]: value for key, value in facts.txns[n - 1].writes()} for n in numbers
+            number: {slots[key]: value for key, value in versions.transaction(number).writes()}
+            for number in numbers
         }
 
-    def sees(self, state: tuple[Any, ...], number: int) -> bool:
-        return all(state[key] == version for key, version in self.reads[number])
+    def reads_match(self, database: _Database, number: int) -> bool:
+        return all(database[slot] == version for slot, version in self.reads[number])
 
-    def after(self, state: tuple[Any, ...], number: int) -> tuple[Any, ...]:
-        new = list(state)
-        for key, version in self.writes[number].items():
-            new[key] = version
-        return tuple(new)
+    def apply_writes(self, database: _Database, number: int) -> _Database:
+        updated = list(database)
+        for slot, version in self.writes[number].items():
+            updated[slot] = version
+        return tuple(updated)
 
 
-def serial_order(facts: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Ordering:
-    """An order of the transactions, by number, that keeps the edges of the graph and explains every
-    read.
-    """
-    numbers = _in_order_of_time(facts, graph)
-    place = {number: n for n, number in enumerate(numbers)}
-    accesses = _Accesses(facts, numbers)
+def find_serial_order(versions: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Ordering:
+    """Search for an order of the transactions that respects the graph and explains every read."""
+    numbers = _in_order_of_completion(versions, graph)
+    items = {number: item for item, number in enumerate(numbers)}
+    accesses = _Accesses(versions, numbers)
 
-    def step(state: tuple[Any, ...], n: int) -> tuple[Any, ...] | None:
-        return accesses.after(state, numbers[n]) if accesses.sees(state, numbers[n]) else None
+    def step(database: _Database, item: int) -> _Database | None:
+        if not accesses.reads_match(database, numbers[item]):
+            return None
+        return accesses.apply_writes(database, numbers[item])
 
-    before = [sum(1 << place[m] for m in graph.predecessors(number)) for number in numbers]
-    found = explain(
-        len(numbers),
-        before,
+    predecessors = [
+        sum(1 << items[earlier] for earlier in graph.predecessors(number)) for number in numbers
+    ]
+    ordering = find_order(
+        predecessors,
         step,
-        accesses.start,
+        start=accesses.initial,
+        is_read=[not accesses.writes[number] for number in numbers],
+        is_optional=[False] * len(numbers),
         budget=budget,
-        reads=[not accesses.writes[number] for number in numbers],
-        optional=[False] * len(numbers),
     )
-    return Ordering(found.found, [numbers[n] for n in found.order])
+    return Ordering(ordering.exists, [numbers[item] for item in ordering.order])
 
 
-def snapshot_order(facts: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Ordering:
-    """An order of the starts and the commits of the transactions that is an execution of snapshot
-    isolation (Berenson and others 1995, section 4.2): each reads what was committed when it
-    started, and of two that write the same key and overlap, only one commits.
+class _Point(NamedTuple):
+    """The start or the commit of a transaction."""
+
+    number: int
+    is_commit: bool
+
+
+def has_snapshot_execution(
+    versions: VersionHistory, graph: nx.DiGraph, budget: Budget
+) -> bool | None:
+    """Search for an order of starts and commits that is valid under snapshot isolation.
+
+    Each transaction reads what was committed when it started. Of two that overlap and write the
+    same key, only one commits (Berenson and others 1995, section 4.2).
+
+    Returns:
+        Whether there is such an order, or None if the budget ran out.
     """
-    numbers = _in_order_of_time(facts, graph)
-    accesses = _Accesses(facts, numbers)
-    writers = [number for number in numbers if accesses.writes[number]]
-    points = [(number, False) for number in numbers] + [(number, True) for number in writers]
-    rank = {number: n for n, number in enumerate(numbers)}
-    points.sort(key=lambda point: rank[point[0]])
-    place = {point: n for n, point in enumerate(points)}
-    before = [1 << place[number, False] if commits else 0 for number, commits in points]
-    commit = {number: place.get((number, True), place[number, False]) for number in numbers}
-    for a, b, data in graph.edges(data=True):
-        if "wr" in data["why"] or "ww" in data["why"]:
-            before[place[b, False]] |= 1 << commit[a]
-        if "rw" in data["why"]:
-            before[commit[b]] |= 1 << place[a, False]
+    numbers = _in_order_of_completion(versions, graph)
+    accesses = _Accesses(versions, numbers)
+    points = []
+    for number in numbers:
+        points.append(_Point(number, is_commit=False))
+        if accesses.writes[number]:
+            points.append(_Point(number, is_commit=True))
 
-    def step(state: Any, n: int) -> Any:
-        versions, running = state
-        number, commits = points[n]
-        if not commits:
-            if not accesses.sees(versions, number):
-                return None
-            kept = (number, tuple(versions[key] for key in accesses.writes[number]))
-            return (versions, running | {kept}) if accesses.writes[number] else state
-        kept = (number, tuple(versions[key] for key in accesses.writes[number]))
-        return (accesses.after(versions, number), running - {kept}) if kept in running else None
+    # A state is the database, and a set with an entry for each writer that has started and not yet
+    # committed. The entry holds the versions that the keys it will write had at its start.
+    def step(state: Any, item: int) -> Any:
+        database, running = state
+        number, is_commit = points[item]
+        if not is_commit and not accesses.reads_match(database, number):
+            return None
+        if not accesses.writes[number]:
+            return state
 
-    return explain(
-        len(points),
-        before,
+        entry = (number, tuple(database[slot] for slot in accesses.writes[number]))
+        if not is_commit:
+            return database, running | {entry}
+        if entry not in running:
+            return None  # Another transaction has written one of those keys in the meantime.
+        return accesses.apply_writes(database, number), running - {entry}
+
+    ordering = find_order(
+        _point_predecessors(points, graph),
         step,
-        (accesses.start, frozenset()),
+        start=(accesses.initial, frozenset()),
+        is_read=[not accesses.writes[point.number] for point in points],
+        is_optional=[False] * len(points),
         budget=budget,
-        reads=[not accesses.writes[number] for number, _ in points],
-        optional=[False] * len(points),
     )
+    return ordering.exists
 
 
-def versions_known(facts: VersionHistory, graph: nx.DiGraph) -> bool:
-    """Whether the versions have an order, as far as it is known or else as their writers ended, in
-    which no cycle is without two rw edges in a row; then snapshot isolation holds (Cerone and
-    Gotsman 2018, theorem 10).
+def _point_predecessors(points: list[_Point], graph: nx.DiGraph) -> list[int]:
+    """Translate the dependencies between transactions to an order of their starts and commits."""
+    starts = {point.number: item for item, point in enumerate(points) if not point.is_commit}
+    # A read-only transaction has a single point, which serves as both.
+    commits = starts | {point.number: item for item, point in enumerate(points) if point.is_commit}
+
+    predecessors = [1 << starts[point.number] if point.is_commit else 0 for point in points]
+    for source, target, reasons in graph.edges(data="reasons"):
+        if "wr" in reasons or "ww" in reasons:
+            predecessors[starts[target]] |= 1 << commits[source]
+        if "rw" in reasons:
+            predecessors[commits[target]] |= 1 << starts[source]
+    return predecessors
+
+
+def graph_proves_snapshot_isolation(versions: VersionHistory, graph: nx.DiGraph) -> bool:
+    """Try to prove snapshot isolation of a list-append history without a search.
+
+    It holds if, for some order of the versions, every cycle has two rw edges in a row (Cerone and
+    Gotsman 2018, theorem 10). This tries one order: appends that no read has ordered are taken in
+    the order in which their writers completed.
     """
-    if not facts.complete:
+    if not versions.is_list_append:
         return False
-    whole = part(graph, "ww", "wr", "rw")
-    rank = {number: n for n, number in enumerate(_in_order_of_time(facts, graph))}
-    for key, follows in facts.after.items():
-        for later in follows.values():
-            writers = dict.fromkeys(
-                facts.writer[key, value].number for value in later if (key, value) in facts.writer
-            )
-            for a, b in pairwise(sorted(writers, key=rank.__getitem__)):
-                if whole.has_edge(a, b):
-                    whole.edges[a, b]["why"].setdefault("ww", (key, None, None))
-                else:
-                    whole.add_edge(a, b, why={"ww": (key, None, None)})
-    reads = part(whole, "ww", "wr")
-    steps = nx.DiGraph(reads.edges)
-    steps.add_edges_from(
-        (before, b)
-        for a, b, data in whole.edges(data=True)
-        if "rw" in data["why"]
-        for before in reads.predecessors(a)
+
+    completed_graph = edges_of_kinds(graph, *DATA_KINDS)
+    ranks = {number: rank for rank, number in enumerate(_in_order_of_completion(versions, graph))}
+    for key, successors in versions.successors.items():
+        for unordered in successors.values():
+            writers = {
+                versions.writers[key, value].number
+                for value in unordered
+                if (key, value) in versions.writers
+            }
+            for earlier, later in pairwise(sorted(writers, key=ranks.__getitem__)):
+                add_dependency(completed_graph, earlier, later, "ww", Reason(key))
+
+    # Merge each rw edge with a preceding ww or wr edge. A cycle of the result is a cycle without
+    # two rw edges in a row.
+    without_rw = edges_of_kinds(completed_graph, "ww", "wr")
+    merged = nx.DiGraph(without_rw.edges)
+    for source, target, reasons in completed_graph.edges(data="reasons"):
+        if "rw" in reasons:
+            merged.add_edges_from((earlier, target) for earlier in without_rw.predecessors(source))
+    return nx.is_directed_acyclic_graph(merged)
+
+
+def _in_order_of_completion(versions: VersionHistory, graph: nx.DiGraph) -> list[int]:
+    """Return the transaction numbers in the graph, in the order that is likeliest to be valid."""
+    return sorted(
+        graph, key=lambda number: (completion_index(versions.transaction(number).op), number)
     )
-    return nx.is_directed_acyclic_graph(steps)
-
-
-def _in_order_of_time(facts: VersionHistory, graph: nx.DiGraph) -> list[int]:
-    return sorted(graph, key=lambda n: (facts.txns[n - 1].op.completed or float("inf"), n))

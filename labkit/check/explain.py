@@ -3,76 +3,89 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from labkit.check.linearizability import Linearizability
-from labkit.check.operation import Op, show
-
-READ = ("read", "get")
-WRITTEN = ("write", "put")
+from labkit.check.operation import REGISTER_READS, REGISTER_WRITES, Op, completion_index, show
 
 
 def explain_violation(verdict: Linearizability) -> str:
-    """Describe the violation in a sentence: "c2 read 3 from x after c1 had finished writing 5
-    there".
+    """Describe a violation in one sentence without a final period.
+
+    An example is "c2 read 3 from x after c1 had finished writing 5 there".
     """
-    wrong = verdict.operation
-    if wrong is None:
+    culprit = verdict.operation
+    if culprit is None:
         return verdict.why
-    what = "it" if wrong.key is None else show(wrong.key)
-    place, there = ("", "") if wrong.key is None else (f" from {what}", " there")
-    told = (
-        f"{wrong.process} read {_value(wrong.result)}{place}"
-        if wrong.f in READ
-        else f"“{wrong}” completed"
-    )
-    around = [op for op in verdict.operations if op.key == wrong.key]
-    if wrong.f in READ and all(op.f in (*READ, *WRITTEN) for op in around):
-        written = any(
-            op.f in WRITTEN and op.value == wrong.result
-            for op in around
-            if op.invoked < _end(wrong)
-        )
-        if not written and _value(wrong.result) != "nothing":
-            return f"{told}, which no client had written{there}"
-        if (newer := _newer(wrong, around)) is not None:
-            seen = "read" if newer.f in READ else "finished writing"
-            value = _value(newer.result if newer.f in READ else newer.value)
-            who = "it" if newer.process == wrong.process else newer.process
-            return f"{told} after {who} had {seen} {value}{there}"
+
+    if culprit.f in REGISTER_READS:
+        from_key = "" if culprit.key is None else f" from {show(culprit.key)}"
+        observation = f"{culprit.process} read {_describe_value(culprit.result)}{from_key}"
+        same_key = [op for op in verdict.operations if op.key == culprit.key]
+        if reason := _why_read_is_wrong(culprit, same_key):
+            return observation + reason
+    else:
+        observation = f"“{culprit}” completed"
+
     if verdict.why.startswith("No order") or not verdict.states:
         return (
-            f"{told}, and no order of the requests is consistent with this result and all the "
-            "others"
+            f"{observation}, and no order of the requests is consistent with this result and all "
+            "the others"
         )
-    return f"{told}, although {what} could only have been {_either(verdict.states)} at that time"
+    subject = "it" if culprit.key is None else show(culprit.key)
+    alternatives = _join_with_or(verdict.states)
+    return f"{observation}, although {subject} could only have been {alternatives} at that time"
 
 
-def _newer(wrong: Op, around: Sequence[Op]) -> Op | None:
-    """The first answer that shows a later value than the one that is read after it: all that wrote
-    the one had ended when the other was written.
-    """
-    last = max(
-        (_end(op) for op in around if op.f in WRITTEN and op.value == wrong.result), default=-1.0
+def _why_read_is_wrong(read: Op, operations: Sequence[Op]) -> str:
+    """Return the end of the sentence for an invented or stale value of a register, or else ""."""
+    if any(op.f not in REGISTER_READS + REGISTER_WRITES for op in operations):
+        return ""
+    there = "" if read.key is None else " there"
+
+    was_written = any(
+        op.f in REGISTER_WRITES and op.value == read.result and op.invoked < completion_index(read)
+        for op in operations
     )
-    later = {op.value for op in around if op.f in WRITTEN} - {
-        op.value for op in around if op.f in WRITTEN and op.invoked <= last
-    }
-    answers = [op for op in around if op.type == "ok" and _end(op) < wrong.invoked]
-    written = [
-        op for op in answers if op.f in WRITTEN and op.invoked > last and op.value != wrong.result
+    if not was_written and _describe_value(read.result) != "nothing":
+        return f", which no client had written{there}"
+
+    witness = _staleness_witness(read, operations)
+    if witness is None:
+        return ""
+    client = "it" if witness.process == read.process else witness.process
+    if witness.f in REGISTER_READS:
+        return f" after {client} had read {_describe_value(witness.result)}{there}"
+    return f" after {client} had finished writing {_describe_value(witness.value)}{there}"
+
+
+def _staleness_witness(read: Op, operations: Sequence[Op]) -> Op | None:
+    """Find an operation that wrote or read a newer value, and completed before `read` began.
+
+    A value is newer if it was written after all writes of the read's value had completed. A write
+    is preferred to a read, and a later witness to an earlier one.
+    """
+    writes = [op for op in operations if op.f in REGISTER_WRITES]
+    source_ends = [completion_index(write) for write in writes if write.value == read.result]
+    sources_end = max(source_ends, default=-1)
+    older_values = {write.value for write in writes if write.invoked <= sources_end}
+    newer_values = {write.value for write in writes} - older_values
+
+    earlier = [op for op in operations if op.type == "ok" and completion_index(op) < read.invoked]
+    newer_writes = [
+        op
+        for op in earlier
+        if op.f in REGISTER_WRITES and op.invoked > sources_end and op.value != read.result
     ]
-    seen = [op for op in answers if op.f in READ and op.result in later]
-    return max(written or seen, key=_end, default=None)
+    newer_reads = [op for op in earlier if op.f in REGISTER_READS and op.result in newer_values]
+    return max(newer_writes or newer_reads, key=completion_index, default=None)
 
 
-def _value(value: Any) -> str:
+def _describe_value(value: object) -> str:
     return "nothing" if value is None or value == "" else show(value)
 
 
-def _end(op: Op) -> float:
-    return float("inf") if op.completed is None else op.completed
-
-
-def _either(states: Sequence[str]) -> str:
-    return " or ".join(filter(None, (", ".join(states[:-1]), states[-1])))
+def _join_with_or(texts: Sequence[str]) -> str:
+    """Join texts as in "1, 2 or 3"."""
+    if len(texts) == 1:
+        return texts[0]
+    return f"{', '.join(texts[:-1])} or {texts[-1]}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,17 +11,23 @@ from labkit.check.pairing import NEMESIS
 from labkit.engine.descriptions import brief, sides
 from labkit.engine.trace import Event
 
-# The kind of fault that an event's `f` begins or ends. Besides these, "start-X" begins X and
-# "stop-X" ends it.
-BEGINS = {
+# The kind of fault that an event begins or ends, by the event's `f`. In addition, "start-X" begins
+# a fault of the kind X, and "stop-X" ends it.
+_BEGINS = {
     "partition": "partition",
     "cut": "partition",
     "crash": "crash",
     "kill": "crash",
     "pause": "pause",
 }
-ENDS = {"heal": "partition", "restart": "crash", "resume": "pause"}
-STATES = {"partition": "cut off", "crash": "down", "pause": "paused"}
+_ENDS = {"heal": "partition", "restart": "crash", "resume": "pause", "stop": "fault"}
+# How a label describes the nodes that a kind of fault affects.
+_NODE_CONDITIONS = {"partition": "cut off", "crash": "down", "pause": "paused"}
+# Values with which Jepsen selects nodes without naming them.
+_NODE_SELECTORS = ("all", "one", "primaries")
+_MAX_TARGET_LENGTH = 40
+
+# The kinds of trace event that can appear in a history as events of the nemesis.
 TRACE_KINDS = ("partition", "heal", "link", "crash", "start", "pause", "resume")
 
 
@@ -28,9 +35,12 @@ TRACE_KINDS = ("partition", "heal", "link", "crash", "start", "pause", "resume")
 class FaultPeriod:
     """One fault of a history.
 
-    kind: "partition", "crash", "pause", or the nemesis's own word. label: the fault in words, such
-    as "n1 down". start, end: numbers of events; `end` is None if it was never repaired, and equals
-    `start` if it has no duration.
+    Attributes:
+        kind: "partition", "crash", "pause", or the nemesis's own word.
+        label: A description, such as "n1 down".
+        start: The index of the event that began the fault.
+        end: The index of the event that repaired it. None if it was never repaired, and equal to
+            `start` if it has no duration.
     """
 
     kind: str
@@ -40,83 +50,114 @@ class FaultPeriod:
 
 
 def nemesis_events(event: Event) -> list[dict[str, Any]]:
-    """What an event of a trace, of one of `TRACE_KINDS`, adds to a history."""
-    line = {"process": "nemesis", "type": "info", "time": event.time}
+    """Convert a trace event of one of the `TRACE_KINDS` to events of a history."""
+
+    def nemesis_event(f: str, value: Any) -> dict[str, Any]:
+        return {"process": "nemesis", "type": "info", "time": event.time, "f": f, "value": value}
+
     if event.kind == "link":
         link = f"{event.node or 'any node'}–{event.peer or 'any node'}"
-        changed = [name for name in ("cut", "clog", "loss") if name in event.data]
         return [
-            line | {"f": f"{'start' if event.data[name] else 'stop'}-{name}", "value": link}
-            for name in changed
+            nemesis_event(f"start-{setting}" if event.data[setting] else f"stop-{setting}", link)
+            for setting in ("cut", "clog", "loss")
+            if setting in event.data
         ]
     if event.kind == "start":
-        return [line | {"f": "restart", "value": event.node}] if (event.id or 0) > 1 else []
-    return [
-        line | {"f": event.kind, "value": event.data if event.kind == "partition" else event.node}
-    ]
+        boot_number = event.id or 0
+        return [nemesis_event("restart", event.node)] if boot_number > 1 else []
+    if event.kind == "partition":
+        return [nemesis_event("partition", event.data)]
+    return [nemesis_event(event.kind, event.node)]
 
 
 def fault_periods(events: list[dict[str, Any]]) -> list[FaultPeriod]:
-    """The faults among a history's events, in order of their beginning."""
-    own = [(number, event) for number, event in enumerate(events) if event["process"] in NEMESIS]
-    kills = any(event.get("f") == "kill" for _, event in own)
-    # Jepsen's "start" is the opposite of "kill" or of "stop"
-    begins = BEGINS | ({} if kills else {"start": "fault"})
-    ends = ENDS | {"stop": "fault"} | ({"start": "crash"} if kills else {})
+    """Pair the faults in a history with their repairs, and return them in order of their start."""
+    # Jepsen uses "start" in two ways: to restart killed nodes, or to begin what "stop" ends.
+    if any(event["process"] in NEMESIS and event.get("f") == "kill" for event in events):
+        begins = _BEGINS
+        ends = _ENDS | {"start": "crash"}
+    else:
+        begins = _BEGINS | {"start": "fault"}
+        ends = _ENDS
+
     periods: list[FaultPeriod] = []
-    active: dict[tuple[str, str], FaultPeriod] = {}
-    previous: dict[str, Any] = {}
-    for number, event in own:
-        f = str(event.get("f")).lstrip(":")
-        value = event.get("value")
-        if previous.get("f") == f and (previous.get("value") is None or _is_report(value)):
-            previous = {}
-            continue  # Jepsen logs each action twice: when it begins, and with its outcome
-        previous = event
-        target = _target(value)
+    active: dict[tuple[str, str], FaultPeriod] = {}  # by kind and target
+    for index, f, event in _nemesis_actions(events):
+        target = _describe_target(event.get("value"))
         kind = begins.get(f) or ends.get(f) or re.sub("^(start|stop)-", "", f)
         if f in ends or f.startswith("stop-"):
-            kinds = (kind, "cut", "clog") if f == "heal" else (kind,)
-            for key in [
-                key for key in active if key[0] in kinds and (not target or key[1] in ("", target))
-            ]:
-                active.pop(key).end = number
+            repaired_kinds = (kind, "cut", "clog") if f == "heal" else (kind,)
+            _end_faults(active, repaired_kinds, target, index)
             continue
-        label = str(event.get("label") or _label(kind, target))
+
+        label = str(event.get("label") or _default_label(kind, target))
         if f not in begins and not f.startswith("start-"):
-            periods.append(FaultPeriod(kind, label, number, number))
+            periods.append(FaultPeriod(kind, label, start=index, end=index))
             continue
-        if kind == "partition" and (replaced := active.pop((kind, ""), None)):
-            replaced.end = number
-        if (key := (kind, "" if kind == "partition" else target)) not in active:
-            active[key] = FaultPeriod(kind, label, number)
-            periods.append(active[key])
+
+        if kind == "partition":
+            # There is only one partition at a time, so a new one replaces the previous one.
+            target = ""
+            _end_faults(active, (kind,), target, index)
+        if (kind, target) not in active:
+            active[kind, target] = FaultPeriod(kind, label, start=index)
+            periods.append(active[kind, target])
     return periods
 
 
-def _is_report(value: Any) -> bool:
-    return isinstance(value, dict) or (
-        isinstance(value, list) and any(isinstance(item, dict) for item in value)
-    )
+def _nemesis_actions(events: list[dict[str, Any]]) -> Iterator[tuple[int, str, dict[str, Any]]]:
+    """Yield the index, the `f` and the event of each action of the nemesis.
+
+    Jepsen logs each action twice: when it begins, and with its outcome. The second is skipped.
+    """
+    previous: dict[str, Any] = {}
+    for index, event in enumerate(events):
+        if event["process"] not in NEMESIS:
+            continue
+        f = str(event.get("f")).lstrip(":")
+        may_be_outcome = previous.get("value") is None or _is_outcome_report(event.get("value"))
+        if previous.get("f") == f and may_be_outcome:
+            previous = {}
+        else:
+            previous = event
+            yield index, f, event
 
 
-def _target(value: Any) -> str:
-    """The nodes that a fault concerns, in words; "" if that is not known."""
-    value = value.get("groups") if isinstance(value, dict) else value
-    if isinstance(value, list | tuple) and all(isinstance(item, str) for item in value):
-        value = [value]
-    if isinstance(value, list | tuple) and all(isinstance(group, list | tuple) for group in value):
-        return sides(map(str, group) for group in value)
-    return (
-        brief(value, 40)
-        if isinstance(value, str) and value not in ("all", "one", "primaries")
-        else ""
-    )
+def _is_outcome_report(value: Any) -> bool:
+    """Return whether a value is or contains a map, as Jepsen's reports of an outcome do."""
+    if isinstance(value, list):
+        return any(isinstance(item, dict) for item in value)
+    return isinstance(value, dict)
 
 
-def _label(kind: str, target: str) -> str:
+def _end_faults(
+    active: dict[tuple[str, str], FaultPeriod], kinds: tuple[str, ...], target: str, index: int
+) -> None:
+    """End the active faults of these kinds at a target. An unknown target ("") matches any."""
+    for kind, active_target in list(active):
+        if kind in kinds and (not target or active_target in ("", target)):
+            active.pop((kind, active_target)).end = index
+
+
+def _describe_target(value: Any) -> str:
+    """Describe the nodes that a fault affects, or return "" if they are not known."""
+    if isinstance(value, dict):
+        value = value.get("groups")
+    if isinstance(value, str):
+        return "" if value in _NODE_SELECTORS else brief(value, _MAX_TARGET_LENGTH)
+    if not isinstance(value, list | tuple):
+        return ""
+
+    groups = [value] if all(isinstance(item, str) for item in value) else value
+    if all(isinstance(group, list | tuple) for group in groups):
+        return sides(map(str, group) for group in groups)
+    return ""
+
+
+def _default_label(kind: str, target: str) -> str:
     if not target:
         return kind
-    return (
-        f"{target} {STATES[kind]}" if kind in STATES and "|" not in target else f"{kind}: {target}"
-    )
+    has_several_groups = "|" in target
+    if kind in _NODE_CONDITIONS and not has_several_groups:
+        return f"{target} {_NODE_CONDITIONS[kind]}"
+    return f"{kind}: {target}"

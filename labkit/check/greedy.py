@@ -1,7 +1,8 @@
 """Linearizability in polynomial time, for grow-only sets and for queues of unique values.
 
-For these objects a rule picks an operation that loses no linearization by taking effect next, so
-nothing is ever undone, and the history is not linearizable if the rule finds none. For the
+Like `labkit.check.search`, this walks over the returns of the operations. But for these objects, a
+strategy can pick an operation that loses no linearization by taking effect next. So nothing is ever
+undone, and the history is not linearizable if the strategy finds no such operation. For the
 conditions under which the history of a queue is linearizable, see Henzinger, Sezgin and Vafeiadis
 2013, "Aspect-oriented linearizability proofs".
 """
@@ -9,119 +10,167 @@ conditions under which the history of a queue is linearizable, see Henzinger, Se
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from math import inf
 from typing import Any
 
 from labkit.check.models import QueueModel, SetModel
-from labkit.check.search import Linearization, Path, SearchPlan
-
-# rule(state, pending operations, the one that returns next): the one that takes effect now, or
-# None. All by number.
-Rule = Callable[[Any, list[int], int], int | None]
+from labkit.check.operation import completion_index
+from labkit.check.search import Path, SearchPlan, SearchProgress
 
 
-def decide(plan: SearchPlan, model: Any) -> Linearization | None:
-    """Linearize one object's operations without a search.
-
-    Returns None if no rule applies to them.
-    """
-    kind = type(model)  # a subclass may behave differently
-    rule = (
-        _set_rule(plan)
-        if kind is SetModel
-        else _queue_rule(plan, model.start)
-        if kind is QueueModel
-        else None
-    )
-    if rule is None:
+def linearize_greedily(plan: SearchPlan, model: Any) -> SearchProgress | None:
+    """Decide one object's linearizability without a search. Return None if no strategy applies."""
+    strategy: _SetStrategy | _QueueStrategy
+    # The types must match exactly, because a subclass may behave differently.
+    if type(model) is SetModel and _SetStrategy.applies_to(plan):
+        strategy = _SetStrategy(plan)
+    elif type(model) is QueueModel and _QueueStrategy.applies_to(plan, model.start):
+        strategy = _QueueStrategy(plan)
+    else:
         return None
+
     path: Path = None
     state = model.start
-    done: set[int] = set()
-    for j, returning in enumerate(plan.returns):
-        pending = [
-            n
-            for n in (*plan.open_reads[j], *plan.open[j], *plan.unknown[: plan.unknown_at[j]])
-            if n not in done
-        ]
-        while returning not in done:
-            number = rule(state, pending, returning)
+    applied: set[int] = set()
+    for position, returning in enumerate(plan.returns):
+        candidates = (
+            *plan.open_reads[position],
+            *plan.open_updates[position],
+            *plan.indeterminate_at(position),
+        )
+        pending = [number for number in candidates if number not in applied]
+        while returning not in applied:
+            number = strategy.choose(state, pending, returning)
             if number is None:
-                return Linearization("refuted", path, j, [(state, 0)])
-            state = model.step(state, *plan.steps[number])
+                return SearchProgress("refuted", path, furthest=position, stuck_states=[(state, 0)])
+            state = model.step(state, *plan.step_arguments[number])
             path = (number, path)
             pending.remove(number)
-            done.add(number)
-    return Linearization("found", path)
+            applied.add(number)
+    return SearchProgress("found", path)
 
 
-def _set_rule(plan: SearchPlan) -> Rule | None:
-    """A read that fits goes first. Otherwise add an element that no remaining read lacks."""
-    ops = plan.operations
-    results = {n: ops[n].result or () for n in plan.is_read if ops[n].f != "contains"}
-    if any(op.f in ("remove", "delete") for op in ops) or not all(
-        isinstance(r, Iterable) for r in results.values()
-    ):
+class _SetStrategy:
+    """Apply any read that fits. Otherwise, add an element that no remaining read lacks."""
+
+    @staticmethod
+    def applies_to(plan: SearchPlan) -> bool:
+        """Return whether the set only grows, and every read of the whole set returned a list."""
+        if any(op.f in ("remove", "delete") for op in plan.operations):
+            return False
+        reads = (plan.operations[number] for number in plan.reads)
+        return all(op.f == "contains" or isinstance(op.result or (), Iterable) for op in reads)
+
+    def __init__(self, plan: SearchPlan):
+        self._operations = plan.operations
+
+        # These describe only the reads that have not taken effect yet.
+        self._results: dict[int, frozenset[Any]] = {}  # of the reads of the whole set, by number
+        self._times_included: Counter[Any] = Counter()  # in how many of those each element is
+        self._times_denied: Counter[Any] = Counter()  # how often "contains" is False for an element
+        for number in plan.reads:
+            op = plan.operations[number]
+            if op.f != "contains":
+                self._results[number] = frozenset(op.result or ())
+                self._times_included.update(self._results[number])
+            elif not op.result:
+                self._times_denied[op.value] += 1
+
+    def choose(self, state: Any, pending: list[int], returning: int) -> int | None:
+        """Return the pending operation that takes effect next, or None if none can."""
+        read = self._take_fitting_read(state, pending)
+        if read is not None:
+            return read
+
+        operations = self._operations
+        adds = [number for number in pending if operations[number].f == "add"]
+        for number in adds:
+            element = operations[number].value
+            in_every_result = self._times_included[element] == len(self._results)
+            if in_every_result and not self._times_denied[element]:
+                return number
+
+        # Without such an add, the history is not linearizable. Continue with the adds that the
+        # returning operation needs, so that the verdict blames the read that proves the violation.
+        needed = self._results.get(returning, (operations[returning].value,))
+        for number in adds:
+            if operations[number].value in needed:
+                return number
         return None
-    whole = {n: frozenset(result) for n, result in results.items()}
-    shown = Counter(element for elements in whole.values() for element in elements)
-    denied = Counter(
-        ops[n].value for n in plan.is_read if ops[n].f == "contains" and not ops[n].result
-    )
 
-    def rule(state: Any, pending: list[int], returning: int) -> int | None:
-        for n in pending:
-            op = ops[n]
-            if n in whole and whole[n] == state:
-                shown.subtract(whole.pop(n))
-                return n
+    def _take_fitting_read(self, state: Any, pending: list[int]) -> int | None:
+        """Find a pending read whose result fits the state, and remove it from the counts."""
+        for number in pending:
+            op = self._operations[number]
+            if number in self._results and self._results[number] == state:
+                self._times_included.subtract(self._results.pop(number))
+                return number
             if op.f == "contains" and op.result == (op.value in state):
-                denied[op.value] -= not op.result
-                return n
-        adds = [n for n in pending if ops[n].f == "add"]
-        op = ops[returning]
-        safe = [n for n in adds if shown[ops[n].value] == len(whole) and not denied[ops[n].value]]
-        # Without a safe add the history is not linearizable. Go on as far as the read that shows
-        # it.
-        needed = (n for n in adds if ops[n].value in whole.get(returning, (op.value,)))
-        return safe[0] if safe else next(needed, None)
-
-    return rule
+                if not op.result:
+                    self._times_denied[op.value] -= 1
+                return number
+        return None
 
 
-def _queue_rule(plan: SearchPlan, start: tuple[Any, ...]) -> Rule | None:
+class _QueueStrategy:
     """Dequeue as early as possible, and enqueue as late as possible.
 
-    Dequeues of unknown outcome remove, in order of invocation, the values that no dequeue returned.
+    The values that no dequeue returned are removed by the dequeues of unknown outcome, in their
+    order of invocation.
     """
-    ops = plan.operations
-    values = [*start, *(op.value for op in ops if op.f == "enqueue")]
-    if len(set(values)) < len(values) or any(op.f == "peek" for op in ops):
-        return None
-    taker = {ops[n].result: n for n in plan.returns if ops[n].f == "dequeue"}
-    gone_by = {value: ops[n].completed or 0 for value, n in taker.items()}
-    spare = [n for n in plan.unknown if ops[n].f == "dequeue"]
 
-    def rule(state: Any, pending: list[int], returning: int) -> int | None:
+    @staticmethod
+    def applies_to(plan: SearchPlan, initial: tuple[Any, ...]) -> bool:
+        """Return whether all values are unique, and nobody peeks."""
+        values = [*initial, *(op.value for op in plan.operations if op.f == "enqueue")]
+        return len(set(values)) == len(values) and all(op.f != "peek" for op in plan.operations)
+
+    def __init__(self, plan: SearchPlan):
+        operations = self._operations = plan.operations
+        returned = (operations[number] for number in plan.returns)
+        self._dequeues_by_value = {op.result: op for op in returned if op.f == "dequeue"}
+        # For each value, the index of the event by which it must have left the queue.
+        self._deadlines = {
+            value: completion_index(dequeue) for value, dequeue in self._dequeues_by_value.items()
+        }
+        # The dequeues of unknown outcome that have not taken effect yet.
+        self._spare_dequeues = [n for n in plan.indeterminate if operations[n].f == "dequeue"]
+
+    def choose(self, state: Any, pending: list[int], returning: int) -> int | None:
+        """Return the pending operation that takes effect next, or None if none can."""
+        operations = self._operations
+        spare = self._spare_dequeues
         head = state[0] if state else None
-        if state and head not in taker and spare and spare[0] in pending:
+        if state and head not in self._dequeues_by_value and spare and spare[0] in pending:
             return spare.pop(0)
-        for n in pending:
-            if ops[n].f == "dequeue" and ops[n].type == "ok" and ops[n].result == head:
-                return n
-        op = ops[returning]
-        enqueues = [n for n in pending if ops[n].f == "enqueue"]
-        if op.f == "dequeue":
-            return None if state else next((n for n in enqueues if ops[n].value == op.result), None)
-        # A value that is gone before this one's dequeue begins has to be enqueued first.
-        takers = (
-            [taker[op.value]]
-            if op.value in taker
-            else spare[sum(value not in taker for value in state) :]
-        )
-        begins = ops[takers[0]].invoked if takers else inf
-        urgent = min(enqueues, key=lambda n: gone_by.get(ops[n].value, inf))
-        return urgent if gone_by.get(ops[urgent].value, inf) < begins else returning
+        for number in pending:
+            op = operations[number]
+            if op.f == "dequeue" and op.type == "ok" and op.result == head:
+                return number
 
-    return rule
+        enqueues = [number for number in pending if operations[number].f == "enqueue"]
+        op = operations[returning]
+        if op.f == "dequeue":
+            # Its value is not at the head. It can get there only if the queue is empty.
+            matching = [number for number in enqueues if operations[number].value == op.result]
+            return matching[0] if matching and not state else None
+
+        # An enqueue returns. A value that must be gone before this one can be dequeued goes first.
+        def deadline(enqueue: int) -> float:
+            return self._deadlines.get(operations[enqueue].value, inf)
+
+        most_urgent = min(enqueues, key=deadline)
+        if deadline(most_urgent) < self._earliest_dequeue(op.value, state):
+            return most_urgent
+        return returning
+
+    def _earliest_dequeue(self, value: Any, state: Any) -> float:
+        """Return the index of the invocation that would dequeue `value` if it were enqueued now."""
+        if value in self._dequeues_by_value:
+            return self._dequeues_by_value[value].invoked
+        # The values ahead of it that no dequeue returned use up the first spare dequeues.
+        unclaimed_count = sum(queued not in self._dequeues_by_value for queued in state)
+        if unclaimed_count < len(self._spare_dequeues):
+            return self._operations[self._spare_dequeues[unclaimed_count]].invoked
+        return inf

@@ -1,22 +1,27 @@
-"""Histories: what clients asked of a system and what they were told, as plain data.
+"""Histories: the requests that clients made and the responses they got, as plain data.
 
-A history is a list of events in the order in which they happened. An event is a dict, and a line of
-JSON in a file, of the shape that Jepsen uses (Kingsbury, jepsen-io/jepsen)::
+A history is a list of events in the order in which they happened. An event is a dict, or a line of
+JSON in a file, in the format of Jepsen (Kingsbury, jepsen-io/jepsen)::
 
     {"process": "c1", "type": "invoke", "f": "cas", "key": "x", "value": [1, 2], "time": 0.5}
-    {"process": "c1", "type": "ok", "f": "cas", "key": "x", "value": [1, 2], "result": false, "time": 0.7}
+    {"process": "c1", "type": "ok", "f": "cas", "key": "x", "result": false, "time": 0.7}
 
-| key | meaning |
-|---|---|
-| process | who asked: one request at a time. A process whose outcome was unknown may go on |
-| type | "invoke"; then "ok", "fail" (it did not happen), or "info" (nobody knows whether it did, or will) |
-| f | what was asked: "read", "write", "cas", "append", "enqueue", "acquire", "txn", …; a transaction needs none |
-| key | the object, where there are several; the processes and the keys are strings or numbers |
-| value | of an invoke: the argument ("cas": [old, new]); of an ok: what was read, if something was |
-| result | of an ok: what was returned, where that is not its value (of "cas": false or 0 if the comparison failed) |
-| time | for the reader and the picture only: the order of the events is what counts |
+Its entries are:
 
-Values and keys compare as in JSON: 1 and 1.0 are the same, 1 and true are not.
+- `process`: The client, a string or an integer. It makes one request at a time, but may continue
+  after a request whose outcome is unknown.
+- `type`: "invoke" for a request. Its completion is "ok", "fail" (it did not take effect), or "info"
+  (it is unknown whether it did or will).
+- `f`: The operation, such as "read", "write", "cas", "append", "enqueue", "acquire" or "txn". A
+  transaction may omit it.
+- `key`: The object, a string or a number, if there are several objects.
+- `value`: In an invocation, the argument, which is [old, new] for "cas". In an "ok", the value that
+  was read, if any.
+- `result`: In an "ok", the return value if it differs from `value`. For "cas", false or 0 means
+  that the comparison failed.
+- `time`: Used only for display. The checkers go by the order of the events.
+
+Values and keys compare as in JSON: 1 and 1.0 are the same, but 1 and true are not.
 
 A transaction has "f": "txn", and its value is a list of ["r", key, value read], ["w", key, value]
 and ["append", key, value]. Faults are events of the process "nemesis"
@@ -35,12 +40,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.check.fault_periods import TRACE_KINDS, FaultPeriod, fault_periods, nemesis_events
-from labkit.check.history_files import read
-from labkit.check.notation import events_of, text_of
-from labkit.check.operation import READS, Op, freeze
-from labkit.check.pairing import pair
+from labkit.check.history_files import read_history_file
+from labkit.check.notation import format_diagram, parse_diagram
+from labkit.check.operation import REGISTER_READS, Op, freeze
+from labkit.check.pairing import pair_events
 from labkit.check.runner import collector_paused
-from labkit.check.semantics import Meaning, by_name
+from labkit.check.semantics import Meaning, by_name, history_event
 from labkit.display import Displayable
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -49,21 +54,45 @@ from labkit.errors import LabkitError
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
 
-SHOWN = 12  # operations of a history on a terminal
+_MAX_PRINTED_OPERATIONS = 12
 
 
 class History(Displayable):
-    """The operations of a system's clients. Iteration yields them (`Op`) in order of invocation.
+    """The operations of a system's clients. Iteration yields each `Op` in order of invocation.
 
-    events: dicts as in the module's table, or a text diagram. independent: whether each value is a
-    pair [key, value], as in Jepsen's independent workloads and Maelstrom's lin-kv. None assumes so
-    if no event has a key and even reads are invoked with pairs. initial: the value of every key
-    before the first operation, or, for transactions, a dict of the keys that have one.
+    Args:
+        events: Events in Jepsen's format (see `labkit.check.history`), or a text diagram.
+        independent: Whether each value is a pair [key, value], as in Jepsen's independent
+            workloads and Maelstrom's lin-kv. By default, this is assumed if no event has a key and
+            even reads are invoked with pairs.
+        initial: The value of every key before the first operation. For transactions, it can be a
+            dict of the keys that have one.
 
-    Raises LabkitError, naming the event, if the history is malformed.
+    Attributes:
+        events: The events, as dicts.
+        operations: The operations, in order of invocation.
+        from_jepsen: Whether the history was read from a file in one of Jepsen's formats.
+
+    Raises:
+        LabkitError: The history is malformed. The message names the event.
+
+    Example:
+        >>> from labkit.check import History
+        >>> history = History([
+        ...     {"process": "c1", "type": "invoke", "f": "write", "key": "x", "value": 1},
+        ...     {"process": "c2", "type": "invoke", "f": "read", "key": "x"},
+        ...     {"process": "c1", "type": "ok"},
+        ...     {"process": "c2", "type": "ok", "value": 1},
+        ... ])
+        >>> [str(op) for op in history]
+        ['c1: write(x, 1)', 'c2: read(x) -> 1']
     """
 
-    from_jepsen = False  # whether it was read from a file in one of Jepsen's formats
+    from_jepsen = False
+
+    # For a history that was read from a file: its name, and the line number of each event.
+    _file_name: str | None = None
+    _line_numbers: Sequence[int] = ()
 
     def __init__(
         self,
@@ -73,38 +102,68 @@ class History(Displayable):
         initial: Any = None,
     ):
         self.initial = initial
-        self._place: tuple[str, Sequence[int]] | None = None
-        self._take(events_of(events) if isinstance(events, str) else list(events), independent)
+        self._independent = independent
+        self._set_events(parse_diagram(events) if isinstance(events, str) else list(events))
 
     @classmethod
     def open(
         cls, path: str | Path, *, independent: bool | None = None, initial: Any = None
     ) -> History:
-        """Read the file `path`, or standard input for "-": JSON, EDN or Jepsen's text log,
-        compressed with gzip or not.
+        """Read a history from a file of JSON, EDN or Jepsen's text log, which may be gzipped.
 
-        independent, initial: as for `History`; `initial` replaces that of a saved history. Raises
-        LabkitError, naming an invalid line.
+        Args:
+            path: The file, or "-" for standard input.
+            independent: As for `History`.
+            initial: As for `History`. It replaces the initial values saved in the file.
+
+        Raises:
+            LabkitError: The file is unreadable or malformed. The message names the line.
         """
-        history = cls.__new__(cls)
         name = "standard input" if str(path) == "-" else str(path)
         with collector_paused():
-            events, lines, history.from_jepsen = read(path, name)
-        saved = None
+            events, line_numbers, from_jepsen = read_history_file(path, name)
+
+        # `save` writes the initial values in a header.
         if events and isinstance(events[0], dict) and list(events[0]) == ["initial"]:
-            saved = events[0]["initial"]
+            if initial is None:
+                initial = events[0]["initial"]
             events = events[1:]
-            lines = lines[1:]
-        history.initial = saved if initial is None else initial
-        history._place = (name, lines)
-        history._take(events, independent)
+            line_numbers = line_numbers[1:]
+
+        # The events are set last, so that an error in them can name its line.
+        history = cls([], independent=independent, initial=initial)
+        history.from_jepsen = from_jepsen
+        history._file_name = name
+        history._line_numbers = line_numbers
+        history._set_events(events)
         return history
 
-    def _take(self, events: list[Any], independent: bool | None) -> None:
+    @classmethod
+    def of(
+        cls, run: Cluster | Trace, meaning: Meaning = by_name, *, initial: Any = None
+    ) -> History:
+        """Return the history of a run's clients, with its partitions, crashes, pauses and cuts.
+
+        Args:
+            run: A cluster or its trace.
+            meaning: Maps a request and its reply to an operation (see `labkit.check.semantics`).
+                The default, `by_name`, goes by their class and field names.
+            initial: As for `History`.
+
+        Raises:
+            LabkitError: `meaning` cannot interpret a request, or the cluster records no trace.
+        """
+        trace = run if isinstance(run, Trace) else run.trace
+        if not isinstance(run, Trace) and run.history and len(trace) == 0:
+            raise LabkitError(
+                "this cluster records no trace, so it has no history: create it without trace=False"
+            )
+        return cls(_events_of_trace(trace, meaning), independent=False, initial=initial)
+
+    def _set_events(self, events: list[Any]) -> None:
+        self.events = events
         with collector_paused():
-            self.events = events
-            self._independent = independent
-            self.operations: list[Op] = pair(events, self.place, independent)
+            self.operations: list[Op] = pair_events(events, self.place, self._independent)
 
     @cached_property
     def faults(self) -> list[FaultPeriod]:
@@ -112,96 +171,53 @@ class History(Displayable):
         return fault_periods(self.events)
 
     def initial_value(self, key: Any) -> Any:
-        """What a key holds before the first operation; None for nothing.
+        """Return the value of a key before the first operation, or None if it has none.
 
-        In a dict, "1" also names the key 1.
+        The keys of a JSON object are strings, so in a dict of initial values, "1" also stands for
+        the key 1.
         """
-        initial = self.initial
-        return freeze(
-            initial.get(key, initial.get(str(key))) if isinstance(initial, dict) else initial
-        )
+        if isinstance(self.initial, dict):
+            return freeze(self.initial.get(key, self.initial.get(str(key))))
+        return freeze(self.initial)
 
     def with_unknown_nil(self) -> History:
-        """The same history as Knossos reads it: a read that returned nil does not say what it saw."""
-        nil = {
-            op.completed
-            for op in self
-            if op.f in ("read", "get") and op.type == "ok" and op.result is None
-        }
-        other = copy.copy(self)
-        events = [
-            event | {"type": "info"} if number in nil else event
-            for number, event in enumerate(self.events)
-        ]
-        other._take(events, self._independent)
-        return other
+        """Return a copy in which every read of nil has an unknown result, as Knossos assumes."""
+        events = list(self.events)
+        for op in self:
+            if op.f in REGISTER_READS and op.type == "ok" and op.result is None:
+                assert op.completed is not None
+                events[op.completed] = events[op.completed] | {"type": "info"}
+
+        history = copy.copy(self)
+        history._set_events(events)
+        return history
 
     def place(self, number: int) -> str:
-        """Where an event is, by its number, in words: "event 3", or "h.jsonl, line 4"."""
-        return (
-            f"event {number}"
-            if self._place is None
-            else f"{self._place[0]}, line {self._place[1][number]}"
-        )
-
-    @classmethod
-    def of(
-        cls, run: Cluster | Trace, meaning: Meaning = by_name, *, initial: Any = None
-    ) -> History:
-        """The history of the clients of `run`, a cluster or a trace, with its partitions, crashes,
-        pauses and cuts.
-
-        meaning: maps a request and its reply to an operation; the default uses their class and
-        field names (`labkit.check.semantics.by_name`). initial: as for `History`. Raises
-        LabkitError for a request that `meaning` cannot interpret, and for a cluster without a
-        trace.
-        """
-        trace = run if isinstance(run, Trace) else run.trace
-        if not isinstance(run, Trace) and run.history and not len(trace):
-            raise LabkitError(
-                "this cluster records no trace, so it has no history: create it without trace=False"
-            )
-        replies = {(event.node, event.id): event for event in trace.select("ok", "info")}
-        meant: dict[tuple[Any, Any], dict[str, Any] | None] = {}
-        events: list[dict[str, Any]] = []
-        for event in trace.select("invoke", "ok", "info", *TRACE_KINDS):
-            if event.kind in TRACE_KINDS:
-                events += nemesis_events(event)
-                continue
-            call = (event.node, event.id)
-            if event.kind == "invoke":
-                reply = replies.get(call)
-                meant[call] = meaning(
-                    event.data, reply.data if reply and reply.kind == "ok" else None
-                )
-            said = meant.get(call)
-            if said is None:
-                continue
-            line = {"process": event.node, "type": event.kind, "time": event.time}
-            line |= {name: plain(said[name]) for name in ("f", "key", "value") if name in said}
-            if event.kind == "ok":
-                line["type"] = said.get("type", "ok")
-                if line["type"] == "ok" and "result" in said:
-                    line["value" if line["f"] in READS or line["f"] == "txn" else "result"] = plain(
-                        said["result"]
-                    )
-            events.append(line)
-        return cls(events, independent=False, initial=initial)
+        """Describe where the event with this index is: "event 3", or "h.jsonl, line 4"."""
+        if self._file_name is None:
+            return f"event {number}"
+        return f"{self._file_name}, line {self._line_numbers[number]}"
 
     def drawing(self) -> str:
-        """The history as text, a line for each client.
+        """Return the history as a text diagram, with one line for each client.
 
-        Raises LabkitError if it has more than reads and writes.
+        Raises:
+            LabkitError: The history has operations other than reads and writes.
         """
-        return text_of(self)
+        return format_diagram(self)
 
     def save(self, path: str | Path) -> None:
-        """Write the history, its faults and initial values to `path` as JSON lines; gzipped if it
-        ends in .gz.
+        """Write the history, with its faults and initial values, as JSON lines.
+
+        Args:
+            path: The file. If its name ends in ".gz", it is compressed.
         """
         header = [] if self.initial is None else [{"initial": self.initial}]
-        data = "".join(json.dumps(plain(line)) + "\n" for line in [*header, *self.events]).encode()
-        Path(path).write_bytes(gzip.compress(data, mtime=0) if str(path).endswith(".gz") else data)
+        lines = [json.dumps(plain(record)) + "\n" for record in [*header, *self.events]]
+        data = "".join(lines).encode()
+        if str(path).endswith(".gz"):
+            data = gzip.compress(data, mtime=0)  # Without a timestamp, equal histories match.
+        Path(path).write_bytes(data)
 
     def __iter__(self) -> Iterator[Op]:
         return iter(self.operations)
@@ -210,18 +226,48 @@ class History(Displayable):
         return len(self.operations)
 
     def __repr__(self) -> str:
-        processes = len({op.process for op in self.operations})
-        return f"<History of {len(self)} operations by {processes} processes>"
+        return f"<History of {self._summary()}>"
+
+    def _summary(self) -> str:
+        processes = {op.process for op in self.operations}
+        return f"{len(self)} operations by {len(processes)} processes"
 
     def _as_html(self) -> str:
-        from labkit.check.diagram import MOST, figure, picture
-        from labkit.check.timeline_picture import STATUS, draw
+        from labkit.check.diagram import MAX_DRAWN_OPERATIONS, figure, picture
+        from labkit.check.timeline_picture import default_statuses, draw_timeline
 
-        words = f"{len(self)} operations by {len({op.process for op in self.operations})} processes"
-        if len(self) <= MOST and not self.faults:
-            return figure(picture(self.operations), words)
-        return figure(draw(self, {op: STATUS[op.type] for op in self}, [], words), words)
+        summary = self._summary()
+        if len(self) <= MAX_DRAWN_OPERATIONS and not self.faults:
+            svg = picture(self.operations)
+        else:
+            svg = draw_timeline(self, default_statuses(self), numbered=[], description=summary)
+        return figure(svg, summary)
 
     def _as_text(self) -> str:
-        more = [f"  … and {len(self) - SHOWN} more"] if len(self) > SHOWN else []
-        return "\n".join([repr(self), *(f"  {op}" for op in self.operations[:SHOWN]), *more])
+        lines = [repr(self), *(f"  {op}" for op in self.operations[:_MAX_PRINTED_OPERATIONS])]
+        if len(self) > _MAX_PRINTED_OPERATIONS:
+            lines.append(f"  … and {len(self) - _MAX_PRINTED_OPERATIONS} more")
+        return "\n".join(lines)
+
+
+def _events_of_trace(trace: Trace, meaning: Meaning) -> list[dict[str, Any]]:
+    """Convert the client calls and the faults in a trace to the events of a history."""
+    # Both dicts are keyed by the client and the number of its call.
+    replies = {(event.node, event.id): event.data for event in trace.select("ok")}
+    operations: dict[tuple[Any, Any], dict[str, Any] | None] = {}
+
+    events: list[dict[str, Any]] = []
+    for event in trace.select("invoke", "ok", "info", *TRACE_KINDS):
+        if event.kind in TRACE_KINDS:
+            events += nemesis_events(event)
+            continue
+
+        call = (event.node, event.id)
+        if event.kind == "invoke":
+            operations[call] = meaning(event.data, replies.get(call))
+        operation = operations.get(call)
+        if operation is not None:
+            # A reply can also mean that the operation failed, or that its outcome is unknown.
+            event_type = operation.get("type", "ok") if event.kind == "ok" else event.kind
+            events.append(history_event(operation, event_type, event.node, event.time))
+    return events

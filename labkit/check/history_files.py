@@ -1,6 +1,7 @@
 """Reads the events of a history from a file: JSON, EDN or Jepsen's text log.
 
-The content decides, not the name.
+The format is detected from the content, not from the file's name. EDN is Clojure's data notation,
+in which Jepsen saves its histories.
 """
 
 from __future__ import annotations
@@ -14,198 +15,252 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.errors import LabkitError
 
-Events = Iterator[tuple[int, Any]]  # each with the number of its first line
+# Each event is paired with the number of its first line.
+_NumberedEvents = Iterator[tuple[int, Any]]
+# Decodes the value at an offset in a text, and returns it with the offset at which it ends.
+_Decoder = Callable[[str, int], tuple[Any, int]]
 
-STRING = r'"(?:[^"\\]|\\.)*"'
-# What matters for finding where an EDN value ends: strings, characters, comments and brackets.
-STRUCTURE = re.compile(rf"{STRING}|\\.|;[^\n]*|[\[\](){{}}\"]", re.DOTALL)
-# two events: also tags, such as #jepsen.history.Op
-BETWEEN = re.compile(r"(?:[\s,]+|;[^\n]*|#[A-Za-z][\w./-]*)*")
-# a map of keywords, numbers and vectors, as most events are
-PLAIN = re.compile(r"\{([\w\s,:\[\]./-]*)\}")
+_GZIP_MAGIC = b"\x1f\x8b"
+_CLOSING_BRACKETS = {"[": "]", "(": ")"}
+
+# After any opening brackets, JSON has an object with a quoted key, a number in a list, or nothing.
+_JSON_START = re.compile(r'[\s\[]*(\{\s*("|$)|(?<=\[)\d|$)')
+# What can stand between two events: space, commas, comments, and tags such as #jepsen.history.Op.
+_SEPARATOR = re.compile(r"(?:[\s,]+|;[^\n]*|#[A-Za-z][\w./-]*)*")
+
+_EDN_STRING = r'"(?:[^"\\]|\\.)*"'
+# Brackets, and the tokens within which a bracket does not count: strings, characters and comments.
+_EDN_STRUCTURE = re.compile(rf"{_EDN_STRING}|\\.|;[^\n]*|[\[\](){{}}\"]", re.DOTALL)
+# A map that contains only keywords, numbers and vectors, as most events do.
+_EDN_SIMPLE_MAP = re.compile(r"\{([\w\s,:\[\]./-]*)\}")
+
 # A line of history.txt, or of jepsen.log after the logger's prefix: process, type, f, and the rest.
-LOGGED = re.compile(r"(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+(\S+)\s*(.*)")
+_LOG_LINE = re.compile(r"(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+(\S+)\s*(.*)")
+# The type of an operation on its own. In a line that is no `_LOG_LINE`, it indicates damage.
+_LOG_EVENT_TYPE = re.compile(r"(?<!:type)(?:^|\s):(invoke|ok|fail)(\s+:|\s*$)")
 
 
-def read(path: str | Path, name: str) -> tuple[list[Any], list[int], bool]:
-    """The events in a file ("-": standard input), the number of each one's line, and whether the
-    format is one of Jepsen's rather than JSON lines.
+class HistoryFile(NamedTuple):
+    """The events in a file, the line number of each, and whether the format is one of Jepsen's."""
 
-    name: the file's, for errors.
-    """
-    try:
-        data = sys.stdin.buffer.read() if str(path) == "-" else Path(path).read_bytes()
-        data = gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
-        text = data.decode("utf-8-sig").replace("\r\n", "\n")
-    except (OSError, EOFError, zlib.error) as error:
-        raise LabkitError(
-            f"{name} cannot be read as a history: {getattr(error, 'strerror', None) or error}"
-        ) from None
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise LabkitError(
-            f"{name}, line {line}: this is not UTF-8 text, as JSON, EDN and Jepsen's logs are"
-        ) from None
-    if is_json := re.match(r'[\s\[]*(\{\s*("|$)|(?<=\[)\d|$)', text):
-        found = list(_values(text, name, "JSON", json.JSONDecoder().raw_decode))
-    elif text[_skip(text, 0) :][:1] in ("[", "(", "{", ""):
-        found = list(_values(text, name, "EDN", _next_edn))
+    events: list[Any]
+    line_numbers: list[int]
+    from_jepsen: bool
+
+
+def read_history_file(path: str | Path, name: str) -> HistoryFile:
+    """Read a file, or standard input for "-". Error messages refer to it as `name`."""
+    text = _read_text(path, name)
+    from_jepsen = True
+    if json_start := _JSON_START.match(text):
+        # Jepsen's JSON is a single array, whereas labkit writes one event in each line.
+        from_jepsen = "[" in json_start[0]
+        numbered = list(_decode_events(text, name, "JSON", json.JSONDecoder().raw_decode))
+    elif _looks_like_edn(text):
+        numbered = list(_decode_events(text, name, "EDN", _decode_edn_event))
     else:
-        found = list(_logged(text, name))
-    return (
-        [event for _, event in found],
-        [line for line, _ in found],
-        not is_json or "[" in is_json[0],
+        numbered = list(_parse_log(text, name))
+
+    return HistoryFile(
+        events=[event for _, event in numbered],
+        line_numbers=[line_number for line_number, _ in numbered],
+        from_jepsen=from_jepsen,
     )
 
 
-def _skip(text: str, at: int) -> int:
-    between = BETWEEN.match(text, at)
-    return between.end() if between else at
-
-
-def _values(
-    text: str, name: str, language: str, decode: Callable[[str, int], tuple[Any, int]]
-) -> Events:
-    """The values of a text, or of the one list that it holds.
-
-    decode: the value at an offset, and where it ends.
-    """
-    at = _skip(text, 0)
-    closing = {"[": "]", "(": ")"}.get(text[at : at + 1], "")
-    line = 1
-    counted = 0
-    at = at + len(closing)
-    while (at := _skip(text, at)) < len(text):
-        line = line + text.count("\n", counted, at)
-        counted = at
-        if text[at] == closing:
-            closing = ""
-            at = at + 1
-            continue
-        try:
-            event, at = decode(text, at)
-        except RecursionError:
-            raise LabkitError(f"{name}, line {line}: the lists are nested too deeply") from None
-        except ValueError as error:
-            raise LabkitError(
-                f"{name}, line {line}: invalid {language} ({getattr(error, 'msg', error)})"
-            ) from None
-        yield line, event
-    if closing:
+def _read_text(path: str | Path, name: str) -> str:
+    try:
+        data = sys.stdin.buffer.read() if str(path) == "-" else Path(path).read_bytes()
+        if data.startswith(_GZIP_MAGIC):
+            data = gzip.decompress(data)
+        return data.decode("utf-8-sig").replace("\r\n", "\n")
+    except (OSError, EOFError, zlib.error) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise LabkitError(f"{name} cannot be read as a history: {reason}") from None
+    except UnicodeDecodeError as error:
+        line_number = data.count(b"\n", 0, error.start) + 1
         raise LabkitError(
-            f"{name}, line {line}: the file ends before its closing {closing}; was it cut short?"
+            f"{name}, line {line_number}: this is not UTF-8 text, as JSON, EDN and Jepsen's logs "
+            "are"
+        ) from None
+
+
+def _skip_separators(text: str, offset: int) -> int:
+    separator = _SEPARATOR.match(text, offset)
+    return separator.end() if separator else offset
+
+
+def _decode_events(text: str, name: str, language: str, decode: _Decoder) -> _NumberedEvents:
+    """Yield the values in a text, or the elements if the text is a single list."""
+    offset = _skip_separators(text, 0)
+    closing_bracket = _CLOSING_BRACKETS.get(text[offset : offset + 1])
+    if closing_bracket:
+        offset += 1
+
+    line_number = 1
+    counted_to = 0  # the offset up to which newlines have been counted
+    while (offset := _skip_separators(text, offset)) < len(text):
+        line_number += text.count("\n", counted_to, offset)
+        counted_to = offset
+        if text[offset] == closing_bracket:
+            closing_bracket = None
+            offset += 1
+            continue
+
+        try:
+            event, offset = decode(text, offset)
+        except RecursionError:
+            raise LabkitError(
+                f"{name}, line {line_number}: the lists are nested too deeply"
+            ) from None
+        except ValueError as error:
+            reason = getattr(error, "msg", error)
+            raise LabkitError(
+                f"{name}, line {line_number}: invalid {language} ({reason})"
+            ) from None
+        yield line_number, event
+
+    if closing_bracket:
+        raise LabkitError(
+            f"{name}, line {line_number}: the file ends before its closing {closing_bracket}; was "
+            "it cut short?"
         )
 
 
-def _next_edn(text: str, start: int) -> tuple[Any, int]:
+# --- EDN
+
+
+def _looks_like_edn(text: str) -> bool:
+    start = _skip_separators(text, 0)
+    return start == len(text) or text[start] in "[({"
+
+
+def _decode_edn_event(text: str, start: int) -> tuple[Any, int]:
+    """Decode the map that begins at `start`, and return it with the offset at which it ends."""
     if text[start] != "{":
-        raise ValueError(
-            f"an event must be a map, but here is {text[start : start + 20].split()[0]!r}"
-        )
-    if plain := PLAIN.match(text, start):
+        first_word = text[start : start + 20].split()[0]
+        raise ValueError(f"an event must be a map, but here is {first_word!r}")
+    if simple_map := _EDN_SIMPLE_MAP.match(text, start):
         with suppress(ValueError, TypeError):
-            return _by_json(plain[1]), plain.end()
+            return _parse_simple_map(simple_map[1]), simple_map.end()
+
+    # The parser cannot stop after one value, so first find the map's closing bracket.
     depth = 0
-    for found in STRUCTURE.finditer(text, start):
-        depth += (found[0] in "[({") - (found[0] in "])}")
-        if not depth:
-            return _edn(text[start : found.end()])[0], found.end()
+    for token in _EDN_STRUCTURE.finditer(text, start):
+        if token[0] in ("[", "(", "{"):
+            depth += 1
+        elif token[0] in ("]", ")", "}"):
+            depth -= 1
+        if depth == 0:
+            return _parse_edn(text[start : token.end()])[0], token.end()
     raise ValueError("this map is never closed")
 
 
-def _by_json(body: str) -> dict[Any, Any]:
-    """A shortcut for a `PLAIN` map, several times as fast as the EDN parser.
+def _parse_simple_map(body: str) -> dict[Any, Any]:
+    """Parse the inside of a simple map by translating it to JSON, which is several times faster.
 
-    Raises ValueError if it does not apply.
+    Raises ValueError or TypeError if the map needs the real EDN parser after all.
     """
-    words = body.replace(",", " ").replace("[", " [ ").replace("]", " ] ").split()
-    text = ",".join(
-        f'"{word[1:]}"' if word[0] == ":" else "null" if word == "nil" else word for word in words
-    )
-    items = json.loads(f"[{text}]".replace("[,", "[").replace(",]", "]"))
+    json_tokens = []
+    for token in body.replace(",", " ").replace("[", " [ ").replace("]", " ] ").split():
+        if token[0] == ":":
+            json_tokens.append(f'"{token[1:]}"')
+        elif token == "nil":
+            json_tokens.append("null")
+        else:
+            json_tokens.append(token)
+
+    # Joining puts commas next to the brackets too, where JSON allows none.
+    array = f"[{','.join(json_tokens)}]".replace("[,", "[").replace(",]", "]")
+    items = json.loads(array)
     return dict(zip(items[::2], items[1::2], strict=True))
 
 
 @cache
-def _parser() -> tuple[Any, Any]:
-    """edn_format's parser and lexer.
-
-    Its `loads` builds both anew for each call, which takes milliseconds.
-    """
+def _edn_parser_and_lexer() -> tuple[Any, Any]:
+    """Build these once. `edn_format.loads` builds them for each call, which takes milliseconds."""
     import ply.yacc
     from edn_format import edn_lex, edn_parse
 
     return ply.yacc.yacc(module=edn_parse, debug=False, write_tables=False), edn_lex.lex()
 
 
-def _edn(text: str) -> list[Any]:
-    """The EDN values in a text as JSON data: keywords become strings, and tags are dropped.
-
-    Raises ValueError.
-    """
-    parser, lexer = _parser()
+def _parse_edn(text: str) -> list[Any]:
+    """Return the EDN values in a text as JSON data, without their tags, or raise ValueError."""
+    parser, lexer = _edn_parser_and_lexer()
     lexer.input(text)
     tokens = (token for token in iter(lexer.token, None) if token.type != "TAG")
     try:
-        return _data(list(parser.parse(lexer=lexer, tokenfunc=lambda: next(tokens, None))))
+        values = parser.parse(lexer=lexer, tokenfunc=lambda: next(tokens, None))
+        return _edn_to_json(list(values))
     except (SyntaxError, TypeError, ArithmeticError) as error:
         raise ValueError(error) from None
 
 
-def _data(value: Any) -> Any:
+def _edn_to_json(value: Any) -> Any:
+    """Convert a parsed EDN value to JSON data. Keywords become strings, and sets become lists."""
     if value is None or type(value) in (int, str, bool, float):
         return value
     if isinstance(value, Mapping):
-        return {
-            (k if isinstance(k := _data(key), str | int) else str(k)): _data(item)
-            for key, item in value.items()
-        }
-    if isinstance(value, Set):  # in one order, so that equal sets remain equal
-        return sorted(
-            map(_data, value), key=lambda item: (0, item) if type(item) is int else (1, repr(item))
-        )
+        return {_edn_key_to_json(key): _edn_to_json(item) for key, item in value.items()}
+    if isinstance(value, Set):
+        # Sorting keeps equal sets equal.
+        return sorted(map(_edn_to_json, value), key=_integers_first)
     if isinstance(value, Sequence) and not isinstance(value, str):
-        return [_data(item) for item in value]
+        return [_edn_to_json(item) for item in value]
     return str(getattr(value, "name", value))
 
 
-def _logged(text: str, name: str) -> Events:
-    """The operations in a text log.
+def _edn_key_to_json(key: Any) -> str | int:
+    converted = _edn_to_json(key)
+    return converted if isinstance(converted, str | int) else str(converted)
 
-    Other lines, such as those about the set-up, are passed over.
-    """
-    any_found = False
-    for number, line in enumerate(text.split("\n"), 1):
-        if "Run complete" in line:  # the analysis follows, and quotes operations
-            break
-        if not (found := LOGGED.search(line)):
-            if re.search(r"(?<!:type)(?:^|\s):(invoke|ok|fail)(\s+:|\s*$)", line):
-                raise LabkitError(
-                    f"{name}, line {number}: an operation must read like “0 :invoke :write 3”"
-                )
-            continue
-        process, kind, f, rest = found.groups()
-        event = {
-            "process": "nemesis" if process == ":nemesis" else int(process),
-            "type": kind,
-            "f": f.lstrip(":"),
-        }
-        try:
-            # after a tab comes the error, as free text
-            event["value"] = _edn(rest.split("\t")[0])[0]
-        except (ValueError, IndexError, RecursionError):
-            if kind in ("invoke", "ok"):
-                raise LabkitError(
-                    f"{name}, line {number}: the value {rest[:40]!r} is not valid EDN"
-                ) from None
-        any_found = True
-        yield number, event
-    if not any_found:
+
+def _integers_first(item: Any) -> tuple[int, Any]:
+    """Return a sort key that works for a mixture of types."""
+    return (0, item) if type(item) is int else (1, repr(item))
+
+
+# --- Jepsen's text log
+
+
+def _parse_log(text: str, name: str) -> _NumberedEvents:
+    """Yield the events in a text log, skipping other lines, such as those about the set-up."""
+    has_events = False
+    for line_number, line in enumerate(text.split("\n"), 1):
+        if "Run complete" in line:
+            break  # The analysis follows, and it quotes operations.
+        if match := _LOG_LINE.search(line):
+            has_events = True
+            yield line_number, _log_event(match, f"{name}, line {line_number}")
+        elif _LOG_EVENT_TYPE.search(line):
+            raise LabkitError(
+                f"{name}, line {line_number}: an operation must read like “0 :invoke :write 3”"
+            )
+
+    if not has_events:
         raise LabkitError(
             f"{name}, line 1: this is not JSON or EDN, and no line reads like “0 :invoke :write 3”"
         )
+
+
+def _log_event(match: re.Match[str], place: str) -> dict[str, Any]:
+    process, event_type, f, rest = match.groups()
+    event = {
+        "process": "nemesis" if process == ":nemesis" else int(process),
+        "type": event_type,
+        "f": f.lstrip(":"),
+    }
+    # An error message in free text may follow the value, after a tab.
+    value_text, _, _ = rest.partition("\t")
+    try:
+        event["value"] = _parse_edn(value_text)[0]
+    except (ValueError, IndexError, RecursionError):
+        # The checkers do not need the value of a "fail" or an "info".
+        if event_type in ("invoke", "ok"):
+            raise LabkitError(f"{place}: the value {rest[:40]!r} is not valid EDN") from None
+    return event

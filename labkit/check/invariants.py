@@ -1,11 +1,9 @@
-"""`Violation`, the result of every property of a run, and the property that no node raises an
-exception.
-"""
+"""`Violation`, which every property of a run reports, and the property `no_errors`."""
 
 from __future__ import annotations
 
 import builtins
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.trace import Trace
@@ -16,12 +14,25 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Violation:
-    """A violation of `property` by `nodes` at the event `seq` and the virtual `time`, explained by
-    `message`.
+    """A violation of a property in a run.
 
-    hint: advice that learners see on request. verdict: the evidence of a history checker, if one
-    found the violation; it is neither compared nor pickled. diagnosis: identifies the cause, see
-    `Finding`. kind, statement: see `Rule`.
+    Attributes:
+        property: The name of the property.
+        message: What happened.
+        seq: The sequence number of the event at which the property was violated.
+        time: The virtual time of that event, in seconds.
+        nodes: The nodes involved.
+        verdict: The evidence of a history checker, if one found the violation. It is neither
+            compared nor pickled.
+        hint: Advice that learners see on request.
+        diagnosis: An identifier of the cause, as in `Finding`.
+        kind: The kind of the property, as in `Rule`.
+        statement: What the property requires, as in `Rule`.
+
+    Example:
+        >>> from labkit.check import Violation
+        >>> print(Violation("Agreement", "n1 and n2 disagree", seq=42, time=1.5))
+        Agreement: n1 and n2 disagree (at 1.500 s, event 42)
     """
 
     property: str
@@ -36,20 +47,13 @@ class Violation:
     statement: str = ""
 
     def __reduce__(self) -> tuple[Any, ...]:
-        details = self.hint, self.diagnosis, self.kind, self.statement
-        return type(self), (
-            self.property,
-            self.message,
-            self.seq,
-            self.time,
-            self.nodes,
-            None,
-            *details,
-        )
+        without_verdict = replace(self, verdict=None)
+        return type(self), tuple(getattr(without_verdict, field.name) for field in fields(self))
 
+    # In this class, the plain name `property` refers to the field.
     @builtins.property
     def cause(self) -> tuple[str, str]:
-        """Equal for violations of the same property with the same diagnosis."""
+        """A key that is equal for violations of the same property with the same diagnosis."""
         return self.property, self.diagnosis
 
     def __str__(self) -> str:
@@ -57,18 +61,24 @@ class Violation:
 
 
 def no_errors(trace: Trace) -> Violation | None:
-    """The property that no node raised an exception in `trace`.
+    """Check the property that no node raised an exception.
 
-    A node with a twin is Byzantine, so it is exempt.
+    A node with a twin is Byzantine, so it is exempt, and so is the twin.
     """
     byzantine: set[str | None] = set()
     for event in trace.select("error", "add"):
-        if event.kind == "add" and event.id:
-            byzantine |= {event.node, event.peer}
-        if event.kind == "add" or event.node in byzantine:
-            continue
-        what = f"{event.node} raised {event.data['error']} ({event.data['where']})"
-        nodes = (str(event.node),)
-        place = event.data["where"]
-        return Violation("No exceptions", what, event.seq, event.time, nodes, diagnosis=place)
+        if event.kind == "add":
+            is_twin = bool(event.id)
+            if is_twin:
+                byzantine |= {event.node, event.peer}
+        elif event.node not in byzantine:
+            location = event.data["where"]
+            return Violation(
+                property="No exceptions",
+                message=f"{event.node} raised {event.data['error']} ({location})",
+                seq=event.seq,
+                time=event.time,
+                nodes=(str(event.node),),
+                diagnosis=location,
+            )
     return None

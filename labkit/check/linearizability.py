@@ -1,39 +1,59 @@
-"""Linearizability: each operation seems to take effect at one instant between its invocation and
-its response (Herlihy and Wing 1990).
+"""The linearizability checker.
+
+A history is linearizable if each operation seems to take effect at one instant between its
+invocation and its response (Herlihy and Wing 1990). This holds exactly if it holds for each object
+separately (their section 3.3). So the checker splits the history by object. It decides each part
+with a greedy algorithm if one applies (`labkit.check.greedy`), and otherwise with a search
+(`labkit.check.search`).
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from labkit.check import models
-from labkit.check.diagram import MOST, figure, violation_picture
-from labkit.check.greedy import decide
+from labkit.check.diagram import MAX_DRAWN_OPERATIONS, figure, violation_picture
+from labkit.check.greedy import linearize_greedily
 from labkit.check.history import History
-from labkit.check.operation import ITEMS, Op, show, thaw
-from labkit.check.pruning import clusters, reads_ahead
-from labkit.check.runner import MAX_STEPS, Budget, judging
-from labkit.check.search import Linearization, SearchPlan, follow, prepare, search
-from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, describe
+from labkit.check.models import MODELS, resolve_model
+from labkit.check.operation import MAX_SHOWN_ITEMS, Op, show, thaw
+from labkit.check.pruning import add_register_constraints, add_upcoming_reads
+from labkit.check.runner import MAX_STEPS, Budget, judging, model_name
+from labkit.check.search import SearchPlan, SearchProgress, make_plan, operations_on, search
+from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, operation_document
 from labkit.display import bundle
 
-MEMORY = 600_000_000  # bytes for what is remembered, about
-# steps per operation to find the largest prefix, where the verdict needed a look at later answers
-REPEATED = 200
-SHOWN = 12  # possible states that are put in words
+if TYPE_CHECKING:
+    from labkit.check.timeline import Timeline
+
+# The searches give up when together they hold about this many bytes.
+MAX_MEMORY = 600_000_000
+# The budget for searching again without pruning, which only improves the explanation.
+_EXPLANATION_STEPS_PER_OPERATION = 200
+
+# How many of the operations before a violation are printed.
+_MAX_PRINTED_OPERATIONS = 8
+# How many possible states an explanation lists: fewer if the text of one of them is long.
+_MAX_LISTED_STATES = 12
+_MAX_LISTED_LONG_STATES = 3
+_LONG_STATE_LENGTH = 30
 
 
 @dataclass(frozen=True, repr=False)
 class Linearizability(Verdict):
     """A verdict on linearizability.
 
-    linearizations: for each object (by its key) its operations in an order that explains the
-    answers: all of them if the history is linearizable, else the largest prefix that can be
-    explained. key: the object that is at fault. operation: the operation whose answer cannot be
-    explained. states: what the object could hold, in words, when that operation had to have taken
-    effect. history: the history, if it is too long to draw and has a violation.
+    Attributes:
+        linearizations: For each object, by key, its operations in an order that explains their
+            results. For the object at fault, this is the longest prefix that can be explained.
+        operations: The operations that were checked. After a violation, those on that object.
+        key: The key of the object at fault.
+        operation: The operation whose result cannot be explained.
+        states: What the object could hold when that operation returned, as text.
+        decisions: The number of configurations that the search explored.
+        history: The history, if it has a violation and is too long to draw operation by operation.
     """
 
     linearizations: dict[Any, list[Op]]
@@ -50,49 +70,50 @@ class Linearizability(Verdict):
         return self.linearizations.get(self.key) or next(iter(self.linearizations.values()), [])
 
     def text(self) -> str:
-        overview = self._overview()
-        lines = [
-            super().text().replace(self.why, f"{overview.sentence} {self.why}")
-            if overview
-            else super().text()
-        ]
-        if self.operation is not None:
-            before = self.linearization
-            if len(before) > 8:
-                lines.append(f"  … {len(before) - 8} earlier operations")
-            lines += [
-                f"  {len(before) - len(before[-8:]) + n}. {op}"
-                for n, op in enumerate(before[-8:], 1)
-            ]
-            lines.append(f"  ✗  {self.operation}")
+        headline = super().text()
+        if overview := self._overview():
+            headline = headline.replace(self.why, f"{overview.sentence} {self.why}")
+        if self.operation is None:
+            return headline
+
+        lines = [headline]
+        prefix = self.linearization
+        omitted_count = max(len(prefix) - _MAX_PRINTED_OPERATIONS, 0)
+        if omitted_count:
+            lines.append(f"  … {omitted_count} earlier operations")
+        for number, op in enumerate(prefix[omitted_count:], omitted_count + 1):
+            lines.append(f"  {number}. {op}")
+        lines.append(f"  ✗  {self.operation}")
         return "\n".join(lines)
 
     def document(self) -> dict[str, Any]:
-        orders = [
-            {"key": thaw(key), "operations": [describe(op) for op in order]}
+        linearizations = [
+            {"key": thaw(key), "operations": [operation_document(op) for op in order]}
             for key, order in self.linearizations.items()
         ]
         return super().document() | {
             "key": thaw(self.key),
-            "operation": None if self.operation is None else describe(self.operation),
+            "operation": None if self.operation is None else operation_document(self.operation),
             "states": list(self.states),
-            "linearizations": orders,
+            "linearizations": linearizations,
             "decisions": self.decisions,
         }
 
     def _as_html(self) -> str:
         svg = violation_picture(self.operations, self.linearization, self.operation)
-        overview = self._overview()
-        return (bundle(overview)["text/html"] if overview else "") + figure(
-            svg, super().text(), self.outcome
-        )
+        html = figure(svg, super().text(), self.outcome)
+        if overview := self._overview():
+            return bundle(overview)["text/html"] + html
+        return html
 
-    def _overview(self) -> Any:
-        """The `Timeline` of a long history with lost writes or stale reads; otherwise None."""
+    def _overview(self) -> Timeline | None:
+        """Return the timeline of a long history if it shows lost writes or stale reads."""
         from labkit.check.timeline import timeline
 
-        found = self.history and timeline(self.history, self.model, max_steps=0)
-        return found if found and (found.lost or found.stale) else None
+        if self.history is None:
+            return None
+        overview = timeline(self.history, self.model, max_steps=0)
+        return overview if overview.lost or overview.stale else None
 
 
 def linearizable(
@@ -100,178 +121,246 @@ def linearizable(
 ) -> Linearizability:
     """Check whether a history is linearizable with respect to a sequential specification.
 
-    model: "register", "cas-register", "kv", "set", "queue", "lock", "mutex", or your own
-    (`labkit.check.models`). max_steps: the budget; a step is about one operation tried in one
-    state. The verdict is "unknown" if the steps or the memory run out, and is the same on every
-    machine. Each key is checked separately, because linearizability is local (Herlihy and Wing
-    1990, section 3.3). Grow-only sets and queues of unique values need no search, and no budget
-    (`labkit.check.greedy`).
+    Each key is checked separately. Grow-only sets and queues of unique values need no search, and
+    therefore no budget.
 
-    Raises LabkitError if the model does not support an operation of the history, or raises.
+    Args:
+        history: A `History`, or the events or the text diagram to make one from.
+        model: "register", "cas-register", "kv", "set", "queue", "lock", "mutex", or your own
+            `Specification`.
+        max_steps: The budget of the search. A step is roughly one operation tried in one state.
+
+    Returns:
+        The verdict, with a linearization or the operation that cannot be explained. It is "unknown"
+        if the steps or the memory run out, and it is the same on every machine.
+
+    Raises:
+        LabkitError: The model does not support an operation of the history, or raises an exception.
     """
-    history = history if isinstance(history, History) else History(history)
+    if not isinstance(history, History):
+        history = History(history)
     operations = [op for op in history if op.type != "fail"]
-    model = models.find(model, operations, history)
+    model = resolve_model(model, operations, history)
     with judging(model, operations, history.place):
-        verdict = _judge(operations, model, max_steps)
-    long = (
-        verdict.outcome == VIOLATED
-        and len(history) > MOST
-        and type(model) in models.MODELS.values()
-    )
-    return replace(verdict, history=history) if long else verdict
+        verdict = _check(operations, model, max_steps)
+
+    # A timeline knows what the operations mean only for the built-in models.
+    is_builtin = type(model) in MODELS.values()
+    if verdict.outcome == VIOLATED and len(history) > MAX_DRAWN_OPERATIONS and is_builtin:
+        return replace(verdict, history=history)
+    return verdict
 
 
-def _judge(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
-    name = getattr(model, "name", type(model).__name__)
-    partition = getattr(model, "partition", lambda op: op.key)
-    objects: dict[Any, list[Op]] = {}
-    for op in operations:
-        objects.setdefault(partition(op), []).append(op)
-    jobs = {}
-    for key, part in objects.items():
-        plan = prepare(part, model)
-        clusters(plan, model)
-        reads_ahead(plan, model)
-        jobs[key] = (plan, decide(plan, model) or Linearization())
+class _ObjectCheck(NamedTuple):
+    """The check of the operations on one object."""
+
+    key: Any
+    plan: SearchPlan
+    progress: SearchProgress
+
+
+def _check(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
+    checks = _prepare_checks(operations, model)
     budget = Budget(max_steps)
-    at_fault = [key for key, (_, found) in jobs.items() if found.ended == "refuted"] or _run(
-        jobs, model, budget
-    )
-    decisions = sum(found.decisions for _, found in jobs.values())
-    orders = {
-        key: [plan.operations[n] for n in follow(found.path)]
-        for key, (plan, found) in jobs.items()
-        if found.ended == "found"
+    refuted = [check for check in checks if check.progress.status == "refuted"]
+    failed = refuted[0] if refuted else _run_searches(checks, model, budget)
+
+    decisions = sum(check.progress.decisions for check in checks)
+    linearizations = {
+        key: operations_on(plan, progress.path)
+        for key, plan, progress in checks
+        if progress.status == "found"
     }
-    for key in at_fault:
-        plan, found = jobs[key]
-        found, alone = _furthest(plan, model, found)
-        return _violation(key, plan, found, alone, model, name, orders, decisions)
-    if all(found.ended == "found" for _, found in jobs.values()):
+    if failed is not None:
+        return _violation(failed, model, linearizations, decisions)
+
+    if len(linearizations) == len(checks):
+        outcome = HOLDS
         why = f"There is an order of the {len(operations)} operations that explains every result."
-        return Linearizability(
-            "linearizable", name, HOLDS, why, orders, operations, decisions=decisions
-        )
-    what = (
-        "The search ran out of memory"
-        if budget.left >= 0
-        else f"The search reached its limit of {max_steps:,} steps"
-    )
-    why = f"{what} before it could find a valid order or rule one out ({decisions:,} decisions)."
-    return Linearizability(
-        "linearizable", name, UNKNOWN, why, orders, operations, decisions=decisions
-    )
-
-
-def _run(jobs: dict[Any, Any], model: Any, budget: Budget) -> list[Any]:
-    """Run all searches in turn, a slice at a time, until one finds its object at fault.
-
-    Returns the keys at fault.
-    """
-    unheard = [key for key, (plan, _) in jobs.items() if plan.unheard is not None]
-    running = {}
-    for key in unheard[:1] or [key for key, (_, found) in jobs.items() if not found.ended]:
-        plan, found = jobs[key]
-        stop = None if plan.unheard is None else plan.returns.index(plan.unheard)
-        running[key] = search(plan, model, found, budget, stop)
-    memory = 0
-    while running:
-        for key in list(running):
-            found = jobs[key][1]
-            memory -= found.memory
-            if next(running[key], "over") == "over":
-                del running[key]
-                if found.ended == "exhausted":
-                    return [key]
-            else:
-                memory += found.memory
-            if running and (budget.left < 0 or memory > MEMORY):
-                return unheard[:1]
-    return []
-
-
-def _furthest(plan: SearchPlan, model: Any, found: Linearization) -> tuple[Linearization, bool]:
-    """How far an order can get, and the states there, without a look at later answers, and True; as
-    found, and False, if that takes long.
-    """
-    if _is_unheard(plan, found) or not (plan.first or plan.ahead or found.ended == "refuted"):
-        return found, True
-    again = Linearization()
-    budget = Budget(REPEATED * len(plan.operations))
-    for _ in search(plan.without_pruning(), model, again, budget):
+    else:
+        outcome = UNKNOWN
         if budget.left < 0:
-            return found, False
-    return again, True
-
-
-def _is_unheard(plan: SearchPlan, found: Linearization) -> bool:
-    return plan.unheard is not None and plan.returns[found.furthest] == plan.unheard
-
-
-def _may_be_unobserved(plan: SearchPlan, found: Linearization, model: Any) -> bool:
-    """Whether pruning has left out states in which the object could have been where the search got
-    stuck.
-    """
-    unknown = plan.unknown[: plan.unknown_at[found.furthest]]
-    pending = (
-        (state, n) for state, mask in found.states for n in unknown if not mask & plan.bits[n]
-    )
-    states = (model.step(state, *plan.steps[n]) for state, n in pending)
-    return plan.observable is not None and any(
-        state is not None and not plan.observable(state) for state in states
+            reason = f"reached its limit of {max_steps:,} steps"
+        else:
+            reason = "ran out of memory"
+        why = (
+            f"The search {reason} before it could find a valid order or rule one out "
+            f"({decisions:,} decisions)."
+        )
+    return Linearizability(
+        consistency="linearizable",
+        model=model_name(model),
+        outcome=outcome,
+        why=why,
+        linearizations=linearizations,
+        operations=operations,
+        decisions=decisions,
     )
 
 
-def _lacking(read: Op, states: list[Any]) -> frozenset[Any]:
-    """What a read lacks of a set that is too large to show."""
-    large = states and all(isinstance(state, frozenset) and len(state) > ITEMS for state in states)
-    return (
-        frozenset.intersection(*states).difference(read.result)
-        if large and type(read.result) is tuple
-        else frozenset()
-    )
+def _prepare_checks(operations: list[Op], model: Any) -> list[_ObjectCheck]:
+    """Split the operations by object, and decide the objects that need no search."""
+    partition = getattr(model, "partition", lambda op: op.key)
+    operations_by_key: dict[Any, list[Op]] = {}
+    for op in operations:
+        operations_by_key.setdefault(partition(op), []).append(op)
+
+    checks = []
+    for key, object_operations in operations_by_key.items():
+        plan = make_plan(object_operations, model)
+        add_register_constraints(plan, model)
+        add_upcoming_reads(plan, model)
+        progress = linearize_greedily(plan, model) or SearchProgress()
+        checks.append(_ObjectCheck(key, plan, progress))
+    return checks
+
+
+def _run_searches(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _ObjectCheck | None:
+    """Search the undecided objects, and return one that is not linearizable, if any is found."""
+    for check in checks:
+        plan = check.plan
+        if plan.unexplainable is not None:
+            # The verdict is already certain. The search only finds the operations that lead to it.
+            stop_at = plan.returns.index(plan.unexplainable)
+            for _ in search(plan, model, check.progress, budget, stop_at):
+                if budget.left < 0 or check.progress.memory > MAX_MEMORY:
+                    break
+            return check
+
+    undecided = [check for check in checks if check.progress.status == "running"]
+    return _search_in_turns(undecided, model, budget)
+
+
+def _search_in_turns(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _ObjectCheck | None:
+    """Give each search a slice of work in turn, so that a hard object cannot hide a violation."""
+    searches = deque((check, search(check.plan, model, check.progress, budget)) for check in checks)
+    total_memory = 0  # of the searches that are still running
+    while searches:
+        check, slices = searches.popleft()
+        total_memory -= check.progress.memory
+        next(slices, None)
+        if check.progress.status == "exhausted":
+            return check
+        if check.progress.status == "running":
+            total_memory += check.progress.memory
+            searches.append((check, slices))
+        if budget.left < 0 or total_memory > MAX_MEMORY:
+            break
+    return None
+
+
+# --- Explaining a violation
 
 
 def _violation(
-    key: Any,
-    plan: SearchPlan,
-    found: Linearization,
-    alone: bool,
-    model: Any,
-    name: str,
-    orders: dict[Any, list[Op]],
-    decisions: int,
+    check: _ObjectCheck, model: Any, linearizations: dict[Any, list[Op]], decisions: int
 ) -> Linearizability:
-    wrong = plan.operations[plan.returns[found.furthest]]
-    orders = {key: [plan.operations[n] for n in follow(found.path)], **orders}
-    words = getattr(model, "show", show)
-    states = tuple(dict.fromkeys(words(state) for state, _ in found.states))
-    if _may_be_unobserved(plan, found, model):
-        states += ("a value that no client saw",)
-    most = SHOWN if max(map(len, states), default=0) < 30 else 3
-    listed = ", ".join(states[:most]) + (
-        f" and {len(states) - most} more" if len(states) > most else ""
-    )
-    where = "" if key is None else f" of {show(key)}"
-    could = "the only possible value" if len(states) == 1 else "the possible values"
-    why = (
-        f"{wrong} cannot take effect before it returns: at that point, {could}{where} "
-        f"{'is' if len(states) == 1 else 'are'} {listed}."
-    )
-    if _is_unheard(plan, found):
-        value = wrong.value[0] if wrong.f == "cas" else wrong.result
+    key, plan, progress = check
+    unpruned = _progress_without_lookahead(plan, model, progress)
+    if unpruned is not None:
+        progress = unpruned
+
+    culprit = plan.operations[plan.returns[progress.furthest]]
+    states = _describe_stuck_states(plan, progress, model)
+    of_key = "" if key is None else f" of {show(key)}"
+    if _is_stuck_at_unexplainable(plan, progress):
+        value = culprit.value[0] if culprit.f == "cas" else culprit.result
         why = (
-            f"{wrong} cannot take effect: no client had tried to write {show(value)} before it "
+            f"{culprit} cannot take effect: no client had tried to write {show(value)} before it "
             "returned."
         )
-    elif lacking := _lacking(wrong, [state for state, _ in found.states]):
-        why = f"{wrong} lacks elements that the set{where} held by then: {show(lacking)}."
-    elif not alone:
+    elif missing := _elements_missing_from_read(culprit, progress):
+        why = f"{culprit} lacks elements that the set{of_key} held by then: {show(missing)}."
+    elif unpruned is None:
         why = (
-            f"No order explains {wrong} together with the later results; values tried{where}: "
-            f"{listed}."
+            f"No order explains {culprit} together with the later results; values tried{of_key}: "
+            f"{_list_states(states)}."
         )
+    else:
+        if len(states) == 1:
+            possibilities = f"the only possible value{of_key} is {states[0]}"
+        else:
+            possibilities = f"the possible values{of_key} are {_list_states(states)}"
+        why = f"{culprit} cannot take effect before it returns: at that point, {possibilities}."
+
     return Linearizability(
-        "linearizable", name, VIOLATED, why, orders, plan.operations, key, wrong, states, decisions
+        consistency="linearizable",
+        model=model_name(model),
+        outcome=VIOLATED,
+        why=why,
+        linearizations={key: operations_on(plan, progress.path), **linearizations},
+        operations=plan.operations,
+        key=key,
+        operation=culprit,
+        states=states,
+        decisions=decisions,
     )
+
+
+def _progress_without_lookahead(
+    plan: SearchPlan, model: Any, progress: SearchProgress
+) -> SearchProgress | None:
+    """Find the first return that no order gets past, or return None if that takes too long.
+
+    Pruning and the greedy algorithms look at later results. So they can get stuck at an operation
+    that could be explained on its own, which would make a confusing verdict.
+    """
+    looked_ahead = plan.effect_known_at or plan.upcoming_reads or progress.status == "refuted"
+    if not looked_ahead or _is_stuck_at_unexplainable(plan, progress):
+        return progress
+
+    unpruned = SearchProgress()
+    budget = Budget(_EXPLANATION_STEPS_PER_OPERATION * len(plan.operations))
+    for _ in search(plan.without_pruning(), model, unpruned, budget):
+        if budget.left < 0:
+            return None
+    return unpruned
+
+
+def _is_stuck_at_unexplainable(plan: SearchPlan, progress: SearchProgress) -> bool:
+    return plan.returns[progress.furthest] == plan.unexplainable
+
+
+def _describe_stuck_states(
+    plan: SearchPlan, progress: SearchProgress, model: Any
+) -> tuple[str, ...]:
+    """Return the distinct states that the object could be in where the search got stuck."""
+    show_state = getattr(model, "show", show)
+    states = tuple(dict.fromkeys(show_state(state) for state, _ in progress.stuck_states))
+    if _skipped_unobservable_state(plan, progress, model):
+        states += ("a value that no client saw",)
+    return states
+
+
+def _skipped_unobservable_state(plan: SearchPlan, progress: SearchProgress, model: Any) -> bool:
+    """Return whether the search skipped a state at its furthest return as unobservable."""
+    if plan.observable is None:
+        return False
+    indeterminate = plan.indeterminate_at(progress.furthest)
+    for state, mask in progress.stuck_states:
+        for number in indeterminate:
+            if not mask & plan.bits[number]:
+                after = model.step(state, *plan.step_arguments[number])
+                if after is not None and not plan.observable(after):
+                    return True
+    return False
+
+
+def _elements_missing_from_read(read: Op, progress: SearchProgress) -> frozenset[Any]:
+    """If the object is a set too large to show, return the elements that a read wrongly lacks."""
+    states = [state for state, _ in progress.stuck_states]
+    are_large_sets = all(
+        isinstance(state, frozenset) and len(state) > MAX_SHOWN_ITEMS for state in states
+    )
+    if not states or not are_large_sets or type(read.result) is not tuple:
+        return frozenset()
+    return frozenset.intersection(*states).difference(read.result)
+
+
+def _list_states(states: tuple[str, ...]) -> str:
+    has_long_state = any(len(state) >= _LONG_STATE_LENGTH for state in states)
+    limit = _MAX_LISTED_LONG_STATES if has_long_state else _MAX_LISTED_STATES
+    listed = ", ".join(states[:limit])
+    if len(states) > limit:
+        return f"{listed} and {len(states) - limit} more"
+    return listed

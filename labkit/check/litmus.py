@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from labkit.check import models
 from labkit.check.consistency import Consistent, consistent
 from labkit.check.history import History
-from labkit.check.operation import Op
+from labkit.check.models import resolve_model
+from labkit.check.operation import Op, completion_index
 from labkit.check.runner import MAX_STEPS_PER_RUN, Budget
-from labkit.check.sessions import value
+from labkit.check.sessions import format_access
 from labkit.check.verdict import VIOLATED, Verdict
 from labkit.check.views import Views
 from labkit.errors import LabkitError
@@ -22,59 +22,64 @@ MODELS = (
     "writes-follow-reads",
     "eventual",
 )
-MOST = 40  # operations, of which every order may have to be tried
+# The checks may have to try every order of the operations.
+MAX_OPERATIONS = 40
 
 
 def classify(history: History | str) -> dict[str, Verdict]:
-    """Return the verdict of each of `MODELS` on a small history.
+    """Check a small history of reads and writes against each of `MODELS`.
 
-    A violation has a one-sentence reason and a minimal set of operations (`core`).
+    Args:
+        history: A `History` or a text diagram, with at most 40 operations.
 
-    Raises LabkitError if the history is malformed, too long, or has operations other than reads and
-    writes.
+    Returns:
+        The verdicts, by the name of the model. A violation has a reason in one sentence (`why`) and
+        a minimal set of operations (`core`).
+
+    Raises:
+        LabkitError: The history is malformed, is too long, or has other operations.
     """
-    history = history if isinstance(history, History) else History(history)
-    if len(history) > MOST:
+    if not isinstance(history, History):
+        history = History(history)
+    if len(history) > MAX_OPERATIONS:
         raise LabkitError(
-            f"{len(history)} operations are too many for an exhaustive search: use at most {MOST}"
+            f"{len(history)} operations are too many for an exhaustive search: use at most "
+            f"{MAX_OPERATIONS}"
         )
+
     verdicts = {
         name: consistent(history, "kv", name, max_steps=MAX_STEPS_PER_RUN) for name in MODELS
     }
+    # The linearizability checker finds no core, so its verdict is replaced by one that has one.
     if verdicts["linearizable"].outcome == VIOLATED:
-        core = _too_late(history)
-        verdicts["linearizable"] = Consistent(
-            "linearizable", "kv", VIOLATED, _why(core), None, tuple(core)
-        )
+        core = _non_linearizable_core(history)
+        why = _explain_core(core)
+        verdicts["linearizable"] = Consistent("linearizable", "kv", VIOLATED, why, core=tuple(core))
     return verdicts
 
 
-def _too_late(history: History) -> list[Op]:
-    """The fewest operations that have no order in real time."""
+def _non_linearizable_core(history: History) -> list[Op]:
     operations = [op for op in history if op.type != "fail"]
-    views = Views(operations, models.find("kv", operations))
-    return views.core(operations, "linearizable", None, Budget(MAX_STEPS_PER_RUN))
+    views = Views(operations, resolve_model("kv", operations))
+    return views.minimal_core(None, "linearizable", Budget(MAX_STEPS_PER_RUN))
 
 
-def _why(core: list[Op]) -> str:
-    """Why these operations are not linearizable: most often, somebody read what others knew to be
-    out of date.
-    """
-    for read in reversed([op for op in core if op.f == "read"]):
-        before = [
-            op
-            for op in core
-            if op.completed is not None and op.completed < read.invoked and op.key == read.key
-        ]
-        for other in reversed(before):
-            if value(other) != value(read):
-                done = "read" if other.f == "read" else "written"
-                if other.process == read.process:
-                    return f"{read.process} had {done} {value(other)}, and then read {value(read)}."
-                return (
-                    f"{read.process} read {value(read)}, after {other.process} had {done} "
-                    f"{value(other)}."
-                )
+def _explain_core(core: list[Op]) -> str:
+    """Explain why a minimal set of operations is not linearizable: usually, by a stale read."""
+    reads = [op for op in core if op.f == "read"]
+    for read in reversed(reads):
+        for earlier in reversed(core):
+            precedes_read = earlier.key == read.key and completion_index(earlier) < read.invoked
+            if precedes_read and format_access(earlier) != format_access(read):
+                return _describe_stale_read(read, earlier)
     return (
         f"No order of these {len(core)} operations that respects real time explains every result."
     )
+
+
+def _describe_stale_read(read: Op, earlier: Op) -> str:
+    verb = "read" if earlier.f == "read" else "written"
+    earlier_access = f"{earlier.process} had {verb} {format_access(earlier)}"
+    if earlier.process == read.process:
+        return f"{earlier_access}, and then read {format_access(read)}."
+    return f"{read.process} read {format_access(read)}, after {earlier_access}."

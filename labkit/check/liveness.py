@@ -22,40 +22,44 @@ def clients_served(
     fair: bool = True,
     able: Callable[[Past], Any] = lambda past: past.connected(*past.members),
 ) -> Rule:
-    """The rule that a client that keeps asking is served within `within` seconds of one stable
-    period.
+    """Return the rule that a client that keeps asking is served while the network is stable.
 
-    Unlike `labkit.authoring.requests_answered`, it is for clients that retry by themselves: a
-    timeout or a refusal is no service.
+    Unlike `labkit.authoring.requests_answered`, this is for clients that retry by themselves. A
+    timeout or a refusal does not count as service.
 
-    kinds: the classes of request; all by default. fair: False if it suffices that any one client is
-    served, as with a lock that has no queue. able: whether service is required now; by default, if
-    all nodes are up and connected.
+    Args:
+        within: How long a client may go unserved within one stable period, in virtual seconds.
+        kinds: The class names of the requests to consider. By default, all.
+        fair: False if it suffices that any one client is served, as with a lock that has no queue.
+        able: Returns whether service is required now. By default, it is required if all nodes are
+            up and connected.
     """
-    rule = Rule(
-        "Progress",
-        f"Once the network is stable, a client is served within {within:g} s.",
-        "liveness",
-    )
+    statement = f"Once the network is stable, a client is served within {within:g} s."
+    rule = Rule("Progress", statement, "liveness")
+
+    # `past.memory` maps each waiting party to the time since which it has been waiting.
+    def waiting_party(call: Call) -> str:
+        return call.client if fair else "the clients"
 
     @rule.on_request(*kinds)
-    def _asks_again(past: Past, call: Call) -> Finding | None:
+    def _check_waiting_time(past: Past, call: Call) -> Finding | None:
         if past.period.since is None or not able(past):
             return None
-        client = call.client if fair else "the clients"
-        since = past.memory[client] = (
-            since if (since := past.memory.get(client, -1.0)) >= past.period.since else past.now
-        )
-        if past.now < since + within:
+
+        party = waiting_party(call)
+        waiting_since = past.memory.get(party)
+        if waiting_since is None or waiting_since < past.period.since:
+            waiting_since = past.memory[party] = past.now
+        if past.now < waiting_since + within:
             return None
         return Finding(
-            f"{client} has not been served since {since:.3f} s, although no fault occurred",
+            f"{party} has not been served since {waiting_since:.3f} s, although no fault occurred",
             [call.client, call.node],
         )
 
     @rule.on_reply(*kinds)
-    def _served(past: Past, call: Call) -> None:
+    def _record_service(past: Past, call: Call) -> None:
         if call.answer is not None and not refused(call.answer.message):
-            past.memory.pop(call.client if fair else "the clients", None)
+            past.memory.pop(waiting_party(call), None)
 
     return rule

@@ -1,12 +1,13 @@
 """Sequential specifications: how an object behaves when its operations run one at a time.
 
-A model of your own is a class with a start and a step::
+A model of your own is a class with the attribute `start` and the method `step`::
 
     class Counter:
-        start = 0                                        # the state before the first operation
-        reads = {"read"}                                 # optional: operations that never change the state (for speed)
+        start = 0          # the state before the first operation
+        reads = {"read"}   # optional, for speed: the operations that never change the state
 
-        def step(self, state, op, value, result):        # the new state, or None if this answer is impossible
+        def step(self, state, op, value, result):
+            # Return the new state, or None if this result is impossible.
             if op == "add":
                 return state + value
             if op == "read":
@@ -14,12 +15,13 @@ A model of your own is a class with a start and a step::
 
     linearizable(history, Counter())
 
-`start` may be a method without arguments. States can be hashed (tuples, not lists), and a state is
+`start` may be a method without arguments. A state must be hashable (use tuples, not lists), and is
 never None. Lists in `value` and `result` are tuples, and booleans are `Boolean`s, which equal no
 number. The result of an operation whose outcome is unknown equals everything. So compare with == or
-!=, not with `is`. Operations on different keys concern different objects, unless the model has a
-method `partition(op)` that returns something else to tell them apart by (`op` is a
-`labkit.check.Op`).
+!=, not with `is`.
+
+Operations on different keys apply to different objects. To group them differently, give the model a
+method `partition(op)`, which takes a `labkit.check.Op` and returns the identity of its object.
 """
 
 from __future__ import annotations
@@ -29,54 +31,94 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from labkit.check.history import History
-from labkit.check.operation import UNKNOWN, Op, freeze, show
+from labkit.check.operation import REGISTER_READS, REGISTER_WRITES, UNKNOWN, Op, freeze, show
 from labkit.errors import LabkitError
 
 
 class Specification:
-    """The base class of the built-in sequential specifications."""
+    """The base class of sequential specifications.
+
+    A subclass sets `start` and implements `step`. The other methods are optional: they speed up the
+    search, or improve its messages.
+
+    Attributes:
+        start: The state before the first operation. A state is hashable, and never None.
+        name: The name that appears in verdicts.
+        reads: The names of the operations that never change the state.
+        operations: The names of all supported operations. If empty, any name is accepted.
+
+    Example:
+        >>> from labkit.check import Specification, linearizable
+        >>> class MaxRegister(Specification):
+        ...     start = 0
+        ...     def step(self, state, op, value, result):
+        ...         if op == "write":
+        ...             return max(state, value)
+        ...         return state if result == state else None
+        >>> linearizable("Ann: W(x)5 W(x)3 R(x)5", MaxRegister()).outcome
+        'holds'
+    """
 
     name = "model"
     reads: frozenset[str] = frozenset()
     operations: tuple[str, ...] = ()
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        """The state after `op` with the argument `value` returns `result` in `state`; None if that
-        is impossible.
+        """Apply one operation to a state.
+
+        Args:
+            state: The state before the operation.
+            op: The operation's name.
+            value: Its argument.
+            result: What it returned. If its outcome is unknown, this equals everything.
+
+        Returns:
+            The state afterwards, or None if the operation cannot return `result` in `state`.
         """
         raise NotImplementedError
 
     def argument(self, op: Op) -> Any:
-        """The value that `step` gets for the operation `op`."""
+        """Return the `value` that `step` gets for an operation."""
         return op.value
 
     def never_changes(self, op: Op) -> bool:
-        """Whether the operation `op`, given its result, leaves every state unchanged."""
+        """Return whether an operation, given its result, leaves every state unchanged."""
         return op.f in self.reads
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
-        """A test of whether some answer among one object's operations may depend on a state; None
-        if there is no test.
+        """Return a test of whether any result may depend on a state, or None if there is no test.
 
-        The search never lets an indeterminate operation produce a state that fails the test. So the
-        test must pass unless every linearization through that state remains valid with the
+        The search never lets an operation of unknown outcome produce a state that fails the test.
+        So the test may fail only if every linearization through that state remains valid with the
         operation left out.
+
+        Args:
+            operations: All operations on one object.
         """
         return None
 
     def show(self, state: Any) -> str:
-        """A state in words."""
+        """Format a state for a message."""
         return show(state)
 
 
 class RegisterModel(Specification):
-    """A read-write register with an `initial` value (Herlihy and Wing 1990, section 2).
+    """A read-write register (Herlihy and Wing 1990, section 2).
 
-    It also takes get and put.
+    "get" and "put" are synonyms of "read" and "write". The state is a tuple that holds the value,
+    because the value may be None and a state may not.
+
+    Args:
+        initial: The initial value.
+
+    Example:
+        >>> from labkit.check import RegisterModel, linearizable
+        >>> linearizable("Ann: R(x)0 W(x)1 R(x)1", RegisterModel(initial=0)).outcome
+        'holds'
     """
 
     name = "register"
-    reads = frozenset({"read", "get"})
+    reads = frozenset(REGISTER_READS)
     operations: tuple[str, ...] = ("read", "write", "get", "put")
 
     def __init__(self, initial: Any = None):
@@ -88,42 +130,42 @@ class RegisterModel(Specification):
         return (value,)
 
     def puts(self, op: Op) -> tuple[Any] | None:
-        """The state after the operation `op` takes effect; None if that depends on the previous
-        state.
-        """
-        return (
-            None
-            if op.f == "append"
-            else (None,)
-            if op.f == "delete"
-            else (op.value[1] if op.f == "cas" else op.value,)
-        )
+        """Return the state that an update writes, or None if it depends on the previous state."""
+        if op.f == "append":
+            return None
+        if op.f == "delete":
+            return (None,)
+        if op.f == "cas":
+            return (op.value[1],)
+        return (op.value,)
 
     def saw(self, op: Op) -> tuple[Any] | None:
-        """The state that the operation `op` observed; None if its result does not determine it."""
+        """Return the state that an operation observed, or None if its result does not reveal it."""
         if op.completed is None:
             return None
-        return (
-            (op.result,)
-            if op.f in self.reads
-            else (op.value[0],)
-            if op.f == "cas" and op.result is not False
-            else None
-        )
+        if op.f in self.reads:
+            return (op.result,)
+        if op.f == "cas" and op.result is not False:
+            return (op.value[0],)
+        return None
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
         if any(op.f == "cas" and op.result is False for op in operations):
-            return None  # a failed cas can depend on a write without revealing it
-        seen = {op.result for op in operations if op.f in self.reads and op.type == "ok"}
-        seen |= {op.value[0] for op in operations if op.f == "cas"}
+            return None  # A failed cas can depend on a write without revealing its value.
+        observed = {op.result for op in operations if op.f in self.reads and op.type == "ok"}
+        observed |= {op.value[0] for op in operations if op.f == "cas"}
         if not any(op.f == "append" for op in operations):
-            return lambda state: state[0] in seen
-        items = {item for value in seen if isinstance(value, tuple) for item in value}
-        is_prefix = _prefix_test(seen | items)
+            return lambda state: state[0] in observed
+
+        # With appends, a value also matters if it can grow into one that was observed.
+        elements = {element for value in observed if isinstance(value, tuple) for element in value}
+        is_prefix = _prefix_test(observed | elements)
 
         def may_grow_into_a_result(state: Any) -> bool:
             (value,) = state
-            return value[-1] in items if value and isinstance(value, tuple) else is_prefix(value)
+            if value and isinstance(value, tuple):
+                return value[-1] in elements
+            return is_prefix(value)
 
         return may_grow_into_a_result
 
@@ -132,31 +174,34 @@ class RegisterModel(Specification):
 
 
 class CasRegisterModel(RegisterModel):
-    """A register with compare-and-set as well: "cas" of [old, new], whose result is False if the
-    comparison failed.
+    """A register that also has compare-and-set.
+
+    The argument of "cas" is [old, new], and its result is False if the comparison failed.
     """
 
     name = "cas-register"
     operations: tuple[str, ...] = ("read", "write", "get", "put", "cas")
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        if op == "cas":
-            equal = state[0] == value[0]
-            if result is UNKNOWN:
-                return (value[1],) if equal else state
-            return None if equal is (result is False) else (value[1],) if equal else state
-        return super().step(state, op, value, result)
+        if op != "cas":
+            return super().step(state, op, value, result)
+
+        old, new = value
+        if state[0] == old:
+            return None if result is False else (new,)
+        return state if result is False or result is UNKNOWN else None
 
     def never_changes(self, op: Op) -> bool:
         return op.f in self.reads or (op.f == "cas" and op.result is False)
 
 
 class KeyValueModel(CasRegisterModel):
-    """A key-value store: get and put, cas, append and delete; a key that is missing holds None.
+    """One key of a store with get, put, cas, append and delete. A missing key holds None.
 
-    "append" concatenates strings; in a history where some get returned a list, it adds an element
-    to a list. In one where gets return "" though nobody put that, and never null, a key that is
-    missing holds "".
+    Args:
+        initial: The initial value.
+        lists: Whether "append" always adds an element to a list. Otherwise, it concatenates if its
+            argument is a string and the key holds no list.
     """
 
     name = "kv"
@@ -167,34 +212,48 @@ class KeyValueModel(CasRegisterModel):
         self.lists = lists
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        if op == "append":
-            old = state[0]
-            if self.lists or not isinstance(value, str) or isinstance(old, tuple):
-                return (
-                    ((old or ()) + (value,)) if isinstance(old, tuple | None) else (old, value),
-                )
-            return (value if old is None else f"{old}{value}",)
-        return (None,) if op == "delete" else super().step(state, op, value, result)
+        if op == "delete":
+            return (None,)
+        if op != "append":
+            return super().step(state, op, value, result)
+
+        (old,) = state
+        new: Any
+        if isinstance(old, tuple):
+            new = (*old, value)
+        elif isinstance(value, str) and not self.lists:
+            new = value if old is None else f"{old}{value}"
+        else:
+            new = (value,) if old is None else (old, value)
+        return (new,)
 
     def may_begin(self, op: Op, result: Any) -> bool:
-        """Whether an operation may leave behind a new value that appends then turn into one that a
-        get returns.
-        """
-        return op.f != "append" and self.leads_to(self.puts(op) or (None,), result)
+        """Return whether `op` overwrites the value with one that appends can turn into `result`."""
+        return op.f != "append" and self.leads_to(self.puts(op), result)
 
     def leads_to(self, state: Any, result: Any) -> bool:
-        """Whether appends may turn a state into one that a get returns."""
-        old = state[0]
-        if old is None or type(old) is not type(result):
-            return old is None or result is not None
+        """Return False if no sequence of appends can turn a state into the value `result`."""
+        (old,) = state
+        if old is None:
+            return True
+        if type(old) is not type(result):
+            return result is not None  # An append can change the type, but never deletes.
         if isinstance(old, str):
             return bool(result.startswith(old))
-        return bool(result[: len(old)] == old) if isinstance(old, tuple) else True
+        if isinstance(old, tuple):
+            return bool(result[: len(old)] == old)
+        return True
 
 
 class KeyValueSpec(Specification):
-    """The sequential specification of one key: a string, initially "". Get, put and append return
-    the new value.
+    """One key of a store of strings, initially "". Get, put and append all return the new value.
+
+    Example:
+        >>> from labkit.check import KeyValueSpec
+        >>> KeyValueSpec().step("a", "append", "b", result="ab")
+        'ab'
+        >>> KeyValueSpec().step("a", "append", "b", result="b") is None
+        True
     """
 
     name = "store"
@@ -202,7 +261,10 @@ class KeyValueSpec(Specification):
     start = ""
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        state = value if op == "put" else state + value if op == "append" else state
+        if op == "put":
+            state = value
+        elif op == "append":
+            state = state + value
         return state if result is UNKNOWN or result == state else None
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
@@ -210,22 +272,21 @@ class KeyValueSpec(Specification):
 
 
 def _prefix_test(values: Iterable[Any]) -> Callable[[Any], bool]:
-    """A test that rejects exactly the strings with which none of these values begins."""
+    """Return a test that passes non-strings, and strings with which one of `values` begins."""
     texts = sorted(value for value in values if isinstance(value, str))
 
     def is_prefix(text: Any) -> bool:
         if not isinstance(text, str):
             return True
-        place = bisect_left(texts, text)
-        return place < len(texts) and texts[place].startswith(text)
+        # In sorted order, the strings that begin with `text` come directly after it.
+        index = bisect_left(texts, text)
+        return index < len(texts) and texts[index].startswith(text)
 
     return is_prefix
 
 
 class SetModel(Specification):
-    """A set: "add" and "remove" (or "delete") of an element, "contains" of one, and "read" of the
-    whole.
-    """
+    """A set with "add", "remove" (or "delete") and "contains". "read" returns all elements."""
 
     name = "set"
     reads = frozenset({"read", "get", "contains"})
@@ -244,19 +305,20 @@ class SetModel(Specification):
         return state if result is UNKNOWN or state == frozenset(result or ()) else None
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
+        # An element need not be added if no add of it was acknowledged and no read showed it.
         unseen = {op.value for op in operations if op.f == "add"} - self.start
         for op in operations:
-            if op.type == "ok" and op.f in ("read", "get") and isinstance(op.result, Iterable):
+            if op.type != "ok":
+                continue
+            if op.f in REGISTER_READS and isinstance(op.result, Iterable):
                 unseen.difference_update(op.result)
-            elif op.type == "ok" and (op.f == "add" or (op.f == "contains" and op.result)):
+            elif op.f == "add" or (op.f == "contains" and op.result):
                 unseen.discard(op.value)
         return unseen.isdisjoint
 
 
 class QueueModel(Specification):
-    """A first-in first-out queue: "enqueue" of a value; "dequeue" returns the oldest, or null if
-    there is none.
-    """
+    """A first-in first-out queue. "dequeue" and "peek" return None if it is empty."""
 
     name = "queue"
     reads = frozenset({"peek"})
@@ -278,8 +340,9 @@ class QueueModel(Specification):
 
 
 class LockModel(Specification):
-    """A lock: "acquire" is granted when it is free (result False: it was held), "release" when it
-    is held.
+    """A lock: "acquire" succeeds if it is free, and "release" succeeds if it is held.
+
+    An operation that does not succeed has the result False.
     """
 
     name = "lock"
@@ -287,27 +350,18 @@ class LockModel(Specification):
     start: Any = "free"
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        free = state == "free"
-        if result is UNKNOWN:
-            return "free" if op == "release" else "held"
         if op == "acquire":
-            return ("held" if free else None) if result is not False else (None if free else state)
-        return (
-            "free"
-            if not free and result is not False
-            else state
-            if free and result is False
-            else None
-        )
+            return _conditional_step(state, state == "free", "held", result)
+        return _conditional_step(state, state == "held", "free", result)
 
     def never_changes(self, op: Op) -> bool:
         return op.result is False
 
 
 class MutexModel(LockModel):
-    """A lock with owners: only who acquired it can release it.
+    """A lock that only its owner can release.
 
-    The owner is the operation's value, else its process.
+    The owner is the value of the operation or, if it has none, its process.
     """
 
     name = "mutex"
@@ -317,24 +371,27 @@ class MutexModel(LockModel):
         return op.process if op.value is None else op.value
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        free = state == ("free",)
-        mine = state == ("held by", value)
+        free = ("free",)
+        held = ("held by", value)
         if op == "acquire":
-            granted = ("held by", value) if free else None
-            if result is UNKNOWN:
-                return granted or state
-            return granted if result is not False else (None if free else state)
-        if result is UNKNOWN:
-            return ("free",) if mine else state
-        return (("free",) if mine else None) if result is not False else (None if mine else state)
+            return _conditional_step(state, state == free, held, result)
+        return _conditional_step(state, state == held, free, result)
 
     def show(self, state: Any) -> str:
         return " ".join(map(str, state))
 
 
+def _conditional_step(state: Any, succeeds: bool, new_state: Any, result: Any) -> Any:
+    """Apply an operation that either moves to `new_state`, or does nothing and returns False."""
+    if succeeds:
+        return None if result is False else new_state
+    return state if result is False or result is UNKNOWN else None
+
+
+# The built-in specifications, by name. A timeline picks the first that supports a whole history.
 MODELS: dict[str, Callable[..., Specification]] = {
-    kind.name: kind
-    for kind in (
+    model.name: model
+    for model in (
         RegisterModel,
         CasRegisterModel,
         KeyValueModel,
@@ -346,17 +403,24 @@ MODELS: dict[str, Callable[..., Specification]] = {
 }
 
 
-def find(model: Any, operations: Iterable[Op], history: History | None = None) -> Any:
-    """Resolve a model's name, or validate a custom model.
+def resolve_model(model: Any, operations: Iterable[Op], history: History | None = None) -> Any:
+    """Return an instance of a model that supports all the operations.
 
-    Raises LabkitError if it is invalid or does not support an operation. history: that of the
-    operations; it gives a named model its initial value, and errors their place.
+    Args:
+        model: The name of a built-in model, or a model, or a model's class.
+        operations: The operations to be checked.
+        history: Their history, which provides the initial value of a built-in model, and the
+            positions in error messages.
+
+    Raises:
+        LabkitError: The model is invalid, or does not support an operation.
     """
     operations = list(operations)
     if isinstance(model, str):
-        model = _named(model, operations, history)
+        model = _builtin_model(model, operations, history)
     if isinstance(model, type):
         model = model()
+
     if not hasattr(model, "start") or not callable(getattr(model, "step", None)):
         raise LabkitError(
             f"{model!r} is not a model: it needs the attribute start and the method step(state, "
@@ -368,43 +432,48 @@ def find(model: Any, operations: Iterable[Op], history: History | None = None) -
             "use a different initial state"
         )
     for op in operations:
-        if wrong := _unsupported(model, op):
-            raise LabkitError(wrong if history is None else f"{history.place(op.invoked)}: {wrong}")
+        if problem := _why_unsupported(model, op):
+            if history is not None:
+                problem = f"{history.place(op.invoked)}: {problem}"
+            raise LabkitError(problem)
     return model
 
 
-def _unsupported(model: Any, op: Op) -> str:
-    known = getattr(model, "operations", ())
-    if known and op.f not in known:
-        return f"the model {model.name} has no operation {op.f!r} ({op}); it has {', '.join(known)}"
-    if known and op.f == "cas" and not (isinstance(op.value, tuple) and len(op.value) == 2):
+def _why_unsupported(model: Any, op: Op) -> str:
+    """Return the reason why a model cannot check an operation, or "" if it can."""
+    supported = getattr(model, "operations", ())
+    if supported and op.f not in supported:
+        names = ", ".join(supported)
+        return f"the model {model.name} has no operation {op.f!r} ({op}); it has {names}"
+    if supported and op.f == "cas" and not (isinstance(op.value, tuple) and len(op.value) == 2):
         return f"the value of a cas must be [old, new], not {show(op.value)} ({op})"
     if isinstance(model, QueueModel) and op.f == "enqueue" and op.value is None:
         return f"null is what an empty queue returns, so it cannot be enqueued ({op})"
-    if isinstance(model, SetModel) and op.f in ("read", "get") and op.type == "ok":
-        return (
-            ""
-            if isinstance(op.result, Iterable | None)
-            else f"a read of a set must return a list ({op})"
-        )
+
+    reads_whole_set = isinstance(model, SetModel) and op.f in REGISTER_READS and op.type == "ok"
+    if reads_whole_set and not isinstance(op.result, Iterable | None):
+        return f"a read of a set must return a list ({op})"
     return ""
 
 
-def _named(name: str, operations: list[Op], history: History | None) -> Specification:
+def _builtin_model(name: str, operations: list[Op], history: History | None) -> Specification:
     if name not in MODELS:
         raise LabkitError(
             f"unknown model {name!r}: choose one of {', '.join(MODELS)}, or write your own class"
         )
-    initial, *others = (
-        {history.initial_value(op.key) for op in operations} if history and operations else [None]
-    )
-    if others:
-        raise LabkitError(
-            f"the model {name} needs one initial value for all keys; only transactions can have "
-            "several"
-        )
+
+    initial = None
+    if history and operations:
+        initial_values = {history.initial_value(op.key) for op in operations}
+        if len(initial_values) > 1:
+            raise LabkitError(
+                f"the model {name} needs one initial value for all keys; only transactions can "
+                "have several"
+            )
+        (initial,) = initial_values
+
     if name == "kv":
-        return _store_of(operations, initial)
+        return _infer_key_value_model(operations, initial)
     if initial is None:
         return MODELS[name]()
     if name in ("lock", "mutex"):
@@ -416,16 +485,18 @@ def _named(name: str, operations: list[Op], history: History | None) -> Specific
     return MODELS[name](initial)
 
 
-def _store_of(operations: list[Op], initial: Any) -> KeyValueModel:
-    """The key-value store of a history: whether it holds lists, and how a missing key reads."""
-    got = [op.result for op in operations if op.f in ("get", "read") and op.type == "ok"]
-    put = {op.value for op in operations if op.f in ("put", "write")}
-    empty = initial is None and "" in got and None not in got and "" not in put
-    return KeyValueModel(
-        "" if empty else initial, lists=any(isinstance(value, tuple) for value in got)
-    )
+def _infer_key_value_model(operations: list[Op], initial: Any) -> KeyValueModel:
+    """Infer from the reads whether a store holds lists, and what it returns for a missing key."""
+    values_read = [op.result for op in operations if op.f in REGISTER_READS and op.type == "ok"]
+    values_written = {op.value for op in operations if op.f in REGISTER_WRITES}
+
+    # Some stores return "" for a missing key. Then "" is read but not written, and None never is.
+    missing_is_empty = "" in values_read and "" not in values_written and None not in values_read
+    if initial is None and missing_is_empty:
+        initial = ""
+    return KeyValueModel(initial, lists=any(isinstance(value, tuple) for value in values_read))
 
 
 def start_of(model: Any) -> Any:
-    """The state before the first operation."""
+    """Return a model's state before the first operation."""
     return model.start() if callable(model.start) else model.start

@@ -1,101 +1,121 @@
-"""Small histories as text: a line for each client, time from left to right, as papers draw them.
+"""Small histories as text diagrams, as papers draw them.
+
+Each client has a line, and time runs from left to right::
 
     Ann: W(x)1
     Bob:   R(x)nil  R(x)1
 
 Ann writes 1 to x. Meanwhile Bob reads x and finds nothing there; then he reads it again. An
-operation lasts from its first letter to its last, and dashes make it longer: `W(x)1-----`. A
-question mark at its end says that no answer came.
+operation lasts from its first character to its last, and dashes make it longer: `W(x)1-----`. A
+question mark at its end means that no answer came.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from labkit.check.operation import Op, show
 from labkit.errors import LabkitError
 
-CLIENT = re.compile(r"\s*([^\s:()][^:()]*):")
-OPERATION = re.compile(r"([WwRr])\((\w+)\)(\w+)(-*)(\??)(?=\s|$)")
-LETTERS = {"write": "W", "put": "W", "read": "R", "get": "R"}
+_CLIENT = re.compile(r"\s*([^\s:()][^:()]*):")
+_OPERATION = re.compile(r"(?P<letter>[WwRr])\((?P<key>\w+)\)(?P<value>\w+)-*(?P<unanswered>\?)?")
+_WORD = re.compile(r"\S+")
+_LETTERS = {"write": "W", "put": "W", "read": "R", "get": "R"}
 
 
-def events_of(text: str) -> list[dict[str, Any]]:
-    """The events of a history that is drawn as text.
+def parse_diagram(text: str) -> list[dict[str, Any]]:
+    """Return the events of a text diagram. The time of each event is its column.
 
-    Raises LabkitError, quoting what is no operation.
+    Raises:
+        LabkitError: The diagram is malformed.
     """
-    events: list[tuple[int, int, dict[str, Any]]] = []
-    seen: set[str] = set()
-    for line in filter(str.strip, text.expandtabs().splitlines()):
-        named = CLIENT.match(line)
-        if named is None:
+    events: list[dict[str, Any]] = []
+    clients: set[str] = set()
+    for line in text.expandtabs().splitlines():
+        if not line.strip():
+            continue
+        label = _CLIENT.match(line)
+        if label is None:
             raise LabkitError(
                 f"“{line.strip()}” does not name a client: start the line with a name, as in "
                 "“Ann: W(x)1”"
             )
-        if (client := named[1].strip()) in seen:
+        client = label[1].strip()
+        if client in clients:
             raise LabkitError(
                 f"{client} has two lines: put all operations of one client on one line"
             )
-        seen.add(client)
-        at = named.end()
-        while line[at:].strip():
-            at += len(line[at:]) - len(line[at:].lstrip())
-            found = OPERATION.match(line, at)
-            if found is None:
-                wrong = line[at:].split()[0]
-                raise LabkitError(
-                    f"“{wrong}” is not a valid operation: use W(x)1 for a write, R(x)1 or R(x)nil "
-                    "for a read"
-                )
-            letter, key, value, _, unanswered = found.groups()
-            event = {"process": client, "f": "write" if letter in "Ww" else "read", "key": key}
-            written = None if value == "nil" else int(value) if value.isdecimal() else value
-            asked = event | {
-                "type": "invoke",
-                "value": written if letter in "Ww" else None,
-                "time": at,
-            }
-            at = found.end()
-            answer = event | {
-                "type": "info" if unanswered else "ok",
-                "value": written,
-                "time": at - 1,
-            }
-            events += [(at - len(found[0]), 0, asked), (at - 1, 1, answer)]
-    return [event for *_, event in sorted(events, key=lambda one: one[:2])]
+        clients.add(client)
+
+        for word in _WORD.finditer(line, label.end()):
+            events.extend(_parse_operation(client, word))
+
+    # Invocations come first within a column, so that operations which share a column overlap.
+    return sorted(events, key=lambda event: (event["time"], event["type"] != "invoke"))
 
 
-def text_of(operations: Iterable[Op]) -> str:
-    """Reads and writes drawn as text. What overlaps there overlapped, and nothing else."""
-    shown = [op for op in operations if op.type != "fail"]
-    if other := next((op for op in shown if op.f not in LETTERS), None):
-        raise LabkitError(f"only reads and writes can be drawn as text, not {other}")
-    marks = [(at, op) for op in shown for at in (op.invoked, op.completed) if at is not None]
-    starts: dict[Op, int] = {}
-    lines: dict[Any, str] = {op.process: "" for op in shown}
-    left = max((len(str(process)) for process in lines), default=0) + 2
-    now = left
-    for at, op in sorted(marks, key=lambda mark: mark[0]):
-        if at == op.invoked:
-            line = lines[op.process]
-            starts[op] = now = max(now, left + len(line) + 1 if line else left)
-            now += 1
-            if op.completed is None:
-                lines[op.process] = lines[op.process].ljust(starts[op] - left) + _drawn(op) + "?"
-            continue
-        word = _drawn(op)
-        end = max(now, starts[op] + len(word))
-        lines[op.process] = lines[op.process].ljust(starts[op] - left) + word.ljust(
-            end - starts[op], "-"
+def _parse_operation(client: str, word: re.Match[str]) -> Iterator[dict[str, Any]]:
+    """Yield the invocation and the completion that a word such as "W(x)1--" stands for."""
+    operation = _OPERATION.fullmatch(word[0])
+    if operation is None:
+        raise LabkitError(
+            f"“{word[0]}” is not a valid operation: use W(x)1 for a write, R(x)1 or R(x)nil "
+            "for a read"
         )
-        now = end + 1
-    return "\n".join(f"{process}:".ljust(left) + line for process, line in lines.items())
+    is_write = operation["letter"] in "Ww"
+    value = _parse_value(operation["value"])
+    common = {"process": client, "f": "write" if is_write else "read", "key": operation["key"]}
+
+    argument = value if is_write else None
+    yield common | {"type": "invoke", "value": argument, "time": word.start()}
+    completion_type = "info" if operation["unanswered"] else "ok"
+    yield common | {"type": completion_type, "value": value, "time": word.end() - 1}
 
 
-def _drawn(op: Op) -> str:
-    value = op.value if LETTERS[op.f] == "W" or op.completed is None else op.result
-    return f"{LETTERS[op.f]}({show(op.key)}){show(value)}"
+def _parse_value(text: str) -> int | str | None:
+    if text == "nil":
+        return None
+    return int(text) if text.isdecimal() else text
+
+
+def format_diagram(operations: Iterable[Op]) -> str:
+    """Draw operations as a text diagram, in which they overlap exactly if they were concurrent.
+
+    Raises:
+        LabkitError: An operation is neither a read nor a write.
+    """
+    drawn = [op for op in operations if op.type != "fail"]
+    for op in drawn:
+        if op.f not in _LETTERS:
+            raise LabkitError(f"only reads and writes can be drawn as text, not {op}")
+
+    operations_by_event = {op.invoked: op for op in drawn}
+    operations_by_event |= {op.completed: op for op in drawn if op.completed is not None}
+    lines: dict[Any, str] = {op.process: "" for op in drawn}
+    start_columns: dict[Op, int] = {}
+    column = 0  # the leftmost column that the next event may use
+    for index in sorted(operations_by_event):
+        op = operations_by_event[index]
+        line = lines[op.process]
+        if index == op.invoked:
+            if line:
+                column = max(column, len(line) + 1)
+            start_columns[op] = column
+            if op.completed is None:
+                lines[op.process] = line.ljust(column) + _format_operation(op) + "?"
+        else:
+            line = line.ljust(start_columns[op]) + _format_operation(op)
+            lines[op.process] = line.ljust(column, "-")
+            column = len(lines[op.process])
+        column += 1
+
+    label_width = max((len(f"{process}: ") for process in lines), default=0)
+    return "\n".join(f"{process}:".ljust(label_width) + line for process, line in lines.items())
+
+
+def _format_operation(op: Op) -> str:
+    letter = _LETTERS[op.f]
+    value = op.value if letter == "W" or op.completed is None else op.result
+    return f"{letter}({show(op.key)}){show(value)}"

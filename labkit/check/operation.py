@@ -2,23 +2,37 @@
 
 from __future__ import annotations
 
+import math
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from labkit.engine.values import in_order, plain
 from labkit.errors import LabkitError
 
-# their invocation has no value of its own
+# The operations that return a value from their object. A completion holds it as its `value`.
 READS = frozenset({"read", "get", "r", "dequeue", "contains", "peek"})
-# of a list and of a string that is shown in full
-ITEMS = 16
-LETTERS = 120
+# The names of the operations that read, and that overwrite, the whole value of an object.
+REGISTER_READS = ("read", "get")
+REGISTER_WRITES = ("write", "put")
+
+# `show` leaves out the middle of longer collections and strings. It keeps more of the end than of
+# the start, because that is where appended values are.
+MAX_SHOWN_ITEMS = 16
+_HEAD_ITEMS = 3
+_TAIL_ITEMS = 6
+_MAX_SHOWN_CHARACTERS = 120
+_HEAD_CHARACTERS = 20
+_TAIL_CHARACTERS = 60
+
+# What follows an operation that did not succeed, by its type.
+_OUTCOME_SUFFIXES = {"fail": " failed", "info": " -> ?"}
 
 
 class _Unknown:
     """The result of an operation whose outcome is unknown.
 
-    It equals everything, so `result == state` lets it pass.
+    It equals everything, so a model that tests `result == state` accepts it in every state.
     """
 
     def __eq__(self, other: object) -> bool:
@@ -66,14 +80,30 @@ class Boolean:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Op:
-    """One operation of a history, from its invocation to its completion: the client `process`
-    applies `f` to `key`.
+    """One operation of a history, from its invocation to its completion.
 
-    `value` is the argument and `result` the response (`UNKNOWN` if there was none); both are frozen
-    (`freeze`). `type` is "ok", "fail" or "info". `invoked` and `completed` are positions in the
-    history. `completed` is None if the outcome is unknown: the operation may take effect at any
-    later time, or never. `time` and `end` are the times of the two events, or None if the history
-    has no times.
+    Keys and values are hashable: lists have become tuples.
+
+    Attributes:
+        process: The client.
+        f: The name of the operation, such as "read".
+        key: The object that it applies to, or None.
+        value: Its argument.
+        result: Its response. Unless `type` is "ok", this is a special value that equals everything.
+        type: "ok", "fail" (it did not take effect) or "info" (its outcome is unknown).
+        invoked: The index of its invocation among the history's events.
+        completed: The index of its completion. None if the outcome is unknown, in which case the
+            operation may take effect at any later time, or never.
+        time: The time of the invocation, or None if the history has no times.
+        end: The time of the completion, or None.
+
+    Example:
+        >>> from labkit.check import History
+        >>> write, read = History("Ann: W(x)1 R(x)1")
+        >>> read.process, read.f, read.key, read.result
+        ('Ann', 'read', 'x', 1)
+        >>> write.completed < read.invoked
+        True
     """
 
     process: Any
@@ -92,61 +122,82 @@ class Op:
 
     @property
     def call(self) -> str:
-        """The operation without its process, as "write(x, 3)"."""
+        """The operation as text without its process, such as "write(x, 3)"."""
         if self.f == "txn":
-            done = (
-                self.result if self.type == "ok" and isinstance(self.result, tuple) else self.value
-            )
-            end = {"ok": "", "fail": " failed", "info": " -> ?"}[self.type]
-            return " ".join(_micro(step, self.type == "ok") for step in done or ()) + end
-        given = (
-            [] if self.value is None or (self.f in READS and self.type == "ok") else [self.value]
-        )
-        arguments = ", ".join(
-            show(part) for part in ([] if self.key is None else [self.key]) + given
-        )
-        if self.type == "fail":
-            answer = " failed"
-        elif self.type == "info":
-            answer = " -> ?"
-        elif self.f in READS or not (self.result is None or self.result == self.value):
-            answer = f" -> {show(self.result)}"
-        else:
-            answer = ""
-        return f"{self.f}({arguments}){answer}"
+            steps = (_format_step(step, self.type == "ok") for step in transaction_steps(self))
+            return " ".join(steps) + _OUTCOME_SUFFIXES.get(self.type, "")
+
+        arguments = []
+        if self.key is not None:
+            arguments.append(self.key)
+        if self.value is not None and not (self.f in READS and self.type == "ok"):
+            arguments.append(self.value)
+        text = f"{self.f}({', '.join(map(show, arguments))})"
+
+        if self.type != "ok":
+            return text + _OUTCOME_SUFFIXES[self.type]
+        # The completion of a write usually just repeats its argument.
+        if self.f in READS or not (self.result is None or self.result == self.value):
+            return f"{text} -> {show(self.result)}"
+        return text
+
+
+def transaction_steps(op: Op) -> tuple[Any, ...]:
+    """Return a transaction's steps as (f, key, value), with the values read if it committed."""
+    if op.type == "ok" and isinstance(op.result, tuple):
+        return op.result
+    return op.value or ()
+
+
+def _format_step(step: Any, has_result: bool) -> str:
+    """Format one step of a transaction, such as "r(x)=1" or "w(x, 2)"."""
+    f, key, value = step
+    if f != "r":
+        return f"{f}({show(key)}, {show(value)})"
+    if has_result:
+        return f"r({show(key)})={show(value)}"
+    return f"r({show(key)})"
+
+
+def completion_index(op: Op) -> float:
+    """Return the index of an operation's completion, or infinity if its outcome is unknown."""
+    return math.inf if op.completed is None else op.completed
 
 
 def show(value: Any) -> str:
-    """Format a value for a verdict: tuples as lists, strings without quotes, long ones without
-    their middle.
+    """Format a value of a history for a message.
+
+    Tuples appear as lists, None as nil, and simple strings without quotes. Long values are
+    shortened in the middle.
     """
-    if isinstance(value, tuple | frozenset):
-        items = value if isinstance(value, tuple) else in_order(value)
-        if len(items) <= ITEMS:
-            words = list(map(show, items))
-        else:
-            words = [*map(show, items[:3]), f"… {len(items) - 9:,} more …", *map(show, items[-6:])]
-        return ("[{}]" if isinstance(value, tuple) else "{{{}}}").format(", ".join(words))
-    if isinstance(value, str) and len(value) > LETTERS:
-        return repr(f"{value[:20]} … {value[-60:]}")
-    if isinstance(value, str) and value and all(c.isalnum() or c in "_-." for c in value):
-        return value
-    return "nil" if value is None else repr(value)
+    if value is None:
+        return "nil"
+    if isinstance(value, tuple):
+        return "[" + _show_items(value) + "]"
+    if isinstance(value, frozenset):
+        return "{" + _show_items(in_order(value)) + "}"
+    if isinstance(value, str):
+        if len(value) > _MAX_SHOWN_CHARACTERS:
+            return repr(f"{value[:_HEAD_CHARACTERS]} … {value[-_TAIL_CHARACTERS:]}")
+        if value and all(character.isalnum() or character in "_-." for character in value):
+            return value
+    return repr(value)
 
 
-def _micro(step: Any, answered: bool) -> str:
-    f, key, value = step
-    if f == "r" and not answered:
-        return f"r({show(key)})"
-    return f"r({show(key)})={show(value)}" if f == "r" else f"{f}({show(key)}, {show(value)})"
+def _show_items(items: Sequence[Any]) -> str:
+    if len(items) <= MAX_SHOWN_ITEMS:
+        return ", ".join(map(show, items))
+    head = _show_items(items[:_HEAD_ITEMS])
+    tail = _show_items(items[-_TAIL_ITEMS:])
+    return f"{head}, … {len(items) - _HEAD_ITEMS - _TAIL_ITEMS:,} more …, {tail}"
 
 
 def freeze(value: Any) -> Any:
-    """A value that can be hashed and compared: lists become tuples, dicts sorted tuples of pairs,
-    sets frozensets.
+    """Return a hashable form of a value.
 
-    Values compare as in JSON, which has one type of number and a separate boolean type: 1.0 is 1,
-    but True is not.
+    Lists become tuples, dicts become sorted tuples of pairs, and sets become frozensets. The
+    results compare as in JSON, which has one type of number and a separate boolean type: 1.0 equals
+    1, but True does not.
     """
     kind = type(value)
     if kind is int or kind is str or value is None:
@@ -159,11 +210,17 @@ def freeze(value: Any) -> Any:
         return tuple(freeze(item) for item in value)
     if kind is dict:
         return tuple(in_order((freeze(key), freeze(item)) for key, item in value.items()))
-    return frozenset(freeze(item) for item in value) if kind in (set, frozenset) else value
+    if kind in (set, frozenset):
+        return frozenset(freeze(item) for item in value)
+    return value
 
 
 def thaw(value: Any) -> Any:
-    """A frozen value as JSON data."""
-    if isinstance(value, tuple | frozenset):
-        return [thaw(item) for item in (value if isinstance(value, tuple) else in_order(value))]
-    return value.value if isinstance(value, Boolean) else plain(value)
+    """Convert a frozen value to JSON data."""
+    if isinstance(value, tuple):
+        return [thaw(item) for item in value]
+    if isinstance(value, frozenset):
+        return [thaw(item) for item in in_order(value)]
+    if isinstance(value, Boolean):
+        return value.value
+    return plain(value)

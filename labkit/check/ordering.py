@@ -1,169 +1,253 @@
 """Searches for a total order that extends a partial order and explains every result.
 
-Most consistency models reduce to this, each with its own partial order.
+Most consistency models reduce to this problem, each with its own partial order. The items to be
+ordered, such as operations or transactions, are numbered from 0. A set of items is a bit mask, and
+a partial order is a list that holds, for each item, the mask of the items that must precede it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.check.runner import Budget
 
-REMEMBERED = 500_000
+# To bound its memory, the search gives up after this many configurations.
+_MAX_EXPLORED = 500_000
+
+# Returns the state after an item, or None if the item's result is impossible in the given state.
+StepFunction = Callable[[Any, int], Any]
 
 
 @dataclass
 class Ordering:
-    """The answer: `found` is True, False, or None if steps or memory ran out; `order` are the
-    numbers of the things.
+    """The result of a search.
+
+    Attributes:
+        exists: Whether there is a valid order. None if the steps or the memory ran out.
+        order: The items in such an order, if one exists.
     """
 
-    found: bool | None
+    exists: bool | None
     order: list[int]
 
 
-def explain(
-    count: int,
-    before: Sequence[int],
-    step: Callable[[Any, int], Any],
-    start: Any,
+def find_order(
+    predecessors: Sequence[int],
+    step: StepFunction,
     *,
-    reads: Sequence[bool],
-    optional: Sequence[bool],
+    start: Any,
+    is_read: Sequence[bool],
+    is_optional: Sequence[bool],
     budget: Budget,
 ) -> Ordering:
-    """Look for an order of the things 0 to count-1.
+    """Search depth-first for an order in which every item's result is possible.
 
-    before: for each, the bits of those that must precede it. step(state, thing): the state after
-    it, or None where its answer is impossible. reads: those that can change no state, which are
-    placed as soon as they fit, since that hinders nothing. optional: those that may be left out
-    (then so may the things that must follow them not be). Things are tried in their order, so give
-    them in the most likely one.
+    The search places one item after another, and never explores the same set of placed items with
+    the same state twice. It tries lower numbers first, so number the items in the likeliest order.
+
+    Args:
+        predecessors: The partial order.
+        step: Applies an item to a state.
+        start: The initial state.
+        is_read: Whether each item leaves every state unchanged. A read is placed as soon as it
+            fits, because that can never prevent another item from fitting.
+        is_optional: Whether each item may be left out, provided that nothing placed must follow it.
+        budget: Is charged for the work.
     """
-    needed = sum(1 << n for n in range(count) if not optional[n])
-    after: list[list[int]] = [[] for _ in range(count)]
-    for n in range(count):
-        for m in _bits(before[n]):
-            after[m].append(n)
-    path: list[int] = []
-    seen: set[tuple[int, Any]] = set()
-
-    def place(done: int, ready: int, n: int) -> tuple[int, int]:
-        done |= 1 << n
-        ready &= ~(1 << n)
-        for m in after[n]:
-            if not before[m] & ~done and not done >> m & 1:
-                ready |= 1 << m
-        path.append(n)
-        return done, ready
-
-    def settle(done: int, ready: int, state: Any) -> tuple[int, int]:
-        """Place every read that fits."""
-        again = True
-        while again:
-            again = False
-            for n in _bits(ready):
-                if reads[n] and step(state, n) is not None:
-                    done, ready = place(done, ready, n)
-                    again = True
-        return done, ready
-
-    done, ready = settle(0, sum(1 << n for n in range(count) if not before[n]), start)
-    stack = [(done, ready, start, len(path), _bits(ready))]
-    while stack:
-        done, ready, state, depth, choices = stack[-1]
-        if not needed & ~done:
-            return Ordering(True, path)
-        del path[depth:]
-        for n in choices:
-            if reads[n]:
-                continue
-            new = step(state, n)
-            if new is None or (optional[n] and not after[n] and new == state):
-                continue
-            now, left = place(done, ready, n)
-            now, left = settle(now, left, new)
-            if (now, new) in seen:
-                del path[depth:]
-                continue
-            seen.add((now, new))
-            stack.append((now, left, new, len(path), _bits(left)))
-            break
-        else:
-            stack.pop()
-        if not budget.spend(1 + ready.bit_count()) or len(seen) > REMEMBERED:
-            return Ordering(None, [])
-    return Ordering(False, [])
+    return _OrderSearch(predecessors, step, is_read, is_optional).run(start, budget)
 
 
-def saturate(
-    before: Sequence[int], seen: Sequence[tuple[int, int | None, int]]
-) -> list[int] | None:
-    """What must precede what, with all that follows from who read which write; None if that is a
-    circle, and so there is no order.
+class _OrderSearch:
+    """The search of `find_order`.
 
-    seen: (read, the write that it shows or None for the initial value, the bits of all writes of
-    that key). A write of the key that precedes the read precedes the write that was read, and one
-    that follows the write that was read follows the read (Gibbons and Korach 1997; Bouajjani and
-    others 2017, "On verifying causal consistency").
+    Its methods pass on two masks: the items that are `placed`, and those that are `ready`, which
+    means that they are not placed but all their predecessors are.
     """
-    direct = list(before)
-    for read, write, writes in seen:
-        if write is not None:
-            direct[read] |= 1 << write
-        else:
-            for n in _bits(writes):
-                direct[n] |= 1 << read
-    while True:
-        closed = _closure(direct)
-        if closed is None:
-            return None
-        changed = False
-        for read, write, writes in seen:
-            if write is None:
-                continue
-            new = closed[read] & writes & ~(1 << write) & ~closed[write]
-            if new:
-                direct[write] |= new
-                changed = True
-            for n in _bits(writes & ~(1 << write)):
-                if closed[n] >> write & 1 and not closed[n] >> read & 1:
-                    direct[n] |= 1 << read
-                    changed = True
-        if not changed:
-            return closed
 
+    def __init__(
+        self,
+        predecessors: Sequence[int],
+        step: StepFunction,
+        is_read: Sequence[bool],
+        is_optional: Sequence[bool],
+    ):
+        self._predecessors = predecessors
+        self._step = step
+        self._is_read = is_read
+        self._is_optional = is_optional
+        self._successors: list[list[int]] = [[] for _ in predecessors]
+        for item, mask in enumerate(predecessors):
+            for predecessor in _items_in(mask):
+                self._successors[predecessor].append(item)
 
-def _closure(before: Sequence[int]) -> list[int] | None:
-    """All that precedes each thing, also by way of others; None if something precedes itself."""
-    closed: list[int | None] = [None] * len(before)
-    for root in range(len(before)):
-        stack = [root]
-        entered = {root}
+        self._path: list[int] = []  # the placed items, in order
+        self._explored: set[tuple[int, Any]] = set()  # pairs (placed, state)
+
+    def run(self, start: Any, budget: Budget) -> Ordering:
+        items = range(len(self._predecessors))
+        required = sum(1 << item for item in items if not self._is_optional[item])
+        ready = sum(1 << item for item in items if not self._predecessors[item])
+        placed, ready = self._place_reads(0, ready, start)
+
+        stack = [(placed, ready, self._extensions(placed, ready, start))]
         while stack:
-            n = stack[-1]
-            if closed[n] is not None:
+            placed, ready, extensions = stack[-1]
+            if not required & ~placed:
+                return Ordering(True, self._path)
+
+            extension = next(extensions, None)
+            if extension is None:
                 stack.pop()
-                continue
-            waiting = [m for m in _bits(before[n]) if closed[m] is None]
-            if not waiting:
-                closed[n] = before[n]
-                for m in _bits(before[n]):
-                    closed[n] = (closed[n] or 0) | (closed[m] or 0)
-                stack.pop()
-            elif any(m in entered and m in stack for m in waiting):
-                return None
             else:
-                entered.update(waiting[:1])
-                stack.append(waiting[0])
-    return [mask or 0 for mask in closed]
+                next_placed, next_ready, _ = extension
+                stack.append((next_placed, next_ready, self._extensions(*extension)))
+            if not budget.spend(1 + ready.bit_count()) or len(self._explored) > _MAX_EXPLORED:
+                return Ordering(None, [])
+        return Ordering(False, [])
+
+    def _extensions(self, placed: int, ready: int, state: Any) -> Iterator[tuple[int, int, Any]]:
+        """Yield each new (placed, ready, state) that one more update leads to.
+
+        While the generator is paused, the path ends in that update and the reads that it enabled.
+        """
+        path_length = len(self._path)
+        for item in _items_in(ready):
+            if self._is_read[item]:
+                continue
+            after = self._step(state, item)
+            if after is None:
+                continue
+            if self._is_optional[item] and not self._successors[item] and after == state:
+                continue  # Placing this item would achieve nothing.
+
+            next_placed, next_ready = self._place(placed, ready, item)
+            next_placed, next_ready = self._place_reads(next_placed, next_ready, after)
+            if (next_placed, after) not in self._explored:
+                self._explored.add((next_placed, after))
+                yield next_placed, next_ready, after
+            del self._path[path_length:]
+
+    def _place(self, placed: int, ready: int, item: int) -> tuple[int, int]:
+        """Append an item to the path, and return the new masks."""
+        self._path.append(item)
+        placed |= 1 << item
+        ready &= ~(1 << item)
+        predecessors = self._predecessors
+        for successor in self._successors[item]:
+            if not predecessors[successor] & ~placed:
+                ready |= 1 << successor
+        return placed, ready
+
+    def _place_reads(self, placed: int, ready: int, state: Any) -> tuple[int, int]:
+        """Place every read that fits the state, including those that become ready on the way."""
+        while True:
+            placed_before = placed
+            for item in _items_in(ready):
+                if self._is_read[item] and self._step(state, item) is not None:
+                    placed, ready = self._place(placed, ready, item)
+            if placed == placed_before:
+                return placed, ready
 
 
-def _bits(mask: int) -> Iterator[int]:
-    """The numbers of the bits that are set, lowest first."""
+class RegisterRead(NamedTuple):
+    """A read whose source is known.
+
+    Attributes:
+        read: The number of the read.
+        source: The number of the write that it saw, or None for the initial value.
+        key_writes: The mask of all writes to its key.
+    """
+
+    read: int
+    source: int | None
+    key_writes: int
+
+
+def saturate(predecessors: Sequence[int], reads: Sequence[RegisterRead]) -> list[int] | None:
+    """Extend a partial order by everything that follows from which write each read saw.
+
+    No other write of the key can come between a read and its source. So a write that precedes the
+    read also precedes the source, and a write that follows the source also follows the read. These
+    rules are applied until nothing changes (Gibbons and Korach 1997; Bouajjani and others 2017, "On
+    verifying causal consistency").
+
+    Returns:
+        The extended order, transitively closed. None if it has a cycle, so that no order is valid.
+    """
+    direct = list(predecessors)
+    for read, source, key_writes in reads:
+        if source is not None:
+            direct[read] |= 1 << source
+        else:
+            for write in _items_in(key_writes):
+                direct[write] |= 1 << read
+
+    while True:
+        closure = _transitive_closure(direct)
+        if closure is None:
+            return None
+        if not _exclude_intervening_writes(direct, closure, reads):
+            return closure
+
+
+def _exclude_intervening_writes(
+    direct: list[int], closure: list[int], reads: Sequence[RegisterRead]
+) -> bool:
+    """Apply the rules of `saturate` once, adding to `direct`. Return whether anything was new."""
+    changed = False
+    for read, source, key_writes in reads:
+        if source is None:
+            continue
+        source_bit = 1 << source
+        read_bit = 1 << read
+        other_writes = key_writes & ~source_bit
+
+        newly_before_source = other_writes & closure[read] & ~closure[source]
+        if newly_before_source:
+            direct[source] |= newly_before_source
+            changed = True
+        for write in _items_in(other_writes):
+            if closure[write] & source_bit and not closure[write] & read_bit:
+                direct[write] |= read_bit
+                changed = True
+    return changed
+
+
+def _transitive_closure(predecessors: Sequence[int]) -> list[int] | None:
+    """Return each item's direct and indirect predecessors, or None if there is a cycle.
+
+    A depth-first search finishes each item after all of its predecessors.
+    """
+    closure = list(predecessors)
+    finished = 0
+    for root in range(len(predecessors)):
+        if finished & (1 << root):
+            continue
+        stack = [root]
+        on_stack = 1 << root
+        while stack:
+            item = stack[-1]
+            unfinished = predecessors[item] & ~finished
+            if unfinished & on_stack:
+                return None
+            if unfinished:
+                predecessor = next(_items_in(unfinished))
+                stack.append(predecessor)
+                on_stack |= 1 << predecessor
+                continue
+
+            for predecessor in _items_in(predecessors[item]):
+                closure[item] |= closure[predecessor]
+            finished |= 1 << item
+            on_stack &= ~(1 << stack.pop())
+    return closure
+
+
+def _items_in(mask: int) -> Iterator[int]:
+    """Yield the numbers of the bits that are set, lowest first."""
     while mask:
-        lowest = mask & -mask
-        yield lowest.bit_length() - 1
-        mask ^= lowest
+        lowest_bit = mask & -mask
+        yield lowest_bit.bit_length() - 1
+        mask ^= lowest_bit

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from itertools import combinations
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from labkit.check.stability import FAULTS, StablePeriod
 from labkit.check.steps import Call, Envelope, Fields, Step, encoded_size, kind_of, read_steps
@@ -16,28 +16,55 @@ from labkit.engine.values import plain
 
 
 class Deadline(NamedTuple):
-    """A check that a rule has deferred by `seconds`.
+    """A check that a rule has deferred.
 
-    clock: "real" time; "stable" time, whose count restarts with each stable period; or "this
-    period", at whose end the check is discarded.
+    Attributes:
+        seconds: The delay, in virtual seconds.
+        check: Returns a `Finding` or None.
+        clock: What happens when a stable period ends. A "real" deadline keeps counting, a "stable"
+            one starts again in the next stable period, and one for "this period" is discarded.
     """
 
     seconds: float
     check: Callable[[], Any]
-    clock: str
+    clock: Literal["real", "stable", "this period"]
 
 
 class Past:
     """A run up to and including the current step.
 
-    `Past.of(trace)` reads a whole run. Times are virtual seconds.
+    A rule's handlers get one as their first argument, and `Past.of(trace)` reads a whole run. Times
+    are virtual seconds. The queries return lists, oldest first, and take time in proportion to the
+    number of steps since `since`.
 
-    nodes: the ids of all nodes. now, seq: the current time and event. state: node to public
-    attributes; a node that is down keeps its last ones. disk: node to durable contents. up: running
-    node to the time of its boot. crashed: node to the time of its last crash. calls: all client
-    requests, oldest first. faults: the events of faults and repairs, oldest first. byzantine: the
-    nodes that have a twin, and those twins. memory: the scratch space of the rule that is being
-    checked. shared: what a rule has derived for the rules after it, by name.
+    Attributes:
+        trace: The whole trace, including what comes after the current step.
+        nodes: The ids of all nodes.
+        now: The current time.
+        seq: The sequence number of the current event.
+        state: Each node's public attributes. A node that is down keeps its last ones.
+        disk: The durable contents of each node's disk.
+        up: For each running node, the time of its boot.
+        crashed: For each node that has crashed, the time of its last crash.
+        calls: All requests of clients, oldest first.
+        faults: The events of faults and repairs, oldest first.
+        byzantine: The nodes that have a twin, and those twins.
+        period: Whether the network is stable, and since when.
+        memory: The scratch space of the rule that is being checked.
+        shared: Values that one rule has derived for the rules after it, by name.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> from labkit.check import Past
+        >>> class Follower(Node):
+        ...     def start(self):
+        ...         self.role = "follower"
+        >>> cluster = Cluster(Follower, size=3)
+        >>> _ = cluster.run(1.0)
+        >>> cluster.crash("n3")
+        >>> past = Past.of(cluster.trace)
+        >>> past.state["n1"]["role"], past.majority(), past.crashed
+        ('follower', ['n1', 'n2'], {'n3': 1.0})
     """
 
     def __init__(self, trace: Trace):
@@ -52,33 +79,35 @@ class Past:
         self.calls: list[Call] = []
         self.faults: list[Event] = []
         self.byzantine: set[str] = set()
+        self.period = StablePeriod(trace.nodes)
         self.memory: Any = None
         self.shared: dict[str, Any] = {}
-        self.period = StablePeriod(trace.nodes)
-        self.deferred: list[Deadline] = []  # by the current handler
+
+        self._deadlines: list[Deadline] = []
         self._membership = ClusterState()
         self._steps: list[Step] = []
-        self._steps_of: dict[str | None, list[Step]] = defaultdict(list)
-        self._pending: dict[str | None, Call] = {}
-        self._last: dict[str | None, Envelope] = {}  # delivered to each client
+        self._steps_by_node: dict[str, list[Step]] = defaultdict(list)
+        self._last_calls: dict[str, Call] = {}  # by client
 
     @classmethod
     def of(cls, trace: Trace) -> Past:
-        """The past at the end of `trace`."""
-        past = cls(trace)
+        """Return the past at the end of `trace`."""
+        past = PastBuilder(trace)
         for item in read_steps(trace):
-            past.take_step(item) if isinstance(item, Step) else past.take_event(item)
+            if isinstance(item, Step):
+                past.add_step(item)
+            else:
+                past.add_event(item)
         past.now = trace.now
         return past
 
-    # --- queries: each returns a list, oldest first, and costs time in proportion to the steps
-    # since `since`
+    # --- Queries
 
     def steps(self, node: str | None = None, since: float = 0.0) -> list[Step]:
-        """The steps of one node, or of all, from the time `since` on."""
-        steps = self._steps if node is None else self._steps_of[node]
+        """Return the steps of one node, or by default of all nodes, from the time `since` on."""
+        steps = self._steps if node is None else self._steps_by_node[node]
         start = len(steps) if since > 0 else 0
-        while start and steps[start - 1].time >= since:
+        while start > 0 and steps[start - 1].time >= since:
             start -= 1
         return steps[start:]
 
@@ -89,15 +118,19 @@ class Past:
         to: str | None = None,
         since: float = 0.0,
     ) -> list[Envelope]:
-        """The messages of the class `kind` that `node` has sent `to` a node `since` a time.
+        """Return the messages that nodes have sent. An argument that is None matches anything.
 
-        None matches anything.
+        Args:
+            node: The sender.
+            kind: The name of the message's class.
+            to: The receiver.
+            since: The earliest time of sending.
         """
-        found = (message for step in self.steps(node, since) for message in step.sent)
+        envelopes = (envelope for step in self.steps(node, since) for envelope in step.sent)
         return [
-            message
-            for message in found
-            if kind in (None, message.kind) and to in (None, message.receiver)
+            envelope
+            for envelope in envelopes
+            if kind in (None, envelope.kind) and to in (None, envelope.receiver)
         ]
 
     def received(
@@ -107,165 +140,193 @@ class Past:
         sender: str | None = None,
         since: float = 0.0,
     ) -> list[Envelope]:
-        """The messages of the class `kind` that `node` has received from `sender` `since` a time.
+        """Return the messages that nodes have received. An argument that is None matches anything.
 
-        None: any.
+        Args:
+            node: The receiver.
+            kind: The name of the message's class.
+            sender: The sender.
+            since: The earliest time of delivery.
         """
-        found = (step.message for step in self.steps(node, since) if step.message is not None)
+        envelopes = (step.message for step in self.steps(node, since) if step.message is not None)
         return [
-            message
-            for message in found
-            if kind in (None, message.kind) and sender in (None, message.sender)
+            envelope
+            for envelope in envelopes
+            if kind in (None, envelope.kind) and sender in (None, envelope.sender)
         ]
 
     def boots(self, node: str | None = None, since: float = 0.0) -> list[Step]:
-        """The steps in which `node` (None: any) booted, from the time `since` on."""
+        """Return the boots of one node, or by default of all nodes, from the time `since` on."""
         return [step for step in self.steps(node, since) if step.cause == "boot"]
 
+    def last_call(self, client: str) -> Call:
+        """Return a client's most recent request.
+
+        Raises:
+            KeyError: The client has made no request.
+        """
+        return self._last_calls[client]
+
     def disk_size(self, node: str) -> int:
-        """The bytes on a node's disk, keys included."""
+        """Return the number of bytes on a node's disk, keys included."""
         return encoded_size(self.disk[node])
 
     def verify(self, fields: Mapping[str, Any]) -> bool:
-        """Whether the `Signed` message with these `fields`, given as plain data, has a valid
-        signature.
-        """
-        made = signatures.signature(
-            self.trace.seed, fields.get("signer", ""), signatures.digest(fields)
-        )
-        return fields.get("signature") == made
+        """Return whether a `Signed` message, given as plain data, has a valid signature."""
+        signer = fields.get("signer", "")
+        expected = signatures.signature(self.trace.seed, signer, signatures.digest(fields))
+        return fields.get("signature") == expected
 
-    # --- the network now
+    # --- The current state of the network
 
     @property
     def members(self) -> tuple[str, ...]:
-        """The nodes, except those that `cluster.add` has yet to add or that `cluster.remove` has
-        removed.
-        """
+        """The nodes that are in the cluster now, taking `add` and `remove` into account."""
         return self.trace.members(self._membership)
 
     @property
     def stable_for(self) -> float:
-        """How long the current stable period (see `StablePeriod`) has lasted; 0 if the network is
-        not stable.
-        """
+        """How long the current stable period has lasted, or 0 if the network is not stable."""
         return 0.0 if self.period.since is None else self.now - self.period.since
 
     def connected(self, *nodes: str) -> bool:
-        """Whether these nodes are all running, and no partition separates two of them."""
-        return all(node in self.up for node in nodes) and all(
-            self._reach(*pair) for pair in combinations(nodes, 2)
-        )
+        """Return whether these nodes are all running, and no partition separates two of them."""
+        if not all(node in self.up for node in nodes):
+            return False
+        return all(self._can_reach(*pair) for pair in combinations(nodes, 2))
 
     def majority(self, nodes: Collection[str] | None = None) -> list[str]:
-        """The running nodes among `nodes` (by default all) that form a majority of them, are
-        connected to each other and are partitioned from the rest.
+        """Return the side of the current partition that has a running majority.
 
-        Empty if there are none.
+        Args:
+            nodes: The nodes to consider. By default, all.
+
+        Returns:
+            More than half of `nodes`, all running, which reach each other and no other running
+            node among `nodes`. The list is empty if there is no such group.
         """
-        nodes = self.nodes if nodes is None else nodes
+        if nodes is None:
+            nodes = self.nodes
         running = [node for node in nodes if node in self.up]
-        sides = [[other for other in running if self._reach(node, other)] for node in running]
-        return next(
-            (
-                side
-                for side in sides
-                if 2 * len(side) > len(nodes) and sides.count(side) == len(side)
-            ),
-            [],
-        )
+        sides = [[other for other in running if self._can_reach(node, other)] for node in running]
+        for side in sides:
+            # Groups can overlap, so check that every member reaches exactly this side.
+            if 2 * len(side) > len(nodes) and sides.count(side) == len(side):
+                return side
+        return []
 
-    def _reach(self, a: str, b: str) -> bool:
-        groups = [group for group in self.period.groups if a in group or b in group]
-        return any(a in group and b in group for group in groups) or not {a, b} <= {*_flat(groups)}
+    def _can_reach(self, node: str, other: str) -> bool:
+        """Return whether two nodes share a group of the partition, or one is in no group."""
+        own_groups = [group for group in self.period.groups if node in group]
+        if not own_groups or any(other in group for group in own_groups):
+            return True
+        return not any(other in group for group in self.period.groups)
 
-    # --- deferred checks
+    # --- Deferred checks
 
     def after(self, seconds: float, check: Callable[[], Any]) -> None:
-        """Call `check()` in `seconds`, if the run lasts that long.
+        """Run a check later, if the run lasts that long.
 
-        It returns a `Finding` or None.
+        Args:
+            seconds: The delay.
+            check: Takes no arguments, and returns a `Finding` or None.
         """
-        self.deferred.append(Deadline(seconds, check, "real"))
+        self._deadlines.append(Deadline(seconds, check, "real"))
 
     def when_stable(self, seconds: float, check: Callable[[], Any]) -> None:
-        """Call `check()` as soon as the network has been stable for `seconds` without interruption,
-        counted from now at the earliest.
+        """Run a check once the network has been stable for some time without interruption.
 
-        It returns a `Finding` or None.
+        Args:
+            seconds: How long the network must be stable, counted from now at the earliest.
+            check: Takes no arguments, and returns a `Finding` or None.
         """
-        self.deferred.append(Deadline(seconds, check, "stable"))
+        self._deadlines.append(Deadline(seconds, check, "stable"))
 
-    # --- reading
 
-    def take_step(self, step: Step) -> bool:
-        """Advance by a step. Returns whether it ends the current stable period."""
+class PastBuilder(Past):
+    """A `Past` with the methods that advance it, which only the reader of a trace may call.
+
+    Attributes:
+        new_deadlines: The checks that handlers have deferred. The reader takes them from this list.
+    """
+
+    def __init__(self, trace: Trace):
+        super().__init__(trace)
+        self.new_deadlines = self._deadlines
+        self._last_deliveries: dict[str, Envelope] = {}  # by client
+
+    def add_step(self, step: Step) -> bool:
+        """Advance by a step, and return whether it ends the current stable period."""
         node = step.node
         self.now = step.time
         self.seq = step.seq
         self.state[node] = step.after
         self._steps.append(step)
-        self._steps_of[node].append(step)
+        self._steps_by_node[node].append(step)
         if step.written:
-            self.disk[node] = {
-                key: value
-                for key, value in (self.disk[node] | step.written).items()
-                if value is not None
-            }
+            self._update_disk(node, step.written)
+
+        period = self.period
         if step.cause == "boot":
             self.up[node] = step.time
-        elif self.period.late and step.message in self.period.late:
-            self.period.late.remove(step.message)
+        elif period.delayed_messages and step.message in period.delayed_messages:
+            period.delayed_messages.remove(step.message)
         else:
             return False
-        self.period.disturb(step.time)
+        period.restart(step.time)
         return True
 
-    def take_event(self, event: Event) -> bool:
-        """Advance by an event that is not part of a step.
-
-        Returns whether it ends the current stable period.
-        """
+    def add_event(self, event: Event) -> bool:
+        """Advance by an event outside any step, and return whether it ends the stable period."""
         kind = event.kind
         node = str(event.node)
-        self.now, self.seq = event.time, max(self.seq, event.seq)
+        self.now = event.time
+        # An event from the middle of a step arrives after that step, with a lower number.
+        self.seq = max(self.seq, event.seq)
+
         if kind == "invoke":
-            call = Call(
-                node,
-                str(event.peer),
-                kind_of(event.data),
-                Fields(plain(event.data)),
-                event.time,
-                event.seq,
-            )
-            self.calls.append(call)
-            self._pending[node] = call
-        elif kind in ("ok", "info") and (ended := self._pending.get(node)):
-            ended.ended = event.time
-            ended.end_seq = event.seq
-            if kind == "ok":
-                ended.reply = Fields(plain(event.data))
-                ended.answer = self._last.get(node)
+            self._begin_call(node, event)
+        elif kind in ("ok", "info") and node in self._last_calls:
+            self._end_call(self._last_calls[node], event)
         elif kind == "deliver":
-            self._last[node] = event.data
+            self._last_deliveries[node] = event.data
         elif kind in FAULTS:
-            self.faults.append(event)
-            if kind == "crash":
-                self.up.pop(node, None)
-                self.crashed[node] = event.time
-            elif kind in ("add", "remove"):
-                self._membership.apply(event)
-                self.byzantine |= {node, str(event.peer)} if event.id else set()
-            elif kind == "damage":
-                self.disk[node] = {
-                    k: v for k, v in (self.disk[node] | event.data["disk"]).items() if v is not None
-                }
+            self._add_fault(node, event)
         return self.period.apply(event)
 
-    def last_call(self, client: str) -> Call:
-        """A client's most recent request. Raises KeyError if it has made none."""
-        return self._pending[client]
+    def _begin_call(self, client: str, event: Event) -> None:
+        call = Call(
+            client=client,
+            node=str(event.peer),
+            kind=kind_of(event.data),
+            request=Fields(plain(event.data)),
+            time=event.time,
+            seq=event.seq,
+        )
+        self.calls.append(call)
+        self._last_calls[client] = call
 
+    def _end_call(self, call: Call, event: Event) -> None:
+        call.ended = event.time
+        call.end_seq = event.seq
+        if event.kind == "ok":
+            call.reply = Fields(plain(event.data))
+            call.answer = self._last_deliveries.get(call.client)
 
-def _flat(groups: Iterable[list[str]]) -> Iterator[str]:
-    return (node for group in groups for node in group)
+    def _add_fault(self, node: str, event: Event) -> None:
+        self.faults.append(event)
+        if event.kind == "crash":
+            self.up.pop(node, None)
+            self.crashed[node] = event.time
+        elif event.kind in ("add", "remove"):
+            self._membership.apply(event)
+            is_twin = bool(event.id)
+            if is_twin:
+                self.byzantine |= {node, str(event.peer)}
+        elif event.kind == "damage":
+            self._update_disk(node, event.data["disk"])
+
+    def _update_disk(self, node: str, changes: dict[str, Any]) -> None:
+        """Apply writes, where None deletes a key. The dict is copied, since a rule may keep it."""
+        contents = self.disk[node] | changes
+        self.disk[node] = {key: value for key, value in contents.items() if value is not None}

@@ -1,10 +1,14 @@
 """Pruning for the linearizability search: later results constrain the order of earlier operations.
 
-- In a register, a value that only one operation can have put there is gone for good once it is overwritten. So if that
-  value was seen after another pending operation was over, or what that one put there was seen, the other goes first
-  (the clusters of Gibbons and Korach 1997, "Testing shared memories", section 4).
-- What nobody can have put there was not read.
-- Where values grow by appends, and nothing is pending that may begin the next one read, the value now begins it.
+These functions add three kinds of knowledge to a `SearchPlan`:
+
+- If only one operation writes a certain value to a register, that value is gone for good once it is
+  overwritten. Suppose that a read which begins at time t sees it, and that another update is known
+  to have taken effect before t. Then the other update must come first. (These are the clusters of
+  Gibbons and Korach 1997, "Testing shared memories", section 4.)
+- A read of a value that nobody can have written is a violation, whatever the order.
+- If values grow by appends, the current value must be a prefix of what the next read returns,
+  unless an operation can still overwrite it with such a prefix.
 """
 
 from __future__ import annotations
@@ -13,67 +17,102 @@ from bisect import bisect_left
 from typing import Any
 
 from labkit.check.models import start_of
-from labkit.check.search import SearchPlan
+from labkit.check.operation import completion_index
+from labkit.check.search import SearchPlan, UpcomingRead
 
-READS_AHEAD = 8
+# The search uses the first upcoming read that has not taken effect, so a few are enough.
+_MAX_UPCOMING_READS = 8
 
 
-def clusters(plan: SearchPlan, model: Any) -> None:
-    """Find out who saw which operation's value, where only one can have put it there; and who saw
-    what nobody put.
-    """
+def add_register_constraints(plan: SearchPlan, model: Any) -> None:
+    """Set the plan's `effect_known_at`, `value_needed_until` and `unexplainable`, if possible."""
     if not hasattr(model, "puts"):
         return
-    putters: dict[Any, list[int]] = {start_of(model): [-1]}
-    for number, op in enumerate(plan.operations):
-        if number not in plan.is_read and op.f not in model.reads:
-            putters.setdefault(model.puts(op), []).append(number)
-    if None in putters:
-        return
-    plan.first = [float("inf") if op.completed is None else op.completed for op in plan.operations]
-    plan.last = [float(op.invoked) for op in plan.operations]
-    for number in plan.returns:
-        op = plan.operations[number]
-        saw = model.saw(op)
-        end = op.completed or 0
-        by = putters.get(saw, ())
-        if len(by) == 1 and by[0] >= 0:
-            plan.first[by[0]] = min(plan.first[by[0]], end)
-            plan.last[by[0]] = max(plan.last[by[0]], op.invoked)
-        others = (n < 0 or (n != number and plan.operations[n].invoked < end) for n in by)
-        if saw is not None and plan.unheard is None and not any(others):
-            plan.unheard = number
-
-
-def reads_ahead(plan: SearchPlan, model: Any) -> None:
-    """Find out which reads come next at each return, and what may give the object a new value
-    before them.
-    """
-    may_begin = getattr(model, "may_begin", None)
     operations = plan.operations
-    if may_begin is None or not any(op.f == "append" for op in operations):
+    writers_by_state: dict[Any, list[int]] = {}
+    for number, op in enumerate(operations):
+        if number not in plan.reads and op.f not in model.reads:
+            writers_by_state.setdefault(model.puts(op), []).append(number)
+    if None in writers_by_state:
+        return  # There are appends, so a value does not identify its writer.
+
+    initial_state = start_of(model)
+    plan.effect_known_at = [completion_index(op) for op in operations]
+    plan.value_needed_until = [op.invoked for op in operations]
+    for number in plan.returns:
+        observer = operations[number]
+        observed = model.saw(observer)
+        if observed is None or observed == initial_state:
+            continue
+        end = completion_index(observer)
+
+        writers = writers_by_state.get(observed, ())
+        if len(writers) == 1:
+            (writer,) = writers
+            plan.effect_known_at[writer] = min(plan.effect_known_at[writer], end)
+            plan.value_needed_until[writer] = max(plan.value_needed_until[writer], observer.invoked)
+
+        # A cas cannot have observed its own write.
+        in_time = (writer != number and operations[writer].invoked < end for writer in writers)
+        if plan.unexplainable is None and not any(in_time):
+            plan.unexplainable = number
+
+
+def add_upcoming_reads(plan: SearchPlan, model: Any) -> None:
+    """Set the plan's `upcoming_reads`, if the object grows by appends."""
+    operations = plan.operations
+    if not hasattr(model, "may_begin") or not any(op.f == "append" for op in operations):
         return
-    over = [n for n, op in enumerate(operations) if n not in plan.is_read and op.f != "append"]
-    known = [n for n in over if operations[n].completed is not None]
-    starts = [operations[n].invoked for n in known]
-    unknown = [n for n in over if operations[n].completed is None]
-    place = {number: j for j, number in enumerate(plan.returns)}
-    reads = [n for n in plan.returns if n in plan.is_read and operations[n].f in model.reads]
-    first = 0
-    for j, number in enumerate(plan.returns):
-        while first < len(reads) and place[reads[first]] < j:
-            first += 1
-        now = operations[number].completed or 0
-        here = set(plan.open_reads[j])
-        pending = [n for n in plan.open[j] if operations[n].f != "append"]
-        ahead = []
-        for read in reads[first : first + READS_AHEAD]:
-            end = operations[read].completed or 0
+
+    lookahead = _Lookahead(plan, model)
+    reads = [n for n in plan.returns if n in plan.reads and operations[n].f in model.reads]
+    returned_count = 0
+    for position, returning in enumerate(plan.returns):
+        upcoming = reads[returned_count : returned_count + _MAX_UPCOMING_READS]
+        plan.upcoming_reads.append(lookahead.describe(upcoming, position))
+        if upcoming and upcoming[0] == returning:
+            returned_count += 1
+
+
+class _Lookahead:
+    """Finds the *overwrites* (updates other than appends) that can precede an upcoming read."""
+
+    def __init__(self, plan: SearchPlan, model: Any):
+        self._plan = plan
+        self._may_begin = model.may_begin
+
+        overwrites = [
+            (number, op)
+            for number, op in enumerate(plan.operations)
+            if number not in plan.reads and op.f != "append"
+        ]
+        self._completed = [op for _, op in overwrites if op.completed is not None]
+        self._completed_starts = [op.invoked for op in self._completed]
+        self._indeterminate = [number for number, op in overwrites if op.completed is None]
+
+    def describe(self, reads: list[int], position: int) -> tuple[UpcomingRead, ...]:
+        """Describe the reads that return next, as seen from the return at `position`."""
+        plan = self._plan
+        operations = plan.operations
+        now = completion_index(operations[plan.returns[position]])
+        first_future = bisect_left(self._completed_starts, now)
+        open_reads = set(plan.open_reads[position])
+        open_overwrites = [n for n in plan.open_updates[position] if operations[n].f != "append"]
+
+        upcoming = []
+        for read in reads:
+            end = completion_index(operations[read])
             result = operations[read].result
-            to_come = known[bisect_left(starts, now) : bisect_left(starts, end)]
-            if any(may_begin(operations[n], result) for n in to_come):
-                break
-            before = [*pending, *(n for n in unknown if operations[n].invoked < end)]
-            bits = sum(plan.bits[n] for n in before if may_begin(operations[n], result))
-            ahead.append((plan.bits[read] if read in here else 0, result, bits))
-        plan.ahead.append(tuple(ahead))
+            future = self._completed[first_future : bisect_left(self._completed_starts, end)]
+            if any(self._may_begin(op, result) for op in future):
+                break  # A future overwrite can explain this read, whatever the current state is.
+
+            indeterminate = [n for n in self._indeterminate if operations[n].invoked < end]
+            overwriter_bits = sum(
+                plan.bits[number]
+                for number in open_overwrites + indeterminate
+                if self._may_begin(operations[number], result)
+            )
+            read_bit = plan.bits[read] if read in open_reads else 0
+            upcoming.append((read_bit, result, overwriter_bits))
+        return tuple(upcoming)

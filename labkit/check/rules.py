@@ -1,6 +1,9 @@
 """Rules: properties of a run, written as handlers.
 
-Any number of rules are checked in one pass over the trace.
+Any number of rules are checked in one pass over the trace. The pass reads the trace as steps and
+other events (`labkit.check.steps`). For each, it updates the `Past` and calls the handlers whose
+trigger matches. A handler can also defer a check to a later virtual time; the pass keeps these
+deadlines in a heap, and runs each when the trace has moved beyond its time.
 """
 
 from __future__ import annotations
@@ -14,30 +17,46 @@ from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from operator import itemgetter
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal, NamedTuple, TypeVar
 
 from labkit.check.invariants import Violation
-from labkit.check.past import Deadline, Past
+from labkit.check.past import Deadline, Past, PastBuilder
 from labkit.check.runner import collector_paused
 from labkit.check.stability import FAULTS
 from labkit.check.steps import Call, Step, read_steps
 from labkit.check.verdict import Verdict
+from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.errors import Undecided
 
-Handler = TypeVar("Handler", bound=Callable[..., "Finding | None"])
-# the position of a rule, and one of its handlers
-Entry = tuple[int, Callable[..., "Finding | None"]]
+_AnyHandler = Callable[..., "Finding | None"]
+Handler = TypeVar("Handler", bound=_AnyHandler)
+# The index of a rule in the pass, and one of its handlers.
+_RuleHandler = tuple[int, _AnyHandler]
+# The same, followed by the step, envelope, call or event to pass to the handler.
+_Invocation = tuple[int, _AnyHandler, Any]
+
+_by_rule_index = itemgetter(0)
 
 
 @dataclass(frozen=True)
 class Finding:
     """What a handler returns when its rule is violated.
 
-    text: what happened, as a sentence without a final period. nodes: the nodes to highlight. hint:
-    the cause if the trace shows it, and otherwise a question. diagnosis: a short identifier of that
-    cause, such as "stale-vote"; mutants name it, and shrinking preserves it. at: the earlier step
-    or call at which the violation occurred, if not now. verdict: the evidence of a history checker.
+    Attributes:
+        text: What happened, as a sentence without a final period.
+        nodes: The nodes to highlight.
+        hint: The cause if the trace shows it, and otherwise a question that leads to it.
+        diagnosis: A short identifier of that cause, such as "stale-vote". Mutants name it, and
+            shrinking preserves it.
+        at: The step or call at which the violation occurred, if it was before the current one.
+        verdict: The evidence of a history checker.
+
+    Example:
+        >>> from labkit.check import Finding
+        >>> finding = Finding("n1 voted twice in term 3", ["n1"], diagnosis="double-vote")
+        >>> finding.nodes
+        ['n1']
     """
 
     text: str
@@ -48,25 +67,44 @@ class Finding:
     verdict: Verdict | None = None
 
 
+class _Registration(NamedTuple):
+    """A handler and when to call it. `key` narrows the trigger, and None matches everything."""
+
+    trigger: str
+    key: Any
+    handler: _AnyHandler
+
+
 class Rule:
-    """A named property.
+    """A named property of a run.
 
-    Its methods are decorators that register handlers; `rule(trace)` checks it alone::
+    The methods are decorators that register handlers. A handler gets the `Past` and returns a
+    `Finding` or None. It raises `Undecided` for a run that it cannot judge. The handlers of a step
+    run after the whole step. Call `rule(trace)` to check the rule alone.
 
-        monotonic_terms = Rule("Monotonic terms", "A server's term never decreases.")
+    Args:
+        title: The rule's name, as learners see it.
+        statement: What the rule requires, as learners see it.
+        kind: A "safety" rule must hold in every run of the system model, however short. "liveness"
+            and "cost" rules may depend on the scenario's clients and duration.
+        memory: Creates the value of `past.memory` for this rule's handlers, once per run.
 
-        @monotonic_terms.on_change("term")
-        def _decreases(past, step):
-            if step.after["term"] < (step.before["term"] or 0):
-                return Finding(f"{step.node} went back to term {step.after['term']}", [step.node])
-
-    A handler gets the `Past` and returns a `Finding` or None. It raises `Undecided` for a run that
-    it cannot judge. The handlers of a step run after the whole step.
-
-    title, statement: its name and what it requires, as learners see them. kind: a "safety" rule
-    must hold in every run of the system model, however short; "liveness" and "cost" rules may
-    depend on the scenario's clients and duration. memory: makes the value of `past.memory` for this
-    rule's handlers, once per run.
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> from labkit.check import Finding, Rule
+        >>> single_leader = Rule("Single leader", "At most one node is the leader.")
+        >>> @single_leader.on_change("role")
+        ... def count_leaders(past, step):
+        ...     leaders = [node for node in past.up if past.state[node]["role"] == "leader"]
+        ...     if len(leaders) > 1:
+        ...         return Finding(f"there are {len(leaders)} leaders", leaders)
+        >>> class Usurper(Node):
+        ...     def start(self):
+        ...         self.role = "leader"
+        >>> cluster = Cluster(Usurper, size=2)
+        >>> _ = cluster.run(1.0)
+        >>> single_leader(cluster.trace).message
+        'there are 2 leaders'
     """
 
     def __init__(
@@ -76,13 +114,15 @@ class Rule:
         kind: Literal["safety", "liveness", "cost"] = "safety",
         memory: Callable[[], Any] = dict,
     ):
-        self.title = self.__name__ = title
+        self.title = title
         self.statement = statement
         self.kind = kind
         self.memory = memory
+        self.handlers: list[_Registration] = []
+
+        # A rule can be used wherever a function of a trace can, so it has a function's identity.
+        self.__name__ = title
         self.__module__ = sys._getframe(1).f_globals.get("__name__", "")
-        # trigger, filter, function
-        self.handlers: list[tuple[str, Any, Callable[..., Finding | None]]] = []
 
     def __call__(self, trace: Trace) -> Violation | None:
         return first_violation(trace, [self])
@@ -91,75 +131,89 @@ class Rule:
         return f"<Rule {self.title}: {self.statement}>"
 
     def on_step(self, handler: Handler) -> Handler:
-        """`handler(past, step)` for every step of every node.
+        """Call `handler(past, step)` for every step of every node.
 
         Prefer a narrower trigger, which is faster.
         """
         return self._on("step", ())(handler)
 
     def on_boot(self, handler: Handler) -> Handler:
-        """`handler(past, step)` for the first step after each start or restart."""
+        """Call `handler(past, step)` for a node's first step after each start or restart."""
         return self._on("boot", ())(handler)
 
     def on_change(self, *attributes: str) -> Callable[[Handler], Handler]:
-        """`handler(past, step)` for each step that sets one of these public attributes (none: any)
-        to a new value.
+        """Call `handler(past, step)` for each step that changes a public attribute.
 
-        A boot sets all of them.
+        A boot counts as a change of every attribute that it sets.
+
+        Args:
+            *attributes: The names of the attributes to watch. By default, all are watched.
         """
         return self._on("change", attributes)
 
     def on_receive(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, step)` for each step that handles a message of one of the classes `kinds`
-        (none: any).
+        """Call `handler(past, step)` for each step that handles a message.
+
+        Args:
+            *kinds: The class names of the messages. By default, all messages match.
         """
         return self._on("receive", kinds)
 
     def on_send(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, envelope)` for each message of one of the classes `kinds` (none: any) that
-        a node sends.
+        """Call `handler(past, envelope)` for each message that a node sends.
+
+        Args:
+            *kinds: The class names of the messages. By default, all messages match.
         """
         return self._on("send", kinds)
 
     def on_write(self, handler: Handler) -> Handler:
-        """`handler(past, step)` for each step that writes to the disk."""
+        """Call `handler(past, step)` for each step that writes to the disk."""
         return self._on("write", ())(handler)
 
     def on_request(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, call)` when a client makes a request of one of the classes `kinds` (none:
-        any).
+        """Call `handler(past, call)` when a client makes a request.
+
+        Args:
+            *kinds: The class names of the requests. By default, all requests match.
         """
         return self._on("invoke", kinds)
 
     def on_reply(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, call)` when a client gets the reply to a request of the classes `kinds`
-        (none: any).
+        """Call `handler(past, call)` when a client gets a reply.
+
+        Args:
+            *kinds: The class names of the requests (not of the replies). By default, all match.
         """
         return self._on("ok", kinds)
 
     def on_fault(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, event)` for each fault or repair of these kinds (none: any), such as
-        "crash" or "heal".
+        """Call `handler(past, event)` for each fault or repair.
+
+        Args:
+            *kinds: The kinds of event, such as "crash" or "heal". By default, all match.
         """
         return self._on("fault", kinds)
 
     def on_stable(self, seconds: float) -> Callable[[Handler], Handler]:
-        """`handler(past)` once in each stable period, when it has lasted `seconds`."""
+        """Call `handler(past)` once in each stable period, when it has lasted `seconds`."""
         return self._on("stable", (seconds,))
 
     def on_history(self, handler: Handler) -> Handler:
-        """`handler(past)` once, when the pass ends for any reason: for a checker of the clients'
-        history so far.
+        """Call `handler(past)` once when the pass ends, even if another violation ended it.
+
+        Use this to check the clients' history so far.
         """
         return self._on("history", ())(handler)
 
     def on_end(self, handler: Handler) -> Handler:
-        """`handler(past)` at the end of a run that has violated no other rule."""
+        """Call `handler(past)` at the end of a run that has violated no other rule."""
         return self._on("end", ())(handler)
 
     def _on(self, trigger: str, keys: tuple[Any, ...]) -> Callable[[Handler], Handler]:
         def register(handler: Handler) -> Handler:
-            self.handlers += [(trigger, key, handler) for key in keys or (None,)]
+            for key in keys or (None,):
+                self.handlers.append(_Registration(trigger, key, handler))
             return handler
 
         return register
@@ -169,185 +223,235 @@ class Rule:
 def first_violation(
     trace: Trace, rules: Iterable[Rule], before: float = math.inf
 ) -> Violation | None:
-    """The earliest violation of `rules` in `trace`, or None.
+    """Return the earliest violation of any of the rules, or None.
 
-    Within a step the rules are checked in the given order, and the pass stops at the first
-    violation, so a rule may rely on those before it.
+    Args:
+        trace: The run to check.
+        rules: The rules. Within a step they are checked in this order, and the pass stops at the
+            first violation, so a rule may rely on those before it.
+        before: Read only the events whose sequence number is smaller than this.
 
-    before: read only the events with smaller numbers. Raises `Undecided` if a handler does and no
-    rule is violated.
+    Raises:
+        Undecided: A handler could not judge the run, and no rule is violated.
     """
-    return _Pass(trace, list(dict.fromkeys(rules))).run(before)
+    distinct_rules = list(dict.fromkeys(rules))
+    return _Pass(trace, distinct_rules).run(before)
+
+
+class _ScheduledCheck(NamedTuple):
+    """An entry in the heap of deadlines. Entries are ordered by their first three fields."""
+
+    time: float
+    rule_index: int
+    serial: int
+    deadline: Deadline
 
 
 class _Pass:
-    """One pass over a trace."""
+    """One pass over a trace, which checks several rules."""
 
     def __init__(self, trace: Trace, rules: list[Rule]):
-        self.past = Past(trace)
-        self.rules = rules
-        self.memories = [rule.memory() for rule in rules]
-        self.table: dict[str, dict[Any, list[Entry]]] = defaultdict(dict)  # by trigger and filter
-        for position, rule in enumerate(rules):
+        self._past = PastBuilder(trace)
+        self._rules = rules
+        self._memories = [rule.memory() for rule in rules]
+
+        # By trigger, then by key.
+        self._handlers: dict[str, dict[Any, list[_RuleHandler]]] = defaultdict(dict)
+        for rule_index, rule in enumerate(rules):
             for trigger, key, handler in rule.handlers:
-                self.table[trigger].setdefault(key, []).append((position, handler))
-        self.order = count()
-        self.due: list[tuple[float, int, int, Deadline]] = []  # a heap: time, rule, order
-        self.waiting: list[tuple[int, Deadline]] = []  # for the next stable period
-        self.plans: dict[Any, list[Entry]] = {}  # the handlers for each shape of step
+                self._handlers[trigger].setdefault(key, []).append((rule_index, handler))
+        # Most steps of a run resemble an earlier one, so their matching handlers are cached.
+        self._handlers_by_step_shape: dict[tuple[Any, ...], list[_RuleHandler]] = {}
+        self._handlers_by_sent_kind: dict[str, list[_RuleHandler]] = {}
+
+        self._scheduled: list[_ScheduledCheck] = []  # a heap
+        self._serials = count()
+        # The deadlines that start counting once the network is stable, with their rule's index.
+        self._awaiting_stability: list[tuple[int, Deadline]] = []
 
     def run(self, before: float) -> Violation | None:
-        found = self._read(before)
-        complete = before == math.inf
+        """Read the trace, then call the handlers for the end of the pass."""
+        violation = self._read_trace(before)
+        is_whole_run = before == math.inf
         undecided: list[Undecided] = []
-        for trigger in ("history", "end"):
-            for position, handler in self._entries(trigger):
-                if trigger == "history" or (found is None and complete):
-                    try:
-                        other = self._call(position, handler, self.past)
-                    except Undecided as error:
-                        undecided.append(error)
-                    else:
-                        found = (
-                            other
-                            if other is not None and (found is None or other.seq <= found.seq)
-                            else found
-                        )
-        if undecided and found is None and complete:
-            raise undecided[0]
-        return found
 
-    def _read(self, before: float) -> Violation | None:
-        past = self.past
-        due = self.due
+        def call_final_handler(rule_index: int, handler: _AnyHandler) -> Violation | None:
+            try:
+                return self._call(rule_index, handler, self._past)
+            except Undecided as error:
+                undecided.append(error)
+                return None
+
+        # A history checker can find a violation that precedes the one that ended the pass.
+        for rule_index, handler in self._matching("history"):
+            candidate = call_final_handler(rule_index, handler)
+            if candidate is not None and (violation is None or candidate.seq <= violation.seq):
+                violation = candidate
+        if violation is not None or not is_whole_run:
+            return violation
+
+        for rule_index, handler in self._matching("end"):
+            if violation := call_final_handler(rule_index, handler):
+                return violation
+        if undecided:
+            raise undecided[0]
+        return None
+
+    def _read_trace(self, before: float) -> Violation | None:
+        """Call the handlers for each step and event, until one reports a violation."""
+        past = self._past
+        scheduled = self._scheduled
         for item in read_steps(past.trace):
             if item.seq >= before:
                 return None
-            if due and due[0][0] < item.time and (found := self._expire(item.time)):
-                return found
-            if type(item) is Step:
-                disturbed = past.take_step(item)
-                calls = self._for_step(item)
+            is_check_due = scheduled and scheduled[0].time < item.time
+            if is_check_due and (violation := self._run_checks_due_before(item.time)):
+                return violation
+
+            if isinstance(item, Step):
+                period_ended = past.add_step(item)
+                invocations = self._invocations_for_step(item)
             else:
-                disturbed, calls = past.take_event(item), self._for_event(item)  # type: ignore[arg-type]
-            if disturbed:
-                self._new_period()
-            for position, handler, argument in calls:
-                if found := self._call(position, handler, past, argument):
-                    return found
-        found = self._expire(math.nextafter(past.trace.now, math.inf))
-        past.now = past.now if found else past.trace.now
-        return found
+                period_ended = past.add_event(item)
+                invocations = self._invocations_for_event(item)
+            if period_ended:
+                self._restart_stable_deadlines()
+            for rule_index, handler, argument in invocations:
+                if violation := self._call(rule_index, handler, past, argument):
+                    return violation
 
-    def _entries(self, trigger: str, *keys: Any) -> list[Entry]:
-        table = self.table[trigger]
-        return list(dict.fromkeys(entry for key in (None, *keys) for entry in table.get(key, ())))
+        # This includes the checks that are due exactly when the run ends.
+        violation = self._run_checks_due_before(math.nextafter(past.trace.now, math.inf))
+        if violation is None:
+            past.now = past.trace.now
+        return violation
 
-    def _for_step(self, step: Step) -> list[tuple[int, Any, Any]]:
-        shape = (
-            step.message.kind if step.message else step.cause == "boot",
-            not step.written,
-            *step.changed,
-        )
-        if (plan := self.plans.get(shape)) is None:
-            plan = self._entries("step") + self._entries("boot") * (step.cause == "boot")
-            plan += self._entries("receive", step.message.kind) if step.message else []
-            plan += self._entries("change", *step.changed) if step.changed else []
-            plan += self._entries("write") if step.written else []
-            self.plans[shape] = plan = sorted(dict.fromkeys(plan), key=itemgetter(0))
-        calls: list[tuple[int, Any, Any]] = [
-            (position, handler, step) for position, handler in plan
-        ]
-        for message in step.sent:
-            if (plan := self.plans.get(message.kind)) is None:
-                self.plans[message.kind] = plan = self._entries("send", message.kind)
-            if plan:
-                calls += [(position, handler, message) for position, handler in plan]
-                calls.sort(key=itemgetter(0))
-        return calls
+    # --- Finding and calling handlers
 
-    def _for_event(self, event: Any) -> list[tuple[int, Any, Any]]:
+    def _matching(self, trigger: str, *keys: Any) -> list[_RuleHandler]:
+        """Return the handlers of a trigger that have one of these keys or no key, each once."""
+        by_key = self._handlers[trigger]
+        handlers = (handler for key in (None, *keys) for handler in by_key.get(key, ()))
+        return list(dict.fromkeys(handlers))
+
+    def _invocations_for_step(self, step: Step) -> list[_Invocation]:
+        """Return the handler calls for a step and for the messages it sent, in rule order."""
+        # The shape is everything that `_match_step` depends on.
+        cause = step.message.kind if step.message else step.cause == "boot"
+        shape = (cause, not step.written, *step.changed)
+        handlers = self._handlers_by_step_shape.get(shape)
+        if handlers is None:
+            handlers = self._handlers_by_step_shape[shape] = self._match_step(step)
+        invocations: list[_Invocation] = [(index, handler, step) for index, handler in handlers]
+
+        for envelope in step.sent:
+            handlers = self._handlers_by_sent_kind.get(envelope.kind)
+            if handlers is None:
+                handlers = self._matching("send", envelope.kind)
+                self._handlers_by_sent_kind[envelope.kind] = handlers
+            if handlers:
+                invocations += [(index, handler, envelope) for index, handler in handlers]
+                invocations.sort(key=_by_rule_index)
+        return invocations
+
+    def _match_step(self, step: Step) -> list[_RuleHandler]:
+        handlers = self._matching("step")
+        if step.cause == "boot":
+            handlers += self._matching("boot")
+        if step.message:
+            handlers += self._matching("receive", step.message.kind)
+        if step.changed:
+            handlers += self._matching("change", *step.changed)
+        if step.written:
+            handlers += self._matching("write")
+        # A handler with several matching triggers is called only once.
+        return sorted(dict.fromkeys(handlers), key=_by_rule_index)
+
+    def _invocations_for_event(self, event: Event) -> list[_Invocation]:
+        """Return the handler calls for a client's request or reply, or for a fault."""
+        argument: Call | Event
         if event.kind in ("invoke", "ok"):
-            argument: Any = self.past.last_call(event.node)
-            entries = self._entries(event.kind, argument.kind)
+            argument = self._past.last_call(str(event.node))
+            handlers = self._matching(event.kind, argument.kind)
         elif event.kind in FAULTS:
             argument = event
-            entries = self._entries("fault", event.kind)
+            handlers = self._matching("fault", event.kind)
         else:
             return []
-        return [
-            (position, handler, argument)
-            for position, handler in sorted(entries, key=itemgetter(0))
-        ]
+        handlers.sort(key=_by_rule_index)
+        return [(index, handler, argument) for index, handler in handlers]
 
-    def _call(
-        self, position: int, handler: Callable[..., Finding | None], *args: Any
-    ) -> Violation | None:
-        past = self.past
-        past.memory = self.memories[position]
-        found = handler(*args)
-        while past.deferred:
-            self._defer(position, past.deferred.pop(0))
-        if found is None:
+    def _call(self, rule_index: int, handler: _AnyHandler, *args: Any) -> Violation | None:
+        """Call a handler with its rule's memory, and schedule the checks that it defers."""
+        past = self._past
+        past.memory = self._memories[rule_index]
+        finding = handler(*args)
+        while past.new_deadlines:
+            self._schedule(rule_index, past.new_deadlines.pop(0))
+        if finding is None:
             return None
-        rule = self.rules[position]
-        seq = past.seq
-        time = past.now
-        if (
-            isinstance(found.at, Call)
-            and found.at.end_seq is not None
-            and found.at.ended is not None
-        ):
-            seq = found.at.end_seq
-            time = found.at.ended
-        elif found.at is not None:
-            seq = found.at.seq
-            time = found.at.time
-        nodes = tuple(dict.fromkeys(found.nodes))
-        return Violation(
-            rule.title,
-            found.text,
-            seq,
-            time,
-            nodes,
-            found.verdict,
-            found.hint,
-            found.diagnosis,
-            rule.kind,
-            rule.statement,
-        )
+        return _to_violation(self._rules[rule_index], finding, past)
 
-    # --- deadlines
+    # --- Deadlines
 
-    def _defer(self, position: int, deadline: Deadline) -> None:
-        if deadline.clock == "stable" and self.past.period.since is None:
-            self.waiting.append((position, deadline))
-        else:
-            heappush(
-                self.due, (self.past.now + deadline.seconds, position, next(self.order), deadline)
-            )
+    def _schedule(self, rule_index: int, deadline: Deadline) -> None:
+        if deadline.clock == "stable" and self._past.period.since is None:
+            self._awaiting_stability.append((rule_index, deadline))
+            return
+        time = self._past.now + deadline.seconds
+        heappush(self._scheduled, _ScheduledCheck(time, rule_index, next(self._serials), deadline))
 
-    def _new_period(self) -> None:
-        """Restart the count of every deadline that needs a stable period."""
-        again = self.waiting + [
-            (position, one) for _, position, _, one in sorted(self.due) if one.clock == "stable"
+    def _restart_stable_deadlines(self) -> None:
+        """Update the deadlines after a stable period has ended, and perhaps a new one has begun."""
+        checks = sorted(self._scheduled)
+        restarted = self._awaiting_stability + [
+            (check.rule_index, check.deadline)
+            for check in checks
+            if check.deadline.clock == "stable"
         ]
-        self.waiting, self.due[:] = (
-            [],
-            sorted(entry for entry in self.due if entry[3].clock == "real"),
-        )
-        for position, deadline in again:
-            self._defer(position, deadline)
-        for seconds, entries in (
-            self.table["stable"].items() if self.past.period.since is not None else ()
-        ):
-            for position, handler in entries:
-                deadline = Deadline(seconds, partial(handler, self.past), "this period")
-                heappush(self.due, (self.past.now + seconds, position, next(self.order), deadline))
+        self._awaiting_stability = []
+        # A sorted list is a heap. It is changed in place, because `_read_trace` refers to it.
+        self._scheduled[:] = [check for check in checks if check.deadline.clock == "real"]
+        for rule_index, deadline in restarted:
+            self._schedule(rule_index, deadline)
 
-    def _expire(self, time: float) -> Violation | None:
-        while self.due and self.due[0][0] < time:
-            self.past.now, position, _, deadline = heappop(self.due)
-            if found := self._call(position, deadline.check):
-                return found
+        if self._past.period.since is None:
+            return
+        for seconds, handlers in self._handlers["stable"].items():
+            for rule_index, handler in handlers:
+                deadline = Deadline(seconds, partial(handler, self._past), "this period")
+                self._schedule(rule_index, deadline)
+
+    def _run_checks_due_before(self, time: float) -> Violation | None:
+        while self._scheduled and self._scheduled[0].time < time:
+            check = heappop(self._scheduled)
+            self._past.now = check.time
+            if violation := self._call(check.rule_index, check.deadline.check):
+                return violation
         return None
+
+
+def _to_violation(rule: Rule, finding: Finding, past: Past) -> Violation:
+    seq, time = _locate(finding, past)
+    return Violation(
+        property=rule.title,
+        message=finding.text,
+        seq=seq,
+        time=time,
+        nodes=tuple(dict.fromkeys(finding.nodes)),
+        verdict=finding.verdict,
+        hint=finding.hint,
+        diagnosis=finding.diagnosis,
+        kind=rule.kind,
+        statement=rule.statement,
+    )
+
+
+def _locate(finding: Finding, past: Past) -> tuple[int, float]:
+    """Return the sequence number and the time of the event that a finding refers to."""
+    at = finding.at
+    if at is None:
+        return past.seq, past.now
+    if isinstance(at, Call) and at.end_seq is not None and at.ended is not None:
+        return at.end_seq, at.ended
+    return at.seq, at.time

@@ -1,23 +1,34 @@
-"""The search for a linearization: Wing and Gong's algorithm (1993) with Lowe's memoisation (2017,
-"Testing for linearizability", section 4), made lazy: an operation takes effect just before some
-operation returns.
+"""The search for a linearization of the operations on one object.
 
-The search walks over the returns of the operations, in the order of the history. At each, the
-operation that returns must have taken effect; if it has not, some open operation takes effect now,
-and each is tried. What has been decided is one integer: the operations which are open and have
-taken effect (a bit each; a process that has its answer gives its bit to the next operation, so that
-there are as many bits as there is concurrency), the return, and the number of the object's state.
-No such integer is looked at twice.
+This is Wing and Gong's depth-first search (1993) with Lowe's memoisation (2017, "Testing for
+linearizability", section 4), made lazy: operations take effect only just before some operation
+returns.
 
-These rules spare most of the work, and lose no linearization:
+The search walks over the *returns* of the operations, in the order of the history. An operation is
+*open* between its invocation and its return. At each return, the returning operation must have
+taken effect. If it has not, then some open operation takes effect now, and the search tries each.
 
-- A read (an operation that can change no state) whose answer fits the state takes effect at once.
-- Open operations are tried by earliest return.
-- Of open operations that ask the same and were answered the same, the one that returns first goes first.
-- An operation whose outcome is unknown never takes effect where it would change nothing, nor where no answer can
-  depend on the state that it leaves (`Specification.observable`).
-- Directly after such an operation, nothing takes effect that would have left the same state without it.
-- What later answers say of the order is heeded (`labkit.check.pruning`).
+The rest of the search depends only on the current *configuration*: the next return, the object's
+state, and which open operations have already taken effect. No configuration is explored twice. To
+keep configurations small, the set of operations is a bit mask, and an operation that returns passes
+its bit on to a later one. So there are only as many bits as there are concurrent operations.
+
+An operation whose outcome is unknown is *indeterminate*. It never returns, so it may take effect at
+any time after its invocation, or never.
+
+These rules save most of the work, and lose no linearization:
+
+- A read (an operation that cannot change any state) takes effect as soon as its result fits.
+- Open operations are tried in the order of their returns.
+- Of open operations with the same arguments and result, the one that returns first goes first.
+- An indeterminate operation never takes effect where it would change nothing, nor where no result
+  can depend on the state that it leaves (`Specification.observable`).
+- Directly after an indeterminate operation, nothing takes effect that would have left the same
+  state without it.
+- Later results can rule out an order in advance (`labkit.check.pruning`).
+
+Throughout, an operation is identified by its *number*, which is its index in
+`SearchPlan.operations`, and a return by its *position* in `SearchPlan.returns`.
 """
 
 from __future__ import annotations
@@ -25,285 +36,392 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Literal
 
 from labkit.check.models import start_of
 from labkit.check.operation import Op
 from labkit.check.runner import Budget
 
-SLICE = 20_000  # steps between two pauses
-FEW = 64  # choices that are put into a better order before any is tried
-Path = Any  # a linked list: (number of an operation, the path before it), or None
-# The next return, the bits of what has taken effect, the state, and the path; then, if the path
-# ends in an operation of unknown outcome, the state before that operation.
-Choice = tuple[int, int, Any, Path, Any]
+# The search pauses this often, so that its caller can check the limits and turn to another object.
+_STEPS_PER_SLICE = 20_000
+# Sorting the successors of a configuration means computing all of them, instead of one at a time.
+# That is done only if there are at most this many.
+_MAX_SORTED_SUCCESSORS = 64
+# A rough size in bytes of a remembered configuration, without its mask and its state.
+_CONFIGURATION_SIZE = 120
+
+# The operations that have taken effect, as a linked list whose branches can share their beginning:
+# (the number of the last operation, the path before it), or None.
+Path = Any
+# (position, mask, state, path, state before). The last item is None unless the path ends in an
+# indeterminate operation, in which case it is the state before that operation.
+Configuration = tuple[int, int, Any, Path, Any]
+# A read that returns soon: (its bit, or 0 if it is not open yet; its result; the bits of the
+# operations that may overwrite the value with a prefix of that result).
+UpcomingRead = tuple[int, Any, int]
 
 
 @dataclass
 class SearchPlan:
-    """The operations of one object, prepared for the search.
+    """The operations on one object, with everything that can be computed before the search.
 
-    `returns[j]` is the number of the operation that returns as the j-th; `reads[j]` the reads
-    invoked between the return before and that one; `open[j]` what is open then and may change the
-    state, by earliest return, and `open_reads[j]` the reads that are. `unknown` are the operations
-    without a known outcome and `unknown_at[j]` how many of them had been invoked by then.
-    `first[n]` and `last[n]`: when somebody first knows that the n-th has taken effect, and when
-    what it put there is last asked for; empty where the model does not tell (`Register.puts`).
-    `unheard` is the first operation to return that saw what nobody can have put there. `ahead[j]`:
-    the next reads, each with its bit if it is open, its answer, and the bits of what may overwrite
-    the value before it. `observable` is the test that `Specification.observable` returns.
+    Attributes:
+        operations: The operations, in order of invocation.
+        step_arguments: By number, the (name, argument, result) to pass to the model's `step`.
+        bits: By number, the operation's bit in a mask.
+        bit_count: The number of bits in use.
+        reads: The numbers of the operations that cannot change any state.
+        returns: The numbers of the operations that return, in the order of their returns.
+        new_reads: By position, the reads that were invoked since the previous return.
+        open_reads: By position, the open reads.
+        open_updates: By position, the other open operations, in the order of their returns.
+        indeterminate: The indeterminate updates, in order of invocation.
+        indeterminate_counts: By position, how many of those have been invoked.
+        previous_twin_bits: Maps an indeterminate update to the bit of the previous one with the
+            same name and argument. They are interchangeable, so they take effect in that order.
+        observable: The test that `Specification.observable` returned.
+        effect_known_at: By number, the index of the first event that proves that the operation has
+            taken effect. `labkit.check.pruning` sets this and the following attributes, for models
+            that support it.
+        value_needed_until: By number, the index of the last invocation after which the operation's
+            value must still be in the register.
+        unexplainable: The first operation to return that saw a value which nobody can have written.
+        upcoming_reads: By position, the next reads to return.
     """
 
     operations: list[Op]
-    steps: list[tuple[str, Any, Any]]
+    step_arguments: list[tuple[str, Any, Any]]
     bits: list[int]
-    width: int
+    reads: set[int]
+    bit_count: int = 0
+
     returns: list[int] = field(default_factory=list)
-    reads: list[tuple[int, ...]] = field(default_factory=list)
-    open: list[tuple[int, ...]] = field(default_factory=list)
+    new_reads: list[tuple[int, ...]] = field(default_factory=list)
     open_reads: list[tuple[int, ...]] = field(default_factory=list)
-    unknown: list[int] = field(default_factory=list)
-    unknown_at: list[int] = field(default_factory=list)
-    twins: dict[int, int] = field(default_factory=dict)
-    is_read: set[int] = field(default_factory=set)
-    first: list[float] = field(default_factory=list)
-    last: list[float] = field(default_factory=list)
-    unheard: int | None = None
-    ahead: list[tuple[tuple[int, Any, int], ...]] = field(default_factory=list)
+    open_updates: list[tuple[int, ...]] = field(default_factory=list)
+
+    indeterminate: list[int] = field(default_factory=list)
+    indeterminate_counts: list[int] = field(default_factory=list)
+    previous_twin_bits: dict[int, int] = field(default_factory=dict)
     observable: Callable[[Any], bool] | None = None
 
+    effect_known_at: list[float] = field(default_factory=list)
+    value_needed_until: list[float] = field(default_factory=list)
+    unexplainable: int | None = None
+    upcoming_reads: list[tuple[UpcomingRead, ...]] = field(default_factory=list)
+
+    def indeterminate_at(self, position: int) -> list[int]:
+        """Return the indeterminate updates that were invoked before a return."""
+        return self.indeterminate[: self.indeterminate_counts[position]]
+
     def without_pruning(self) -> SearchPlan:
-        """The same, but nothing is known of later answers."""
-        return replace(self, first=[], last=[], ahead=[])
+        """Return a copy with which the search does not look ahead at later results."""
+        return replace(self, effect_known_at=[], value_needed_until=[], upcoming_reads=[])
 
 
-def prepare(operations: list[Op], model: Any) -> SearchPlan:
-    """Order the events of one object's operations, and give each operation its bit."""
-    never = getattr(model, "never_changes", None)
-    by_name = frozenset(getattr(model, "reads", ()))
+def make_plan(operations: list[Op], model: Any) -> SearchPlan:
+    """Prepare the operations on one object for the search."""
+    read_names = frozenset(getattr(model, "reads", ()))
+    never_changes = getattr(model, "never_changes", None) or (lambda op: op.f in read_names)
     argument = getattr(model, "argument", lambda op: op.value)
-    reading = [op.type == "ok" and (never(op) if never else op.f in by_name) for op in operations]
-    returning = {
-        number: op.completed for number, op in enumerate(operations) if op.completed is not None
-    }
-    unknown = [n for n, op in enumerate(operations) if op.completed is None and op.f not in by_name]
+
     plan = SearchPlan(
-        operations, [(op.f, argument(op), op.result) for op in operations], [0] * len(operations), 0
+        operations=operations,
+        step_arguments=[(op.f, argument(op), op.result) for op in operations],
+        bits=[0] * len(operations),
+        reads={
+            number for number, op in enumerate(operations) if op.type == "ok" and never_changes(op)
+        },
     )
-    events = sorted(
-        [(operations[n].invoked, 0, n) for n in returning]
-        + [(returning[n], 1, n) for n in returning]
-    )
-    plan.is_read = {n for n in returning if reading[n]}
-    free: list[int] = []
-    open_now: dict[int, None] = {}
-    reads_now: dict[int, None] = {}
-    fresh: list[int] = []
-    starts = [operations[n].invoked for n in unknown]
-    for place, is_return, number in events:
-        if not is_return:
-            if not free:
-                free.append(plan.width)
-                plan.width += 1
-            plan.bits[number] = 1 << free.pop()
-            (reads_now if reading[number] else open_now)[number] = None
-            if reading[number]:
-                fresh.append(number)
-            continue
-        plan.returns.append(number)
-        plan.reads.append(tuple(fresh))
-        plan.open.append(tuple(sorted(open_now, key=returning.__getitem__)))
-        plan.open_reads.append(tuple(reads_now))
-        plan.unknown_at.append(bisect_left(starts, place))
-        fresh.clear()
-        (reads_now if reading[number] else open_now).pop(number)
-        free.append(plan.bits[number].bit_length() - 1)
-    last: dict[tuple[Any, ...], int] = {}
-    for number in unknown:
-        plan.unknown.append(number)
-        plan.bits[number] = 1 << plan.width
-        plan.width += 1
-        same = (operations[number].f, plan.steps[number][1])
-        if same in last:
-            plan.twins[number] = plan.bits[last[same]]
-        last[same] = number
-    if unknown and hasattr(model, "observable"):
+    # A read without a result neither changes nor reveals anything, so it is left out.
+    plan.indeterminate = [
+        number
+        for number, op in enumerate(operations)
+        if op.completed is None and op.f not in read_names
+    ]
+    _plan_returns(plan)
+    _assign_indeterminate_bits(plan)
+    if plan.indeterminate and hasattr(model, "observable"):
         plan.observable = model.observable(operations)
     return plan
 
 
-@dataclass
-class Linearization:
-    """How far a search has come: the path of a linearization; or the return that none gets past,
-    and the states there.
+def _plan_returns(plan: SearchPlan) -> None:
+    """Sweep over the events, to assign bits and to record what is open at each return."""
+    operations = plan.operations
+    return_indices = {
+        number: op.completed for number, op in enumerate(operations) if op.completed is not None
+    }
+    events = [(operations[number].invoked, False, number) for number in return_indices]
+    events += [(index, True, number) for number, index in return_indices.items()]
+    indeterminate_starts = [operations[number].invoked for number in plan.indeterminate]
 
-    `ended` says why the search stopped: "found", "exhausted", or "refuted" (without a search:
-    `labkit.check.greedy`).
+    free_bits: list[int] = []
+    new_reads: list[int] = []
+    # These dicts serve as ordered sets.
+    open_reads: dict[int, None] = {}
+    open_updates: dict[int, None] = {}
+    for index, is_return, number in sorted(events):
+        is_read = number in plan.reads
+        open_operations = open_reads if is_read else open_updates
+        if is_return:
+            plan.returns.append(number)
+            plan.new_reads.append(tuple(new_reads))
+            plan.open_reads.append(tuple(open_reads))
+            plan.open_updates.append(tuple(sorted(open_updates, key=return_indices.__getitem__)))
+            plan.indeterminate_counts.append(bisect_left(indeterminate_starts, index))
+            new_reads.clear()
+            del open_operations[number]
+            free_bits.append(plan.bits[number])
+        else:
+            plan.bits[number] = free_bits.pop() if free_bits else _new_bit(plan)
+            open_operations[number] = None
+            if is_read:
+                new_reads.append(number)
+
+
+def _assign_indeterminate_bits(plan: SearchPlan) -> None:
+    """Give each indeterminate update a bit of its own, since it never returns to free one."""
+    latest_bits: dict[tuple[str, Any], int] = {}  # by name and argument
+    for number in plan.indeterminate:
+        plan.bits[number] = _new_bit(plan)
+        name, argument, _ = plan.step_arguments[number]
+        if (name, argument) in latest_bits:
+            plan.previous_twin_bits[number] = latest_bits[name, argument]
+        latest_bits[name, argument] = plan.bits[number]
+
+
+def _new_bit(plan: SearchPlan) -> int:
+    plan.bit_count += 1
+    return 1 << (plan.bit_count - 1)
+
+
+@dataclass
+class SearchProgress:
+    """How far the search for one object has come.
+
+    Attributes:
+        status: "found" if there is a linearization. If there is none, "exhausted" after a search,
+            and "refuted" after a greedy algorithm (`labkit.check.greedy`).
+        path: The linearization, or else a path that reaches the furthest return.
+        furthest: The position of the furthest return that the search has reached and not passed.
+        stuck_states: The (state, mask) of each configuration at that return.
+        decisions: The number of configurations explored.
+        memory: An estimate of the bytes that the search holds.
     """
 
-    ended: str = ""
+    status: Literal["running", "found", "exhausted", "refuted"] = "running"
     path: Path = None
     furthest: int = -1
-    states: list[tuple[Any, int]] = field(default_factory=list)
+    stuck_states: list[tuple[Any, int]] = field(default_factory=list)
     decisions: int = 0
-    memory: int = 0  # bytes that are remembered, about
+    memory: int = 0
 
 
-def search(
-    plan: SearchPlan, model: Any, found: Linearization, budget: Budget, stop: int | None = None
+# This is the checker's inner loop. For speed, it stays in one function, keeps the plan's lists in
+# local variables, and represents configurations as plain tuples.
+def search(  # noqa: C901
+    plan: SearchPlan,
+    model: Any,
+    progress: SearchProgress,
+    budget: Budget,
+    stop_at: int | None = None,
 ) -> Iterator[None]:
-    """Look for a linearization; charges `budget`, pauses every SLICE steps, and tells the outcome
-    in `found`.
+    """Search for a linearization, yielding after each slice of work.
 
-    stop: a return that nothing gets past, as is known already.
+    Args:
+        plan: The operations on one object.
+        model: The sequential specification.
+        progress: Receives the outcome.
+        budget: Is charged for the steps. The caller decides when to give up.
+        stop_at: The position of a return that is known to be impassable, if there is one.
     """
     step: Callable[..., Any] = model.step
     leads_to: Callable[..., bool] = getattr(model, "leads_to", lambda state, result: True)
-    steps = plan.steps
+    step_arguments = plan.step_arguments
     bits = plan.bits
+    bit_count = plan.bit_count
     returns = plan.returns
-    new_reads = plan.reads
-    end = len(returns)
-    width = plan.width
-    states: dict[Any, int] = {}
-    seen: set[int] = set()
+    return_count = len(returns)
+    new_reads = plan.new_reads
+    upcoming_reads = plan.upcoming_reads
+
+    state_ids: dict[Any, int] = {}
+    explored: set[int] = set()
     state = start_of(model)
-    stack: list[Iterator[Choice]] = [iter([(0, 0, state, None, None)])]
-    pause = budget.left - SLICE
-    measured = 0
+    # Each entry of the stack yields the untried successors of one configuration.
+    stack: list[Iterator[Configuration]] = [iter([(0, 0, state, None, None)])]
+    pause_at = budget.left - _STEPS_PER_SLICE
     while stack:
-        if budget.left <= pause:
-            found.decisions = len(seen)
-            found.memory += (len(seen) - measured) * (120 + width // 7 + _size(state))
-            measured = len(seen)
+        if budget.left <= pause_at:
+            _record_usage(progress, len(explored), bit_count, state)
             yield
-            pause = budget.left - SLICE
+            pause_at = budget.left - _STEPS_PER_SLICE
+
         budget.left -= 1
-        choice = next(stack[-1], None)
-        if choice is None:
+        configuration = next(stack[-1], None)
+        if configuration is None:
             stack.pop()
             continue
-        j, mask, state, path, before = choice
+        position, mask, state, path, state_before = configuration
+
+        # Move past every return whose operation has taken effect, applying reads on the way.
         while True:
-            if j == end:
-                found.ended = "found"
-                found.path = path
-                found.decisions = len(seen)
+            if position == return_count:
+                progress.status = "found"
+                progress.path = path
+                progress.decisions = len(explored)
                 return
-            for number in new_reads[j]:
+            for number in new_reads[position]:
                 bit = bits[number]
-                if not mask & bit and step(state, *steps[number]) is not None:
+                if not mask & bit and step(state, *step_arguments[number]) is not None:
                     mask |= bit
                     path = (number, path)
-            bit = bits[returns[j]]
-            if not mask & bit:
+            returning_bit = bits[returns[position]]
+            if not mask & returning_bit:
                 break
-            mask ^= bit
-            j += 1
-        packed = ((states.setdefault(state, len(states)) * end + j) << width) | mask
-        if packed in seen or (plan.ahead and _doomed(plan.ahead[j], leads_to, mask, state)):
+            mask ^= returning_bit  # The bit is now free for a later operation.
+            position += 1
+
+        # Pack the configuration into one integer, which is cheap to hash and to store.
+        state_id = state_ids.setdefault(state, len(state_ids))
+        packed = ((state_id * return_count + position) << bit_count) | mask
+        if packed in explored:
             continue
-        seen.add(packed)
-        if j >= found.furthest:
-            if j > found.furthest:
-                found.furthest = j
-                found.path = path
-                found.states = []
-            found.states.append((state, mask))
-        if j == stop:
+        if upcoming_reads and _next_read_must_fail(upcoming_reads[position], leads_to, mask, state):
+            continue
+        explored.add(packed)
+
+        # If the search fails, the furthest return that it reached explains the violation.
+        if position >= progress.furthest:
+            if position > progress.furthest:
+                progress.furthest = position
+                progress.path = path
+                progress.stuck_states = []
+            progress.stuck_states.append((state, mask))
+        if position == stop_at:
             break
-        choices = _choices(plan, model, j, mask, state, path, before)
-        many = len(plan.open[j]) + plan.unknown_at[j]
-        if returns[j] in plan.is_read and many <= FEW:
-            choices = iter(sorted(choices, key=lambda choice: not choice[1] & bit))
-        stack.append(choices)
-        budget.left -= many
-    found.ended = "exhausted"
-    found.decisions = len(seen)
+
+        successors = _successors(plan, step, (position, mask, state, path, state_before))
+        candidate_count = len(plan.open_updates[position]) + plan.indeterminate_counts[position]
+        if returns[position] in plan.reads and candidate_count <= _MAX_SORTED_SUCCESSORS:
+            # First try the updates after which the returning read has taken effect.
+            successors = iter(sorted(successors, key=lambda after: not after[1] & returning_bit))
+        stack.append(successors)
+        budget.left -= candidate_count
+
+    progress.status = "exhausted"
+    progress.decisions = len(explored)
 
 
-def _doomed(
-    ahead: tuple[tuple[int, Any, int], ...], leads_to: Callable[..., bool], mask: int, state: Any
+def _successors(
+    plan: SearchPlan, step: Callable[..., Any], configuration: Configuration
+) -> Iterator[Configuration]:
+    """Yield a configuration for each update that may take effect next."""
+    position, mask, state, path, state_before = configuration
+    step_arguments = plan.step_arguments
+    bits = plan.bits
+    indeterminate = plan.indeterminate[: plan.indeterminate_counts[position]]
+    blocked = _blocked_updates(plan, position, mask, indeterminate) if plan.effect_known_at else ()
+
+    # In both loops, the comparison with `state_before` skips an update that would make the
+    # preceding indeterminate operation pointless.
+    tried: set[tuple[Any, ...]] = set()
+    for number in plan.open_updates[position]:
+        bit = bits[number]
+        arguments = step_arguments[number]
+        if mask & bit or number in blocked or arguments in tried:
+            continue
+        tried.add(arguments)
+        after = step(state, *arguments)
+        if after is not None and (state_before is None or after != step(state_before, *arguments)):
+            yield _apply_reads(plan, step, (position, mask | bit, after, (number, path), None))
+
+    for number in indeterminate:
+        bit = bits[number]
+        twin_bit = plan.previous_twin_bits.get(number, 0)
+        if mask & bit or number in blocked or (twin_bit and not mask & twin_bit):
+            continue
+        arguments = step_arguments[number]
+        after = step(state, *arguments)
+        if after is None or after == state or (plan.observable and not plan.observable(after)):
+            continue
+        if state_before is None or after != step(state_before, *arguments):
+            yield _apply_reads(plan, step, (position, mask | bit, after, (number, path), state))
+
+
+def _apply_reads(
+    plan: SearchPlan, step: Callable[..., Any], configuration: Configuration
+) -> Configuration:
+    """Let every open read whose result fits the state take effect."""
+    position, mask, state, path, state_before = configuration
+    for number in plan.open_reads[position]:
+        bit = plan.bits[number]
+        if not mask & bit and step(state, *plan.step_arguments[number]) is not None:
+            mask |= bit
+            path = (number, path)
+            state_before = None
+    return position, mask, state, path, state_before
+
+
+def _blocked_updates(
+    plan: SearchPlan, position: int, mask: int, indeterminate: list[int]
+) -> set[int]:
+    """Return the pending updates that must wait for another pending update.
+
+    An update must wait if its value is still needed after another one is known to have taken
+    effect, because the other one would overwrite that value.
+    """
+    candidates = (*plan.open_updates[position], *indeterminate)
+    pending = [number for number in candidates if not mask & plan.bits[number]]
+    if len(pending) < 2:
+        return set()
+
+    known_at = plan.effect_known_at
+    needed_until = plan.value_needed_until
+    earliest = min(pending, key=known_at.__getitem__)
+    pending.remove(earliest)
+    # Each update is compared with the earliest of the others.
+    blocked = {number for number in pending if needed_until[number] > known_at[earliest]}
+    if needed_until[earliest] > min(known_at[number] for number in pending):
+        blocked.add(earliest)
+    return blocked
+
+
+def _next_read_must_fail(
+    upcoming_reads: tuple[UpcomingRead, ...], leads_to: Callable[..., bool], mask: int, state: Any
 ) -> bool:
-    """Whether the next read cannot see what it saw, whatever is appended before it."""
-    for bit, result, overwriting in ahead:
+    """Return whether the next read's result is out of reach, whatever is appended before it."""
+    for bit, result, overwriter_bits in upcoming_reads:
         if not mask & bit:
-            return mask & overwriting == overwriting and not leads_to(state, result)
+            no_overwriter_is_left = mask & overwriter_bits == overwriter_bits
+            return no_overwriter_is_left and not leads_to(state, result)
     return False
 
 
-def _size(value: Any) -> int:
-    """The bytes of a state, about."""
+def _record_usage(
+    progress: SearchProgress, explored_count: int, bit_count: int, state: Any
+) -> None:
+    """Update the progress, assuming that each new configuration is as large as the current one."""
+    mask_size = bit_count // 7  # Python stores 30 bits in 4 bytes.
+    configuration_size = _CONFIGURATION_SIZE + mask_size + _estimate_size(state)
+    progress.memory += (explored_count - progress.decisions) * configuration_size
+    progress.decisions = explored_count
+
+
+def _estimate_size(value: Any) -> int:
+    """Estimate the bytes that a state takes. Unlike a measurement, this is the same everywhere."""
     if isinstance(value, tuple | frozenset):
-        return 60 + sum(map(_size, value))
-    return 50 + len(value) if isinstance(value, str) else 30
+        return 60 + sum(map(_estimate_size, value))
+    if isinstance(value, str):
+        return 50 + len(value)
+    return 30
 
 
-def _choices(
-    plan: SearchPlan, model: Any, j: int, mask: int, state: Any, path: Path, before: Any
-) -> Iterator[Choice]:
-    """What may take effect before the j-th return, with the reads that its new state lets take
-    effect at once.
-    """
-    step = model.step
-    steps = plan.steps
-    bits = plan.bits
-    tried: set[tuple[Any, ...]] = set()
-    unknown = plan.unknown[: plan.unknown_at[j]]
-    late = _late(plan, j, mask, unknown) if plan.first else frozenset()
-    for number in plan.open[j]:
-        bit = bits[number]
-        if mask & bit or number in late or steps[number] in tried:
-            continue
-        tried.add(steps[number])
-        after = step(state, *steps[number])
-        if after is not None and (before is None or after != step(before, *steps[number])):
-            yield _settle(plan, step, j, mask | bit, after, (number, path), None)
-    for number in unknown:
-        bit = bits[number]
-        twin = plan.twins.get(number, 0)
-        if mask & bit or number in late or (twin and not mask & twin):
-            continue
-        after = step(state, *steps[number])
-        if after is None or after == state or (plan.observable and not plan.observable(after)):
-            continue
-        if before is None or after != step(before, *steps[number]):
-            yield _settle(plan, step, j, mask | bit, after, (number, path), state)
-
-
-def _late(plan: SearchPlan, j: int, mask: int, unknown: list[int]) -> set[int]:
-    """The pending operations that some other pending operation has to precede."""
-    pending = [number for number in (*plan.open[j], *unknown) if not mask & plan.bits[number]]
-    if len(pending) < 2:
-        return set()
-    first = plan.first
-    soonest = min(pending, key=first.__getitem__)
-    next_one = min(first[number] for number in pending if number != soonest)
-    return {n for n in pending if plan.last[n] > (next_one if n == soonest else first[soonest])}
-
-
-def _settle(
-    plan: SearchPlan,
-    step: Callable[..., Any],
-    j: int,
-    mask: int,
-    state: Any,
-    path: Path,
-    before: Any,
-) -> Choice:
-    for number in plan.open_reads[j]:
-        bit = plan.bits[number]
-        if not mask & bit and step(state, *plan.steps[number]) is not None:
-            mask |= bit
-            path = (number, path)
-            before = None
-    return j, mask, state, path, before
-
-
-def follow(path: Path) -> list[int]:
-    """The numbers of a path's operations, first to last."""
-    numbers = []
+def operations_on(plan: SearchPlan, path: Path) -> list[Op]:
+    """Return the operations of a path, from first to last."""
+    operations = []
     while path is not None:
         number, path = path
-        numbers.append(number)
-    return numbers[::-1]
+        operations.append(plan.operations[number])
+    return operations[::-1]

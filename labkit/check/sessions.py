@@ -1,23 +1,25 @@
-"""The four session guarantees (Terry and others 1994, "Session guarantees for weakly consistent
-replicated data").
+"""The four session guarantees.
 
-Each says which writes a client knows of. Once it does, its reads must show them, or something
-newer:
+They come from Terry and others 1994, "Session guarantees for weakly consistent replicated data".
+Each guarantee says which writes a client *knows of*. From then on, the client's reads must return
+those writes or newer ones. A client knows of:
 
-| guarantee | a client knows of |
-|---|---|
-| read-your-writes | what it has written |
-| monotonic-reads | what it has read |
-| monotonic-writes | what was written before a write that it has read, by the same client |
-| writes-follow-reads | what was read before a write that it has read, by the client who wrote that |
+- read-your-writes: its own writes.
+- monotonic-reads: the writes that it has read.
+- monotonic-writes: after reading a write, all earlier writes by the same author.
+- writes-follow-reads: after reading a write, all writes that its author had read before.
 
-Of one client's writes to a key, the later one is newer; and with writes-follow-reads, a write is
-newer than what its client had read there. Of other writes, a reader may take either to be newer,
-but must stick to that.
+A history does not show the order of all writes to a key. Of one client's writes, the later one is
+newer. With writes-follow-reads, a write is also newer than what its author had read from that key.
+Of any other two writes, a reader may take either to be the newer one, but must then stick to that.
 
-Terry and others speak of what a server holds: if it has the later write, it has the earlier one
-too. A history shows only what clients read, so that is judged when a client who has seen the later
-write reads the key of the earlier one.
+So the check follows each client through its operations, and keeps the writes that it knows of and
+the order of writes that it has committed to. A read is stale if it returns the initial value in
+spite of a known write, or a write that is older than a known one.
+
+Terry and others define the guarantees by what a server holds: if it has the later write, it has the
+earlier one too. A history shows only what clients read, so a violation becomes visible when a
+client who has seen the later write reads the key of the earlier one.
 """
 
 from __future__ import annotations
@@ -26,26 +28,38 @@ from collections import deque
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from labkit.check.operation import Op, show
+from labkit.check.operation import REGISTER_WRITES, Op, show
 from labkit.check.runner import Budget
 from labkit.errors import BudgetExceeded
 
 GUARANTEES = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
 
+# The operations that prove a fact. They become part of the core of a violation.
+_Evidence = tuple[Op, ...]
+# A graph that maps each write to writes of the same key that are newer, each with its evidence.
+_WriteOrder = dict[Op, dict[Op, _Evidence]]
+# The operations of each process, in order.
+_Sessions = Mapping[Any, list[Op]]
 
-class KnownWrite(NamedTuple):
-    """A write that a client knows of when it reads: the operations that show why, and how it learnt
-    of the write.
+
+class _KnownWrite(NamedTuple):
+    """A write that a client knows of.
+
+    Attributes:
+        write: The write.
+        evidence: The operations through which the client knows of it.
+        cause: The beginning of an explanation, such as "Ann read y = 2".
+        detail: The end of the explanation, if the client knows of the write only indirectly.
     """
 
     write: Op
-    because: tuple[Op, ...]
-    learnt: str
-    reason: str = ""
+    evidence: _Evidence
+    cause: str
+    detail: str = ""
 
 
 class StaleRead(NamedTuple):
-    """A read that shows something too old, with the operations that prove it."""
+    """A read that returned too old a value, an explanation, and the operations that prove it."""
 
     why: str
     read: Op
@@ -53,132 +67,152 @@ class StaleRead(NamedTuple):
 
 
 def first_stale_read(
-    operations: list[Op], source: Mapping[Op, Op], guarantee: str, budget: Budget
+    operations: list[Op], source_of: Mapping[Op, Op], guarantee: str, budget: Budget
 ) -> StaleRead | None:
-    """The first read that breaks a session guarantee.
+    """Find a read that violates a session guarantee, checking one client after the other.
 
-    source: the write that a read shows; none if it shows the initial value. Raises BudgetExceeded
-    when the budget is used up.
+    Args:
+        operations: Reads and writes, in order of invocation.
+        source_of: For each read, the write that it saw. A read of the initial value has no entry.
+        guarantee: One of `GUARANTEES`.
+        budget: Is charged for the work.
+
+    Raises:
+        BudgetExceeded: The budget ran out.
     """
-    processes: dict[Any, list[Op]] = {}
+    sessions: dict[Any, list[Op]] = {}
     for op in operations:
-        processes.setdefault(op.process, []).append(op)
-    newer_for_all = _newer(processes, source, guarantee)
-    for mine in processes.values():
-        newer = {write: dict(later) for write, later in newer_for_all.items()}
-        # the writes to each key that this client knows of
-        knows: dict[Any, dict[Op, KnownWrite]] = {}
-        for op in mine:
-            if not _answered(op):
+        sessions.setdefault(op.process, []).append(op)
+    common_order = _common_write_order(sessions, source_of, guarantee)
+
+    for session in sessions.values():
+        client = _ClientKnowledge(common_order, budget)
+        for op in session:
+            if op.completed is None:
                 continue
-            if not _writes(op):
-                shown = source.get(op)
-                writes = knows.get(op.key, {})
-                later = {} if shown is None else _after(shown, newer)
-                if not budget.spend(1 + len(writes) + sum(len(newer[write]) for write in later)):
-                    raise BudgetExceeded
-                if stale := _stale(op, shown, writes, later, newer):
-                    return stale
-            for known in _learnt(op, processes, source, guarantee):
-                there = knows.setdefault(known.write.key, {})
-                there.pop(known.write, None)
-                there[known.write] = known  # the last is what it learnt last
+            if not _is_write(op) and (stale := client.check_read(op, source_of.get(op))):
+                return stale
+            for known in _writes_learnt_from(op, sessions, source_of, guarantee):
+                client.learn(known)
     return None
 
 
-def _stale(
-    read: Op,
-    shown: Op | None,
-    knows: Mapping[Op, KnownWrite],
-    later: Mapping[Op, tuple[Op, ...]],
-    newer: dict[Op, dict[Op, tuple[Op, ...]]],
-) -> StaleRead | None:
-    """Whether a read shows less than its client knows of.
-
-    If not, what it shows is newer than all that, for it.
-    """
-    for write, known in reversed(list(knows.items())):
-        if write is shown:
-            continue
-        if shown is None or write in later:
-            core = {write, read, *known.because, *later.get(write, ()), *([shown] if shown else ())}
-            why = f"{known.learnt}, and then read {value(read)}, which is older{known.reason}."
-            return StaleRead(why, read, tuple(sorted(core, key=lambda op: op.invoked)))
-        newer[write].setdefault(shown, (read, *known.because))
-    return None
+def format_access(op: Op) -> str:
+    """Format what an operation wrote or read, such as "x = 1"."""
+    value = show(op.value if _is_write(op) else op.result)
+    return value if op.key is None else f"{show(op.key)} = {value}"
 
 
-def value(op: Op) -> str:
-    """What an operation wrote or read, as "x = 1"."""
-    what = show(op.value if _writes(op) else op.result)
-    return what if op.key is None else f"{show(op.key)} = {what}"
+class _ClientKnowledge:
+    """The writes that one client knows of, and the order of writes that its reads have implied."""
+
+    def __init__(self, common_order: _WriteOrder, budget: Budget):
+        self._order = {write: dict(newer) for write, newer in common_order.items()}
+        self._known_by_key: dict[Any, dict[Op, _KnownWrite]] = {}  # most recently learnt last
+        self._budget = budget
+
+    def learn(self, known: _KnownWrite) -> None:
+        known_writes = self._known_by_key.setdefault(known.write.key, {})
+        known_writes.pop(known.write, None)
+        known_writes[known.write] = known
+
+    def check_read(self, read: Op, source: Op | None) -> StaleRead | None:
+        """Report a stale read, or else record that its source is newer than all known writes."""
+        known_writes = self._known_by_key.get(read.key, {})
+        newer = {} if source is None else self._at_least_as_new_as(source)
+        cost = 1 + len(known_writes) + sum(len(self._order[write]) for write in newer)
+        if not self._budget.spend(cost):
+            raise BudgetExceeded
+
+        for write, known in reversed(known_writes.items()):
+            if write is source:
+                continue
+            if source is None:
+                return _stale_read(read, known, evidence=())
+            if write in newer:
+                return _stale_read(read, known, evidence=(source, *newer[write]))
+            self._order[write].setdefault(source, (read, *known.evidence))
+        return None
+
+    def _at_least_as_new_as(self, start: Op) -> dict[Op, _Evidence]:
+        """Return the writes reachable from `start`, each with the evidence on a shortest path."""
+        reached: dict[Op, _Evidence] = {start: ()}
+        queue = deque([start])
+        while queue:
+            write = queue.popleft()
+            for newer, evidence in self._order[write].items():
+                if newer not in reached:
+                    reached[newer] = (*reached[write], newer, *evidence)
+                    queue.append(newer)
+        return reached
 
 
-def _learnt(
-    op: Op, processes: Mapping[Any, list[Op]], source: Mapping[Op, Op], guarantee: str
-) -> Iterator[KnownWrite]:
-    """The writes that a client knows of because of one operation of its own."""
-    seen = source.get(op)
+def _stale_read(read: Op, known: _KnownWrite, evidence: _Evidence) -> StaleRead:
+    """Report a read of something older than a known write. `evidence` shows that it is older."""
+    core = {known.write, read, *known.evidence, *evidence}
+    why = f"{known.cause}, and then read {format_access(read)}, which is older{known.detail}."
+    return StaleRead(why, read, tuple(sorted(core, key=lambda op: op.invoked)))
+
+
+def _writes_learnt_from(
+    op: Op, sessions: _Sessions, source_of: Mapping[Op, Op], guarantee: str
+) -> Iterator[_KnownWrite]:
+    """Yield the writes that a client knows of because of one of its own operations."""
     if guarantee == "read-your-writes":
-        if _writes(op):
-            yield KnownWrite(op, (), f"{op.process} wrote {value(op)}")
-    elif seen is not None and guarantee == "monotonic-reads":
-        yield KnownWrite(seen, (op,), f"{op.process} read {value(op)}")
-    elif seen is not None:
-        learnt = f"{op.process} read {value(op)}"
-        for earlier in processes[seen.process]:
-            if earlier.invoked >= seen.invoked:
-                break
-            if guarantee == "monotonic-writes" and _writes(earlier) and _answered(earlier):
-                reason = f": {seen.process} had written {value(earlier)} before {value(seen)}"
-                yield KnownWrite(earlier, (op, seen), learnt, reason)
-            elif guarantee == "writes-follow-reads" and earlier in source:
-                reason = f": {seen.process} had read {value(earlier)} before writing {value(seen)}"
-                yield KnownWrite(source[earlier], (op, seen, earlier), learnt, reason)
+        if _is_write(op):
+            yield _KnownWrite(op, (), f"{op.process} wrote {format_access(op)}")
+        return
+
+    source = source_of.get(op)
+    if source is None:
+        return
+    cause = f"{op.process} read {format_access(op)}"
+    if guarantee == "monotonic-reads":
+        yield _KnownWrite(source, (op,), cause)
+        return
+
+    author = source.process
+    written = format_access(source)
+    for earlier in sessions[author]:
+        if earlier.invoked >= source.invoked:
+            break
+        if guarantee == "monotonic-writes" and _is_write(earlier) and earlier.completed is not None:
+            detail = f": {author} had written {format_access(earlier)} before {written}"
+            yield _KnownWrite(earlier, (op, source), cause, detail)
+        elif guarantee == "writes-follow-reads" and earlier in source_of:
+            detail = f": {author} had read {format_access(earlier)} before writing {written}"
+            yield _KnownWrite(source_of[earlier], (op, source, earlier), cause, detail)
 
 
-def _newer(
-    processes: Mapping[Any, list[Op]], source: Mapping[Op, Op], guarantee: str
-) -> dict[Op, dict[Op, tuple[Op, ...]]]:
-    """For each write, the next ones to the same key that are newer for everybody, with the
-    operations that show it.
-    """
-    newer: dict[Op, dict[Op, tuple[Op, ...]]] = {
-        op: {} for mine in processes.values() for op in mine if _writes(op)
-    }
-    for mine in processes.values():
-        # for each key, what the next write is newer than
-        before: dict[Any, dict[Op, tuple[Op, ...]]] = {}
-        for op in mine:
-            older = before.setdefault(op.key, {})
-            if _writes(op):
-                for write in [write for write in older if write.invoked < op.invoked]:
-                    newer[write][op] = older[write]
-                    if _answered(op):
-                        del older[write]
-                if _answered(op):
-                    older[op] = ()
-            elif guarantee == "writes-follow-reads" and op in source:
-                older.setdefault(source[op], (op,))
-    return newer
+def _common_write_order(
+    sessions: _Sessions, source_of: Mapping[Op, Op], guarantee: str
+) -> _WriteOrder:
+    """Return the order of writes that all clients must respect."""
+    order: _WriteOrder = {op: {} for ops in sessions.values() for op in ops if _is_write(op)}
+    for session in sessions.values():
+        # For each key, the writes that the session's next write of that key will be newer than.
+        superseded_by_key: dict[Any, dict[Op, _Evidence]] = {}
+        for op in session:
+            superseded = superseded_by_key.setdefault(op.key, {})
+            if _is_write(op):
+                _add_newer_write(order, superseded, op)
+            elif guarantee == "writes-follow-reads" and op in source_of:
+                superseded.setdefault(source_of[op], (op,))
+    return order
 
 
-def _after(old: Op, newer: Mapping[Op, Mapping[Op, tuple[Op, ...]]]) -> dict[Op, tuple[Op, ...]]:
-    """The writes that are newer than one, each with the operations that show it."""
-    found: dict[Op, tuple[Op, ...]] = {old: ()}
-    pending = deque([old])
-    while pending:
-        write = pending.popleft()
-        for later, because in newer[write].items():
-            if later not in found:
-                found[later] = (*found[write], later, *because)
-                pending.append(later)
-    return found
+def _add_newer_write(order: _WriteOrder, superseded: dict[Op, _Evidence], write: Op) -> None:
+    """Order a write after the writes that it supersedes, and update those for the next write."""
+    older_writes = [older for older in superseded if older.invoked < write.invoked]
+    for older in older_writes:
+        order[older][write] = superseded[older]
+
+    # A write of unknown outcome may take effect at any later time, so nothing supersedes it.
+    if write.completed is not None:
+        for older in older_writes:
+            del superseded[older]
+        superseded[write] = ()
 
 
-def _writes(op: Op) -> bool:
-    return op.f in ("write", "put")
-
-
-def _answered(op: Op) -> bool:
-    return op.completed is not None
+def _is_write(op: Op) -> bool:
+    return op.f in REGISTER_WRITES

@@ -1,5 +1,7 @@
-"""The stable period: the part of a run in which liveness is required (Dwork, Lynch and Stockmeyer,
-JACM 1988).
+"""Stable periods: the parts of a run in which liveness is required.
+
+They play the role of the time after stabilization in the partially synchronous model (Dwork, Lynch
+and Stockmeyer, JACM 1988).
 """
 
 from __future__ import annotations
@@ -11,7 +13,9 @@ from typing import Any
 from labkit.check.steps import Envelope
 from labkit.engine.state import Event
 
-TIMELY = 0.025  # virtual seconds: a link latency up to this bound, the default's, is not a fault
+# The highest latency of a default link, in virtual seconds. A higher one counts as a fault.
+MAX_NORMAL_LATENCY = 0.025
+# The kinds of event that record a fault or a repair.
 FAULTS = frozenset(
     {
         "crash",
@@ -27,89 +31,133 @@ FAULTS = frozenset(
         "add",
         "remove",
     }
-)  # kinds of events
-# link settings that delay nothing
-_HARMLESS = ("duplicate", "burst", "checksum", "queue", "one_way", "clients")
-_CLIENTS = "*"  # stands for all clients at the end of a link
+)
+
+# The settings of a link that do not make the network unstable.
+_HARMLESS_LINK_SETTINGS = ("duplicate", "burst", "checksum", "queue", "one_way", "clients")
+# The settings in "slow" and "faulty" events that do, unless they are zero, false or None.
+_HARMFUL_NODE_SETTINGS = {"seconds", "latency", "full", "lost", "misdirect", "rot"}
+_ANY_CLIENT = "*"  # stands for all clients as the endpoint of a link
+
+_Link = tuple[str, str]  # (sender, receiver)
 
 
 class StablePeriod:
     """Tracks whether the network is stable, and since when.
 
-    It is stable while no link loses, holds, corrupts or delays messages, no message that a fault
-    held back is in flight, no partition is one-way, and no node is paused, slow or on a faulty
-    disk. Nodes may be down or partitioned. Every fault, repair and boot begins a new period.
-    `since` is the virtual time at which the current period began, or None while the network is not
-    stable. What was sent on a slow link may still arrive after the link's repair.
+    The network is stable while all of the following hold:
+
+    - no link loses, holds, corrupts or delays messages;
+    - no message that a fault held back is in flight;
+    - no partition is one-way;
+    - no node is paused, slow or on a faulty disk.
+
+    Nodes may be down or partitioned. Every fault, repair and boot begins a new period. A message
+    that was sent on a slow link may still arrive after the link's repair.
+
+    Attributes:
+        since: The virtual time at which the current period began, or None while the network is not
+            stable.
+        groups: The groups of the current partition. Empty if there is none.
+        delayed_messages: The messages that a fault held back, and that are still in flight.
     """
 
     def __init__(self, nodes: Collection[str]):
         self.since: float | None = 0.0
-        self.groups: list[list[str]] = []  # of the partition
-        self.late: set[Envelope] = set()  # held back, and still in flight
-        self._ends = (*nodes, _CLIENTS)
-        # setting: the directed links on which it is faulty
-        self._links: dict[str, set[tuple[str, str]]] = {}
-        self._others: set[tuple[str | None, str]] = set()  # node and kind of fault
+        self.groups: list[list[str]] = []
+        self.delayed_messages: set[Envelope] = set()
+        self._nodes = tuple(nodes)
+        self._faulty_links: dict[str, set[_Link]] = {}  # by the name of the harmful setting
+        # All other active faults, as (node, name). The node is None for a one-way partition.
+        self._active_faults: set[tuple[str | None, str]] = set()
 
     def apply(self, event: Event) -> bool:
-        """Take the next event that is not a step. Returns whether it ends the current period."""
-        kind = event.kind
-        node = event.node
-        data = event.data
-        if kind in ("retime", "duplicate"):
-            if (event.due or 0.0) <= event.time + 2 * TIMELY and data not in self.late:
-                return False
-            self.late.add(data)
-        elif kind in ("deliver", "drop") and data in self.late:
-            self.late.remove(data)
-        elif kind not in FAULTS:
-            if kind != "drop" or data.dropped not in ("fault", "loss"):
-                return False
-        elif kind == "link":
-            self._link(node, event.peer, data)
-        elif kind in ("partition", "heal"):
-            self.groups = data or []
-            self._set(None, "one-way", bool(event.id))
-            for setting in ("cut", "clog") if kind == "heal" else ():
-                self._links.pop(setting, None)
-        elif kind in ("pause", "resume", "crash"):
-            self._set(node, "pause", kind == "pause")
-        elif kind in ("slow", "faulty"):
-            for name in data.keys() & {"seconds", "latency", "full", "lost", "misdirect", "rot"}:
-                self._set(node, name, bool(data[name]))
-        self.disturb(event.time)
+        """Process an event outside any step, and return whether it ends the current period."""
+        if event.kind in FAULTS:
+            self._apply_fault(event)
+        elif not self._apply_message_event(event):
+            return False
+        self.restart(event.time)
         return True
 
-    def disturb(self, time: float) -> None:
-        """Begin a new period at this time, if the network is stable."""
-        self.since = None if self.late or self._others or any(self._links.values()) else time
+    def restart(self, time: float) -> None:
+        """End the current period, and begin a new one at `time` if the network is stable."""
+        if self.delayed_messages or self._active_faults or any(self._faulty_links.values()):
+            self.since = None
+        else:
+            self.since = time
 
-    def _set(self, node: str | None, fault: str, active: bool) -> None:
-        (self._others.add if active else self._others.discard)((node, fault))
+    def _apply_message_event(self, event: Event) -> bool:
+        """Track delayed messages, and return whether the event disturbs the network."""
+        envelope = event.data
+        if event.kind in ("retime", "duplicate"):
+            arrives_late = (event.due or 0.0) > event.time + 2 * MAX_NORMAL_LATENCY
+            if arrives_late:
+                self.delayed_messages.add(envelope)
+            return envelope in self.delayed_messages
+        if event.kind in ("deliver", "drop") and envelope in self.delayed_messages:
+            self.delayed_messages.remove(envelope)
+            return True
+        return event.kind == "drop" and envelope.dropped in ("fault", "loss")
 
-    def _link(self, a: str | None, b: str | None, settings: dict[str, Any]) -> None:
-        ends = self._ends if settings.get("clients", True) else self._ends[:-1]
-        pairs = {
-            pair for pair in product([a] if a else ends, [b] if b else ends) if pair[0] != pair[1]
-        }
+    def _apply_fault(self, event: Event) -> None:
+        kind = event.kind
+        if kind == "link":
+            self._apply_link_settings(event.node, event.peer, event.data)
+        elif kind in ("partition", "heal"):
+            self.groups = event.data or []
+            self._set_fault(None, "one-way", active=bool(event.id))
+            if kind == "heal":
+                self._faulty_links.pop("cut", None)
+                self._faulty_links.pop("clog", None)
+        elif kind in ("pause", "resume", "crash"):
+            self._set_fault(event.node, "pause", active=kind == "pause")
+        elif kind in ("slow", "faulty"):
+            for name in event.data.keys() & _HARMFUL_NODE_SETTINGS:
+                self._set_fault(event.node, name, active=bool(event.data[name]))
+
+    def _set_fault(self, node: str | None, name: str, *, active: bool) -> None:
+        if active:
+            self._active_faults.add((node, name))
+        else:
+            self._active_faults.discard((node, name))
+
+    def _apply_link_settings(
+        self, sender: str | None, receiver: str | None, settings: dict[str, Any]
+    ) -> None:
+        """Apply a "link" event, in which an endpoint of None stands for every endpoint."""
+        includes_clients = settings.get("clients", True)
+        endpoints = (*self._nodes, _ANY_CLIENT) if includes_clients else self._nodes
+        senders = [sender] if sender else endpoints
+        receivers = [receiver] if receiver else endpoints
+        links = {(source, to) for source, to in product(senders, receivers) if source != to}
         if not settings.get("one_way"):
-            pairs |= {(to, source) for source, to in pairs}
+            links |= {(to, source) for source, to in links}
+
+        applies_everywhere = not sender and not receiver and includes_clients
         for name, value in settings.items():
-            faulty = self._links.setdefault(name, set())
-            if name not in _HARMLESS and (_is_slow(value) if name == "latency" else value):
-                faulty |= pairs
-            elif a or b or not settings.get("clients", True):
-                faulty -= {
-                    pair for pair in faulty if pair in pairs or tuple(map(self._end, pair)) in pairs
-                }
-            else:
+            faulty = self._faulty_links.setdefault(name, set())
+            if _is_harmful(name, value):
+                faulty |= links
+            elif applies_everywhere:
                 faulty.clear()
+            else:
+                faulty -= {link for link in faulty if self._is_among(link, links)}
 
-    def _end(self, id: str) -> str:
-        return id if id in self._ends else _CLIENTS
+    def _is_among(self, link: _Link, links: set[_Link]) -> bool:
+        """Return whether `links` contains a link, where `_ANY_CLIENT` matches each client."""
+        generalized = tuple(end if end in self._nodes else _ANY_CLIENT for end in link)
+        return link in links or generalized in links
 
 
-def _is_slow(latency: Any) -> bool:
-    longest = latency[-1] if isinstance(latency, list) else latency
-    return longest is not None and not (isinstance(longest, int | float) and longest <= TIMELY)
+def _is_harmful(setting: str, value: Any) -> bool:
+    """Return whether a link with this value of a setting makes the network unstable."""
+    if setting in _HARMLESS_LINK_SETTINGS:
+        return False
+    if setting != "latency":
+        return bool(value)
+
+    highest = value[-1] if isinstance(value, list) else value
+    if isinstance(highest, int | float):
+        return highest > MAX_NORMAL_LATENCY
+    return highest is not None  # Any other kind of latency has no known bound.

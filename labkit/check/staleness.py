@@ -2,6 +2,7 @@
 
 A read *misses* a write if the write was acknowledged, or seen by another read, before the read
 began, and the read returns a state from before the write. No linearizable history has such a read.
+
 The *final reads* of a key are each process's last, among those that began after the last
 acknowledged write of the history and not during a partition. An acknowledged write is *lost* if all
 final reads miss it. A read is *stale* if it misses a write that is not lost.
@@ -16,164 +17,227 @@ from math import inf
 from typing import Any
 
 from labkit.check.history import History
-from labkit.check.operation import Op
+from labkit.check.operation import REGISTER_READS, Op, completion_index
 
-READS = ("read", "get")
 ADDITIONS = ("add", "append")
-WRITES = (*ADDITIONS, "write", "put", "cas", "delete", "remove")
-Missed = Iterator[tuple[Op, list[Op]]]
+_REMOVALS = ("delete", "remove")
+_WRITES = (*ADDITIONS, *_REMOVALS, "write", "put", "cas")
+_KNOWN_OPERATIONS = (*REGISTER_READS, *_WRITES, "contains")
+# What a read of a missing key can return.
+_ABSENT = (None, "")
+
+# Each read, with the writes that it missed.
+_MissedWrites = Iterator[tuple[Op, list[Op]]]
 
 
 class Staleness:
-    """What the reads of a history missed.
+    """The writes that the reads of a history missed.
 
-    acknowledged: the writes that succeeded. missed: for each answered read, the writes that it
-    missed. final: the final reads of each key. lost: the lost writes. stale: for each stale read,
-    the first write that makes it so.
+    Attributes:
+        acknowledged: The writes that succeeded.
+        missed: For each successful read, the writes that it missed.
+        final_reads: The final reads of each key.
+        lost: The lost writes.
+        stale: For each stale read, the first write that it missed and that is not lost.
     """
 
     def __init__(self, history: History):
-        by_key: dict[Any, list[Op]] = {}
-        for op in history:
-            if op.type != "fail" and op.result is not False:  # False: a cas that changed nothing
-                by_key.setdefault(op.key, []).append(op)
-        self.acknowledged = [
-            op for op in history if op.f in WRITES and op.type == "ok" and op.result is not False
-        ]
+        # The result False marks a cas that changed nothing.
+        effective = [op for op in history if op.type != "fail" and op.result is not False]
+        self.acknowledged = [op for op in effective if op.f in _WRITES and op.type == "ok"]
+        operations_by_key: dict[Any, list[Op]] = {}
+        for op in effective:
+            operations_by_key.setdefault(op.key, []).append(op)
+
         self.missed: dict[Op, list[Op]] = {}
-        self.final: dict[Any, list[Op]] = {}
-        quiet = max(map(_end, self.acknowledged), default=-1)
-        partitions = [
-            (fault.start, fault.end or inf) for fault in history.faults if fault.kind == "partition"
-        ]
-        for key, ops in by_key.items():
-            reads = [op for op in ops if op.f in READS and op.type == "ok"]
-            writes = [o for o in ops if o.f in WRITES]
-            if any(op.f not in (*READS, *WRITES, "contains") for op in ops):
-                # the effect of such an operation is not known
-                self.missed |= {read: [] for read in reads}
-            elif any(op.f in ADDITIONS for op in writes):
-                self.missed.update(_missed_additions(writes, reads))
-            else:
-                self.missed.update(_missed_overwrites(writes, reads, history.initial_value(key)))
-            late = [
-                op
-                for op in reads
-                if op.invoked > quiet and not any(a < op.invoked < b for a, b in partitions)
+        self.final_reads: dict[Any, list[Op]] = {}
+        writes_end = max(map(completion_index, self.acknowledged), default=-1)
+        for key, operations in operations_by_key.items():
+            reads = [op for op in operations if op.f in REGISTER_READS and op.type == "ok"]
+            self.missed.update(_missed_writes(operations, reads, history.initial_value(key)))
+            late_reads = [
+                read
+                for read in reads
+                if read.invoked > writes_end and not _began_during_partition(read, history)
             ]
-            self.final[key] = list({read.process: read for read in late}.values())
-        self.lost = self._lost(bool(history.faults))
-        lost = set(self.lost)
-        firsts = (
-            (read, next((w for w in self.missed.get(read, ()) if w not in lost), None))
-            for read in history
-        )
-        self.stale = {read: write for read, write in firsts if write is not None}
+            self.final_reads[key] = list({read.process: read for read in late_reads}.values())
 
-    def _lost(self, faults: bool) -> list[Op]:
-        """Unless a later write has survived, a missed write may be merely late.
+        self.lost = self._find_lost_writes(has_faults=bool(history.faults))
+        self.stale = self._find_stale_reads(history)
 
-        It is taken to be, if all its final readers have lagged before, or if it is a register's and
-        there was no fault.
+    def _find_lost_writes(self, *, has_faults: bool) -> list[Op]:
+        """Return the writes that all final reads miss, except those that may merely be late.
+
+        A write can be late only if no later write has survived. It is then given the benefit of the
+        doubt if all its final readers have lagged before, or if it overwrites a register and the
+        history has no faults.
         """
-        lagged = set()
-        before: dict[Any, list[Op]] = {}
-        for read, writes in self.missed.items():
-            if not set(before.get((read.process, read.key), ())) <= set(writes):
-                lagged.add(read.process)
-            before[read.process, read.key] = writes
-        misses = Counter(
-            write for reads in self.final.values() for read in reads for write in self.missed[read]
-        )
-        checked = [write for write in self.acknowledged if self.final[write.key]]
-        newest = max((write.invoked for write in checked if not misses[write]), default=-1)
+        miss_counts: Counter[Op] = Counter()
+        for reads in self.final_reads.values():
+            for read in reads:
+                miss_counts.update(self.missed[read])
+        checked = [write for write in self.acknowledged if self.final_reads[write.key]]
+        survivors = [write for write in checked if miss_counts[write] == 0]
+        last_survivor_start = max((write.invoked for write in survivors), default=-1)
+        lagging = self._lagging_processes()
 
         def may_be_late(write: Op) -> bool:
-            lagging = all(read.process in lagged for read in self.final[write.key])
-            return _end(write) > newest and (lagging or not (faults or write.f in ADDITIONS))
+            if completion_index(write) < last_survivor_start:
+                return False
+            if all(read.process in lagging for read in self.final_reads[write.key]):
+                return True
+            return not has_faults and write.f not in ADDITIONS
 
         return [
             write
             for write in checked
-            if misses[write] == len(self.final[write.key]) and not may_be_late(write)
+            if miss_counts[write] == len(self.final_reads[write.key]) and not may_be_late(write)
         ]
+
+    def _lagging_processes(self) -> set[Any]:
+        """Return the processes that missed a write in one read, and no longer did in the next."""
+        lagging = set()
+        previously_missed: dict[Any, set[Op]] = {}  # by process and key
+        for read, writes in self.missed.items():
+            missed = set(writes)
+            if not missed.issuperset(previously_missed.get((read.process, read.key), ())):
+                lagging.add(read.process)
+            previously_missed[read.process, read.key] = missed
+        return lagging
+
+    def _find_stale_reads(self, history: History) -> dict[Op, Op]:
+        lost = set(self.lost)
+        stale = {}
+        for op in history:
+            for write in self.missed.get(op, ()):
+                if write not in lost:
+                    stale[op] = write
+                    break
+        return stale
 
 
 def lost_writes(history: History) -> list[Op]:
-    """The acknowledged writes in `history` that all final reads miss, in order of invocation.
+    """Return the acknowledged writes that all final reads miss, in order of invocation.
 
     Only reads that begin after the last acknowledged write can show a loss, so end a workload with
-    one for each key.
+    a read of each key.
     """
     return Staleness(history).lost
 
 
 def stale_reads(history: History) -> list[Op]:
-    """The reads in `history`, in order, that miss a write which had taken effect before they began
-    and is not lost.
+    """Return the reads that miss a write which had taken effect before they began, in order.
+
+    Missing a lost write (see `lost_writes`) does not make a read stale.
     """
     return list(Staleness(history).stale)
 
 
-def _end(op: Op) -> float:
-    return inf if op.completed is None else op.completed
+def _began_during_partition(op: Op, history: History) -> bool:
+    return any(
+        fault.kind == "partition" and fault.start < op.invoked < (fault.end or inf)
+        for fault in history.faults
+    )
 
 
-def _missed_additions(writes: list[Op], reads: list[Op]) -> Missed:
-    """Sets, lists and strings: a read misses what it does not contain, unless that may have been
-    removed.
-    """
+def _missed_writes(operations: list[Op], reads: list[Op], initial: Any) -> _MissedWrites:
+    """Find the writes that each read of one key missed."""
+    if any(op.f not in _KNOWN_OPERATIONS for op in operations):
+        # An operation of unknown meaning could explain any result.
+        return ((read, []) for read in reads)
+
+    writes = [op for op in operations if op.f in _WRITES]
+    if any(write.f in ADDITIONS for write in writes):
+        return _missed_additions(writes, reads)
+    return _missed_overwrites(writes, reads, initial)
+
+
+def _missed_additions(writes: list[Op], reads: list[Op]) -> _MissedWrites:
+    """For a set, list or string: a read misses what it lacks, unless that may have been removed."""
+    periods = _visibility_periods(writes, reads)
+    for read in reads:
+        end = completion_index(read)
+        expected = [op for op, since, until in periods if since < read.invoked and end < until]
+        result = () if read.result is None else read.result
+        if isinstance(result, tuple | frozenset):
+            elements = set(result)
+            yield read, [op for op in expected if op.value not in elements]
+        elif isinstance(result, str):
+            yield read, [op for op in expected if str(op.value) not in result]
+        else:
+            yield read, []  # A counter does not show which additions it includes.
+
+
+def _visibility_periods(writes: list[Op], reads: list[Op]) -> list[tuple[Op, float, float]]:
+    """Return each addition with the event indices between which every read must show it."""
     additions = [op for op in writes if op.f in ADDITIONS]
-    others = [op for op in writes if op.f not in ADDITIONS]
-    times = Counter(op.value for op in additions)
-    seen: dict[Any, float] = {}
-    for read in sorted(reads, key=_end, reverse=True):
-        seen |= dict.fromkeys(
-            read.result if isinstance(read.result, tuple | frozenset) else (), _end(read)
-        )
-    spans = []  # from when, and until when, each addition has to be visible
-    for op in additions:
-        undoing = (
-            o
-            for o in others
-            if _end(o) > op.invoked and (o.f not in ("remove", "delete") or _removes(o, op))
-        )
-        shown = seen.get(op.value, inf) if times[op.value] == 1 and not others else inf
-        since = min(_end(op), shown if shown > op.invoked else inf)
-        spans.append((op, since, min((other.invoked for other in undoing), default=inf)))
-    for read in reads:
-        got = () if read.result is None else read.result
-        end = _end(read)
-        due = [op for op, since, until in spans if since < read.invoked and end < until]
-        if isinstance(got, tuple | frozenset):
-            elements = set(got)
-            yield read, [op for op in due if op.value not in elements]
-        else:  # a string, or a counter
-            yield read, [op for op in due if isinstance(got, str) and str(op.value) not in got]
+    other_writes = [op for op in writes if op.f not in ADDITIONS]
+    times_added = Counter(op.value for op in additions)
+
+    # For each element, the completion of the first read that showed it.
+    first_seen: dict[Any, float] = {}
+    for read in sorted(reads, key=completion_index, reverse=True):
+        if isinstance(read.result, tuple | frozenset):
+            first_seen |= dict.fromkeys(read.result, completion_index(read))
+
+    periods = []
+    for addition in additions:
+        since = completion_index(addition)
+        # A read proves that the addition has taken effect only if nothing else can have put the
+        # element there.
+        seen_at = first_seen.get(addition.value, inf)
+        if times_added[addition.value] == 1 and not other_writes and seen_at > addition.invoked:
+            since = min(since, seen_at)
+        until = min((op.invoked for op in other_writes if _may_undo(op, addition)), default=inf)
+        periods.append((addition, since, until))
+    return periods
 
 
-def _removes(removal: Op, addition: Op) -> bool:
-    return removal.value is None or removal.value == addition.value or addition.f == "append"
+def _may_undo(write: Op, addition: Op) -> bool:
+    """Return whether a write may take effect after an addition, and remove what that added."""
+    if completion_index(write) < addition.invoked:
+        return False
+    removes_one_element = write.f in _REMOVALS and write.value is not None and addition.f == "add"
+    return not removes_one_element or write.value == addition.value
 
 
-def _missed_overwrites(writes: list[Op], reads: list[Op], initial: Any) -> Missed:
-    """Registers: a read misses the writes that began after every possible source of its value had
-    taken effect.
+def _missed_overwrites(writes: list[Op], reads: list[Op], initial: Any) -> _MissedWrites:
+    """For a register: a read misses the writes that began after its value had been written.
+
+    If several writes have that value, the one that may have taken effect last counts.
     """
-    sources: dict[Any, list[Op]] = {}
-    for op in writes:
-        value = op.value[-1] if op.f == "cas" and isinstance(op.value, tuple) else op.value
-        for one in (None, "") if op.f in ("delete", "remove") else (value,):
-            sources.setdefault(one, []).append(op)
-    at_first = (None, "", initial)
-    known = {op: _end(op) for op in writes}  # by when each has taken effect
+    writes_by_value: dict[Any, list[Op]] = {}
+    for write in writes:
+        for value in _values_left_by(write):
+            writes_by_value.setdefault(value, []).append(write)
+    initial_values = (*_ABSENT, initial)
+
+    # A write has taken effect once it is acknowledged, or a read has seen a value only it wrote.
+    effective_by = {write: completion_index(write) for write in writes}
     for read in reads:
-        source, *rivals = sources.get(read.result) or [read, read]
-        if not rivals and read.result not in at_first and source.invoked < _end(read):
-            known[source] = min(known[source], _end(read))
-    starts = [op.invoked for op in writes]
+        sources = writes_by_value.get(read.result, [])
+        end = completion_index(read)
+        if len(sources) == 1 and read.result not in initial_values and sources[0].invoked < end:
+            effective_by[sources[0]] = min(effective_by[sources[0]], end)
+
+    starts = [write.invoked for write in writes]
     for read in reads:
-        possible = [known[op] for op in sources.get(read.result, ()) if op.invoked < _end(read)]
-        since = max(possible, default=-1 if read.result in at_first else inf)
-        later = writes[bisect_right(starts, since) : bisect_left(starts, read.invoked)]
-        yield read, [op for op in later if known[op] < read.invoked]
+        end = completion_index(read)
+        sources = [write for write in writes_by_value.get(read.result, ()) if write.invoked < end]
+        if sources:
+            written_by = max(effective_by[source] for source in sources)
+        elif read.result in initial_values:
+            written_by = -1
+        else:
+            written_by = inf  # Nobody wrote this value, so nothing is known to be newer.
+        newer = writes[bisect_right(starts, written_by) : bisect_left(starts, read.invoked)]
+        yield read, [write for write in newer if effective_by[write] < read.invoked]
+
+
+def _values_left_by(write: Op) -> tuple[Any, ...]:
+    """Return what a read of a register may return directly after this write."""
+    if write.f in _REMOVALS:
+        return _ABSENT
+    if write.f == "cas" and isinstance(write.value, tuple):
+        return (write.value[-1],)
+    return (write.value,)

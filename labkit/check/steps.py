@@ -1,5 +1,9 @@
-"""Reads a trace as a sequence of steps, client calls and faults, and links each step to the event
-that caused it.
+"""Reads a trace as a sequence of steps, client calls and faults.
+
+A trace is a flat list of events. When a node handles a message, the trace has a "deliver" event,
+then one event for each message sent, timer set and disk write, and finally a "state" event if an
+attribute changed. `read_steps` groups such a run of events into one `Step`, and links each step to
+the message that caused it and to the messages that it sent.
 """
 
 from __future__ import annotations
@@ -14,12 +18,19 @@ from labkit.engine.trace import WIDTH, Trace
 from labkit.engine.values import plain
 
 _encode = msgspec.msgpack.Encoder().encode
-_EFFECTS = frozenset({"send", "set", "cancel", "disk", "state", "note", "error"})
+
+# The kinds of event that begin a step, each with the step's `cause`.
 _CAUSES = {"start": "boot", "deliver": "message", "timer": "timer"}
+# The kinds of event that record what a node does during a step.
+_EFFECTS = frozenset({"send", "set", "cancel", "disk", "state", "note", "error"})
+# What the network and the disk can do to a node's messages and writes in the middle of its step.
+_SIDE_EFFECTS = frozenset({"drop", "duplicate", "corrupt", "damage"})
+# The kinds of event that concern one message in the network.
+_MESSAGE_EVENTS = frozenset({"send", "duplicate", "deliver", "drop", "corrupt", "retime"})
 
 
 def encoded_size(value: Any) -> int:
-    """The size in bytes of `value`, which is plain data or a message, when encoded as MessagePack."""
+    """Return the size in bytes of plain data or a message, when it is encoded as MessagePack."""
     return len(_encode(plain(value)))
 
 
@@ -27,6 +38,12 @@ class Fields(dict[str, Any]):
     """A node's public attributes or a message's fields, as plain (JSON) data.
 
     A missing name reads as None.
+
+    Example:
+        >>> from labkit.check import Fields
+        >>> state = Fields(term=3)
+        >>> state["term"], state["leader"]
+        (3, None)
     """
 
     def __missing__(self, name: str) -> Any:
@@ -36,12 +53,37 @@ class Fields(dict[str, Any]):
 class Envelope(msgspec.Struct, eq=False):
     """A message in the network.
 
-    `envelope["term"]` is a field as plain data, or None if there is no such field.
+    `envelope["term"]` is a field of the message as plain data, or None if it has no such field.
 
-    kind: the name of its class. time, seq: when it was sent. step: the step that sent it; None for
-    a client's request. original: the envelope that the network copied, if this is a duplicate.
-    delivered: when it arrived, if it has so far. dropped: why it was lost ("loss", "partition",
-    "cut", "down", ...), if it has been so far.
+    Attributes:
+        kind: The name of the message's class.
+        sender: The sender's id.
+        receiver: The receiver's id.
+        time: When it was sent, in virtual seconds.
+        seq: The sequence number of the event that sent it.
+        message: The message as the trace holds it, which may be a dict.
+        step: The step that sent it, or None for a client's request.
+        original: If this is a duplicate, the envelope that the network copied.
+        delivered: When it arrived, or None if it has not arrived so far.
+        dropped: Why it was lost, such as "loss", "partition", "cut" or "down". Empty if it has not
+            been lost so far.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node, on
+        >>> from labkit.check import Past
+        >>> class Ping(Message):
+        ...     round: int
+        >>> class Pinger(Node):
+        ...     def start(self):
+        ...         self.broadcast(Ping(round=1))
+        ...     @on(Ping)
+        ...     def ping(self, msg, sender):
+        ...         pass
+        >>> cluster = Cluster(Pinger, size=2)
+        >>> _ = cluster.run(1.0)
+        >>> (envelope,) = Past.of(cluster.trace).sent("n1")
+        >>> envelope.kind, envelope.receiver, envelope["round"]
+        ('Ping', 'n2', 1)
     """
 
     kind: str
@@ -69,7 +111,7 @@ class Envelope(msgspec.Struct, eq=False):
 
     @property
     def size(self) -> int:
-        """Its size in bytes."""
+        """The size of the encoded message, in bytes."""
         return encoded_size(self.message)
 
     @property
@@ -79,18 +121,43 @@ class Envelope(msgspec.Struct, eq=False):
 
 
 class Step(msgspec.Struct, eq=False):
-    """The atomic reaction of one node to one event, at the virtual `time`, in the events from
-    `first` to `seq`.
+    """The atomic reaction of one node to one event.
 
-    cause: "boot", "message", "timer", or "wakeup" (the end of a sleep or of a call's timeout). The
-    trace does not record wakeups, so one that directly follows a step that changed no attribute, at
-    the same node and the same instant, is read as part of that step. message, timer: the delivered
-    message, or the name of the timer's method. before, after: the public attributes. For a boot,
-    `before` holds those at the last crash. changed: the new values. sent, written, notes: its
-    messages, its durable writes (None: deleted), and the texts of `self.note`. interrupted: the
-    node crashed during the step. It may have sent and written, but `after` lacks its changes. A
-    step that changed no attribute and is followed by a crash at the same instant also counts as
-    interrupted.
+    The trace does not record wakeups. So a wakeup is read as part of the preceding step if that
+    step is at the same node and the same instant, and changed no attribute.
+
+    Attributes:
+        node: The node's id.
+        time: The virtual time, in seconds.
+        first: The sequence number of the step's first event.
+        seq: The sequence number of its last event.
+        cause: "boot", "message", "timer", or "wakeup" (the end of a sleep or of a call's timeout).
+        before: The public attributes before the step. For a boot, those at the last crash.
+        after: The public attributes after the step.
+        message: The message that was delivered, if any.
+        timer: The name of the timer's method, if a timer fired.
+        changed: The new values of the attributes that changed.
+        sent: The messages that the node sent.
+        written: Its durable writes, by key. None means that the key was deleted.
+        notes: The texts that it passed to `self.note`.
+        interrupted: Whether the node crashed during the step. It may have sent and written, but
+            `after` lacks its changes. A step that changed no attribute and is followed by a crash
+            at the same instant also counts as interrupted.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> from labkit.check import Past
+        >>> class Ticker(Node):
+        ...     def start(self):
+        ...         self.ticks = 0
+        ...         self.after(0.5, self.tick)
+        ...     def tick(self):
+        ...         self.ticks += 1
+        >>> cluster = Cluster(Ticker, size=1)
+        >>> _ = cluster.run(1.0)
+        >>> step = Past.of(cluster.trace).steps("n1")[-1]
+        >>> step.timer, step.before["ticks"], step.after["ticks"]
+        ('tick', 0, 1)
     """
 
     node: str
@@ -109,18 +176,40 @@ class Step(msgspec.Struct, eq=False):
     interrupted: bool = False
 
     def __repr__(self) -> str:
-        return (
-            f"<Step of {self.node} at {self.time:.3f} s: "
-            f"{self.message or self.timer or self.cause}>"
-        )
+        trigger = self.message or self.timer or self.cause
+        return f"<Step of {self.node} at {self.time:.3f} s: {trigger}>"
 
 
 class Call(msgspec.Struct, eq=False):
-    """A request of a client (`cluster.client`) to `node`, and its outcome so far.
+    """A request of a client (see `Cluster.client`), and its outcome so far.
 
-    kind: the request's class name. time, seq: when it was made. ended, end_seq: when it was
-    answered or timed out. reply: the answer, with its class name under "$"; None while it is
-    pending and after a timeout. answer: the envelope that carried the reply.
+    Attributes:
+        client: The client's id.
+        node: The id of the node that it asked.
+        kind: The name of the request's class.
+        request: The request's fields.
+        time: When the request was made, in virtual seconds.
+        seq: The sequence number of that event.
+        ended: When it was answered or timed out, or None while it is pending.
+        end_seq: The sequence number of that event.
+        reply: The reply's fields, with its class name under "$". None while the request is
+            pending, and after a timeout.
+        answer: The envelope that carried the reply.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node, on
+        >>> from labkit.check import Past
+        >>> class Echo(Message):
+        ...     text: str
+        >>> class Server(Node):
+        ...     @on(Echo)
+        ...     def echo(self, msg, sender):
+        ...         return msg
+        >>> cluster = Cluster(Server, size=1)
+        >>> _ = cluster.client("c1").call("n1", Echo("hello"))
+        >>> (call,) = Past.of(cluster.trace).calls
+        >>> call.client, call.kind, call.reply["text"]
+        ('c1', 'Echo', 'hello')
     """
 
     client: str
@@ -136,74 +225,77 @@ class Call(msgspec.Struct, eq=False):
 
 
 def kind_of(message: Any) -> str:
-    """The class name of a message in a trace."""
+    """Return the class name of a message in a trace, where it may be an object or a dict."""
     return message.get("$", "") if type(message) is dict else type(message).__name__
 
 
-def read_steps(trace: Trace) -> Iterator[Step | Event]:
+# The loop runs for every event of every run that is checked. It stays in one function, and creates
+# `Event` objects only for what it yields, because a call for each event would slow it down.
+def read_steps(trace: Trace) -> Iterator[Step | Event]:  # noqa: C901
     """Yield the steps of the nodes, and all other events in between, in order.
 
-    A "send", "duplicate", "deliver", "drop" or "retime" event that is yielded holds its `Envelope`
-    as `data`. Sends and deliveries are yielded only for clients; those of nodes belong to their
-    steps.
+    A yielded event that concerns a message, such as "drop", has the `Envelope` as its `data`. Sends
+    and deliveries are yielded only for clients, because those of nodes belong to their steps.
     """
     nodes = frozenset(trace.nodes)
-    envelopes: dict[int, Envelope] = {}
-    shown = dict.fromkeys(nodes, Fields())
-    step: Step | None = None
-    # whether the step has shown its state; what network and disk did in it
-    closed = False
-    later: list[Event] = []
-    for first, values in trace.raw():
-        for seq, (time, kind, node, peer, id, due, data) in enumerate(
-            zip(*[iter(values)] * WIDTH, strict=True), first
-        ):
+    envelopes: dict[int, Envelope] = {}  # by message id
+    attributes = dict.fromkeys(nodes, Fields())  # each node's attributes after its last step
+
+    step: Step | None = None  # the step being read
+    has_state = False  # whether its "state" event has been read, after which only timers are set
+    side_effects: list[Event] = []  # They occurred during the step, and are yielded after it.
+
+    for first_seq, values in trace.raw():
+        # `values` is flat. This cuts it into one tuple for each event.
+        records = zip(*[iter(values)] * WIDTH, strict=True)
+        for seq, record in enumerate(records, first_seq):
+            time, kind, node, peer, message_id, _, data = record
+
+            # End the current step, unless this event belongs to it or occurs in the middle of it.
             if step is not None:
-                same = node == step.node and time == step.time
-                if not (same and kind in _EFFECTS and (not closed or kind == "set")):
-                    mishap = kind in ("drop", "duplicate", "corrupt") or (
-                        kind == "damage" and data["how"] != "rotten"
-                    )
-                    if mishap and time == step.time and not closed:
-                        later.append(
-                            _of_network(
-                                Event(seq, time, kind, node, peer, id, due, data), envelopes
-                            )
-                        )
+                same_node_and_time = node == step.node and time == step.time
+                if not (
+                    same_node_and_time and kind in _EFFECTS and (not has_state or kind == "set")
+                ):
+                    if kind == "damage" and data["how"] == "rotten":
+                        if same_node_and_time:
+                            # Rot is recorded during a boot, but the booting node already sees it.
+                            yield Event(seq, *record)
+                            continue
+                    elif kind in _SIDE_EFFECTS and time == step.time and not has_state:
+                        side_effects.append(_attach_envelope(Event(seq, *record), envelopes))
                         continue
-                    # it precedes the boot that has begun
-                    if kind == "damage" and same and data["how"] == "rotten":
-                        yield Event(seq, time, kind, node, peer, id, due, data)
-                        continue
-                    step.interrupted = same and kind == "crash" and not closed
+
+                    step.interrupted = same_node_and_time and kind == "crash" and not has_state
                     yield step
                     step = None
-                    if later:
-                        yield from later
-                        later.clear()
+                    if side_effects:
+                        yield from side_effects
+                        side_effects.clear()
+
+            # Begin a new step, unless this is a fault or an event of a client or of the network.
             if step is None:
                 if node not in nodes or not (kind in _EFFECTS or kind in _CAUSES):
-                    yield _of_network(Event(seq, time, kind, node, peer, id, due, data), envelopes)
+                    yield _attach_envelope(Event(seq, *record), envelopes)
                     continue
-                step = Step(
-                    node, time, seq, seq, _CAUSES.get(kind, "wakeup"), shown[node], shown[node]
-                )
-                closed = False
+                cause = _CAUSES.get(kind, "wakeup")
+                before = attributes[node]
+                step = Step(node, time, seq, seq, cause, before=before, after=before)
+                has_state = False
+
+            # Add the event to the step.
             if kind == "send":
-                envelopes[id] = envelope = Envelope(
-                    kind_of(data), node, peer, time, seq, data, step
-                )
+                envelope = Envelope(kind_of(data), node, peer, time, seq, message=data, step=step)
+                envelopes[message_id] = envelope
                 step.sent.append(envelope)
             elif kind == "deliver":
-                step.message = envelope = envelopes.get(id) or Envelope(
-                    "", peer, node, time, seq, {}
-                )
-                envelope.delivered = time
+                step.message = envelopes.get(message_id) or _unknown_envelope(Event(seq, *record))
+                step.message.delivered = time
             elif kind == "state":
-                shown[node] = step.after = Fields(step.after)
+                attributes[node] = step.after = Fields(step.after)
                 step.after.update(data)
                 step.changed = data
-                closed = True
+                has_state = True
             elif kind == "timer":
                 step.timer = data
             elif kind == "disk":
@@ -215,40 +307,70 @@ def read_steps(trace: Trace) -> Iterator[Step | Event]:
             else:
                 continue
             step.seq = seq
+
     if step is not None:
         yield step
-        yield from later
+        yield from side_effects
 
 
-def _of_network(event: Event, envelopes: dict[Any, Envelope]) -> Event:
-    """Record what an event outside the nodes does to a message, and put the message's envelope into
-    the event.
-    """
-    seq, time, kind, node, peer, id, _, data = event
-    if kind == "send":
-        envelopes[id] = Envelope(kind_of(data), str(node), str(peer), time, seq, data)
-    elif kind == "duplicate":
-        link = (
-            one
-            for one in reversed(envelopes.values())
-            if one.sender == node and one.receiver == peer
-        )
-        in_flight = (one for one in link if one.delivered is None and not one.dropped)
-        same = (
-            one for one in in_flight if one.message == data or plain(one.message) == plain(data)
-        )
-        copied = next(same, None) or Envelope(kind_of(data), str(node), str(peer), time, seq, data)
-        envelopes[id] = msgspec.structs.replace(
-            copied, original=copied.original or copied, delivered=None, dropped=""
-        )
-    elif kind not in ("deliver", "drop", "corrupt", "retime"):
+def _attach_envelope(event: Event, envelopes: dict[Any, Envelope]) -> Event:
+    """If an event concerns a message, update its envelope and make that the event's `data`."""
+    kind = event.kind
+    if kind not in _MESSAGE_EVENTS:
         return event
-    elif id not in envelopes:  # it was sent before the trace began, or by another process
-        envelopes[id] = Envelope("", str(peer), str(node), time, seq, {})
+
+    if kind == "send":
+        envelopes[event.id] = _new_envelope(event)
+    elif kind == "duplicate":
+        source = _find_duplicated(event, envelopes) or _new_envelope(event)
+        envelopes[event.id] = msgspec.structs.replace(
+            source, original=source.original or source, delivered=None, dropped=""
+        )
+    elif event.id not in envelopes:
+        envelopes[event.id] = _unknown_envelope(event)
     elif kind == "deliver":
-        envelopes[id].delivered = time
+        envelopes[event.id].delivered = event.time
     elif kind == "drop":
-        envelopes[id].dropped = data
+        envelopes[event.id].dropped = event.data
     elif kind == "corrupt":
-        envelopes[id].message = data
-    return event._replace(data=envelopes[id])
+        envelopes[event.id].message = event.data
+    return event._replace(data=envelopes[event.id])
+
+
+def _new_envelope(event: Event) -> Envelope:
+    """Return the envelope for a "send" or "duplicate" event."""
+    return Envelope(
+        kind=kind_of(event.data),
+        sender=str(event.node),
+        receiver=str(event.peer),
+        time=event.time,
+        seq=event.seq,
+        message=event.data,
+    )
+
+
+def _unknown_envelope(event: Event) -> Envelope:
+    """Return an empty envelope for a message sent before the trace began, or by another process."""
+    return Envelope(
+        kind="",
+        sender=str(event.peer),
+        receiver=str(event.node),
+        time=event.time,
+        seq=event.seq,
+        message={},
+    )
+
+
+def _find_duplicated(event: Event, envelopes: dict[Any, Envelope]) -> Envelope | None:
+    """Return the latest equal message in flight on the link of a "duplicate" event.
+
+    The event does not record which message was copied.
+    """
+    for envelope in reversed(envelopes.values()):
+        if envelope.sender != event.node or envelope.receiver != event.peer:
+            continue
+        if envelope.delivered is not None or envelope.dropped:
+            continue
+        if envelope.message == event.data or plain(envelope.message) == plain(event.data):
+            return envelope
+    return None

@@ -3,33 +3,72 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, field
-from html import escape
 from typing import Any
 
 from labkit.check.diagram import image
+from labkit.check.fault_periods import FaultPeriod
 from labkit.check.history import History
 from labkit.check.linearizability import linearizable
 from labkit.check.models import MODELS, KeyValueSpec
-from labkit.check.operation import Op, show
+from labkit.check.operation import REGISTER_READS, Op, completion_index, show
 from labkit.check.runner import MAX_STEPS_PER_RUN
 from labkit.check.staleness import ADDITIONS, Staleness
-from labkit.check.timeline_picture import LOOKS, STATUS, Clock, draw, process_name
-from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict
-from labkit.display import STYLE, Displayable
+from labkit.check.timeline_picture import (
+    STATUS_STYLES,
+    Clock,
+    default_statuses,
+    draw_timeline,
+    process_name,
+)
+from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, html_card
+from labkit.display import Displayable, markup
 from labkit.errors import LabkitError
+
+_MAX_NAMED_FAULTS = 2  # in one sentence
+
+_TIMELINE = """
+<p class="said {{ outcome }}">{% if title %}<b>{{ title }}</b><br>{% endif %}{{ sentence }}</p>
+{{ image|safe }}
+{% if examples %}
+  <ol>
+    {% for name, meaning, evidence in examples %}
+      <li>
+        <b>{{ name }}:</b> {{ meaning }}<br>
+        <small>
+          {% for line in evidence %}{% if not loop.first %}<br>{% endif %}{{ line }}{% endfor %}
+        </small>
+      </li>
+    {% endfor %}
+  </ol>
+{% endif %}
+"""
 
 
 @dataclass(repr=False)
 class Timeline(Displayable):
-    """What `timeline` found in a `history`, under the heading `title`.
+    """The result of `timeline`. Display it in a notebook, or print it.
 
-    sentence: what went wrong, and when. outcome: "holds", "violated" or "unknown". verdict: the
-    checker's, or None if none was needed. lost, stale: the lost writes and the stale reads
-    (`labkit.check.staleness`). acknowledged, reads: how many writes and reads succeeded. examples:
-    one of each kind of anomaly, in words, by its name. statuses: for each operation "ok", "failed",
-    "unknown", "stale", "lost" or "anomaly". numbered: the operation that the picture marks for each
-    example.
+    Attributes:
+        history: The history.
+        title: A heading.
+        statuses: For each operation, "ok", "failed", "unknown", "stale", "lost" or "anomaly".
+        sentence: A summary of what went wrong, and when.
+        outcome: "holds", "violated" or "unknown".
+        verdict: The checker's verdict, or None if no checker was needed.
+        lost: The lost writes (see `lost_writes`).
+        stale: The stale reads (see `stale_reads`).
+        acknowledged: The number of successful writes.
+        reads: The number of successful reads.
+        examples: A description of one anomaly of each kind, by the name of the kind.
+        numbered: For each example, the operation that the picture marks with its number.
+
+    Example:
+        >>> from labkit.check import History, timeline
+        >>> result = timeline(History("Ann: W(x)1 R(x)nil R(x)1"))
+        >>> result.outcome, [str(read) for read in result.stale]
+        ('violated', ['Ann: read(x) -> nil'])
     """
 
     history: History
@@ -43,44 +82,45 @@ class Timeline(Displayable):
     acknowledged: int = 0
     reads: int = 0
     examples: dict[str, str] = field(default_factory=dict)
-    numbered: list[Op] = field(default_factory=list)  # where the picture points for each example
+    numbered: list[Op] = field(default_factory=list)
 
     @property
     def counts(self) -> dict[str, int]:
-        """How many operations have each status."""
-        return dict.fromkeys(LOOKS, 0) | Counter(self.statuses.values())
+        """The number of operations with each status."""
+        return dict.fromkeys(STATUS_STYLES, 0) | Counter(self.statuses.values())
 
     def svg(self) -> str:
-        """The picture alone. It follows the reader's light or dark theme."""
-        return draw(self.history, self.statuses, self.numbered, self.sentence)
+        """Return the picture alone. It follows the reader's light or dark theme."""
+        return draw_timeline(self.history, self.statuses, self.numbered, self.sentence)
 
     def __repr__(self) -> str:
-        counts = ", ".join(f"{count:,} {status}" for status, count in self.counts.items() if count)
-        examples = [
-            f"{n}. {text}".replace("\n", "\n   ")
-            for n, text in enumerate(self.examples.values(), 1)
-        ]
-        return "\n".join(
-            filter(
-                None, [self.title, self.sentence, counts and f"Operations: {counts}.", *examples]
-            )
-        )
+        lines = [line for line in (self.title, self.sentence) if line]
+        counts = [f"{count:,} {status}" for status, count in self.counts.items() if count]
+        if counts:
+            lines.append(f"Operations: {', '.join(counts)}.")
+        for number, example in enumerate(self.examples.values(), 1):
+            lines.append(f"{number}. {example}".replace("\n", "\n   "))
+        return "\n".join(lines)
 
     def _as_text(self) -> str:
         return repr(self)
 
     def _as_html(self) -> str:
-        title = f"<b>{escape(self.title)}</b><br>" if self.title else ""
-        items = ""
-        for text in self.examples.values():
-            (name, _, meaning), *lines = (escape(line).partition(": ") for line in text.split("\n"))
-            evidence = "<br>".join("".join(line).strip() for line in lines)
-            items += f"<li><b>{name}:</b> {meaning}<br><small>{evidence}</small></li>"
-        return (
-            f'<div class="labkit-verdict"><style>{STYLE}</style><p class="said {self.outcome}">{title}'
-            f"{escape(self.sentence)}</p>{image(self.svg(), 'The operations and faults over time')}"
-            f"{items and f'<ol>{items}</ol>'}</div>"
+        examples = []
+        for example in self.examples.values():
+            headline, *evidence = example.split("\n")
+            name, _, meaning = headline.partition(": ")
+            examples.append((name, meaning, [line.strip() for line in evidence]))
+
+        body = markup(
+            _TIMELINE,
+            outcome=self.outcome,
+            title=self.title,
+            sentence=self.sentence,
+            image=image(self.svg(), "The operations and faults over time"),
+            examples=examples,
         )
+        return html_card(body)
 
 
 def timeline(
@@ -91,203 +131,264 @@ def timeline(
     consistency: str | None = None,
     max_steps: int = MAX_STEPS_PER_RUN,
 ) -> Timeline:
-    """Judge a history, and show it over time with its faults.
+    """Check a history, and show it over time with its faults.
 
-    Display the result in a notebook, or print it.
+    Args:
+        history: The history.
+        model: As for `linearizable` or `serializable`. By default, it is inferred from the
+            operations. If no model fits, the history is drawn but not checked.
+        title: A heading.
+        consistency: For transactions, the isolation level that decides the outcome, by default
+            "strict-serializable". Other histories are checked for linearizability.
+        max_steps: The checker's budget.
 
-    model: as for `linearizable` or `serializable`; None infers it from the operations, and if none
-    fits, the history is drawn but not judged. title: a heading. consistency: for transactions, the
-    isolation level that decides the outcome (default: "strict-serializable"); other histories are
-    checked for linearizability. max_steps: the checker's budget.
-
-    Raises LabkitError as the checkers do.
+    Raises:
+        LabkitError: An argument is invalid, or the checker rejects the history.
     """
     if not isinstance(history, History):
         raise LabkitError(
             f"timeline needs a History, such as History.of(cluster), not a {type(history).__name__}"
         )
-    found = Timeline(history, title, {op: STATUS[op.type] for op in history})
+
+    result = Timeline(history, title, default_statuses(history))
     if not any(op.type == "ok" for op in history):
-        found.sentence = "No operation succeeded, so there is nothing to judge."
+        result.sentence = "No operation succeeded, so there is nothing to judge."
     elif all(op.f == "txn" for op in history) and (model is None or isinstance(model, str)):
-        _transactions(found, model, consistency or "strict-serializable", max_steps)
+        _check_transactions(result, model, consistency or "strict-serializable", max_steps)
     elif consistency not in (None, "linearizable"):
         raise LabkitError(
             f"timeline checks {consistency} only for transactions: use consistent(history, model, "
             "level)"
         )
-    elif (model := model or _model_of(history)) is None:
-        found.sentence = (
+    else:
+        _check_objects(result, model or _infer_model(history), max_steps)
+
+    if result.outcome == HOLDS:
+        for op_type, predicate in (("info", "got no answer"), ("fail", "failed")):
+            if count := sum(op.type == op_type for op in history):
+                total = _plural(len(history), "operation")
+                result.sentence += f" {count:,} of {total} {predicate}."
+    return result
+
+
+# --- Operations on single objects
+
+
+def _infer_model(history: History) -> str | None:
+    """Return the name of the first built-in model that has all of the history's operations."""
+    names = {op.f for op in history}
+    reads_numbers = any(
+        op.f in REGISTER_READS and type(op.result) in (int, float) for op in history
+    )
+    if "add" in names and reads_numbers:
+        return None  # This is a counter, although its operations are named like those of a set.
+
+    for name, model in MODELS.items():
+        if names <= set(model().operations):
+            return name
+    return None
+
+
+def _check_objects(result: Timeline, model: Any, max_steps: int) -> None:
+    """Look for lost writes and stale reads, and search for a linearization if there are none."""
+    if model is None:
+        result.sentence = (
             "No built-in model has these operations. To judge them, pass your own: "
             "timeline(history, model)."
         )
-    else:
-        _objects(found, model, max_steps)
-    for kind, words in (("info", "got no answer"), ("fail", "failed")):
-        if found.outcome == HOLDS and (ops := [op for op in history if op.type == kind]):
-            found.sentence += f" {len(ops):,} of {_count(len(history), 'operation')} {words}."
-    return found
-
-
-def _model_of(history: History) -> str | None:
-    names = {op.f for op in history}
-    if "add" in names and any(
-        op.f in ("read", "get") and type(op.result) in (int, float) for op in history
-    ):
-        return None  # a counter
-    return next((name for name, model in MODELS.items() if names <= set(model().operations)), None)
-
-
-def _objects(found: Timeline, model: Any, max_steps: int) -> None:
-    """Fill in what a history of reads and writes shows; if no read misses a write, ask the checker."""
-    history = found.history
-    clock = Clock(found.history)
-    if isinstance(model, str) or type(model) in (*MODELS.values(), KeyValueSpec):
-        _missed(found, Staleness(history), clock)
-    if found.examples:
-        found.outcome = VIOLATED
         return
-    found.verdict = verdict = linearizable(history, model, max_steps=max_steps)
-    found.outcome = verdict.outcome
-    if (wrong := verdict.operation) is not None:
-        found.statuses[wrong] = "anomaly"
-        found.numbered.append(wrong)
-        found.examples["not linearizable"] = (
+
+    history = result.history
+    clock = Clock(history)
+    is_builtin = isinstance(model, str) or type(model) in (*MODELS.values(), KeyValueSpec)
+    if is_builtin:
+        _add_staleness(result, Staleness(history), clock)
+    if result.examples:
+        result.outcome = VIOLATED
+        return
+
+    verdict = linearizable(history, model, max_steps=max_steps)
+    result.verdict = verdict
+    result.outcome = verdict.outcome
+    culprit = verdict.operation
+    if culprit is not None:
+        result.statuses[culprit] = "anomaly"
+        result.numbered.append(culprit)
+        result.examples["not linearizable"] = (
             f"Not linearizable: no order explains every result.\n{verdict.why}"
         )
-        found.sentence = (
-            "The history is not linearizable: an impossible result came "
-            f"{_when(history, clock, [wrong])}"
-        )
+        when = _describe_when(history, clock, [culprit])
+        result.sentence = f"The history is not linearizable: an impossible result came {when}"
         return
-    said = (
-        "The history is linearizable."
-        if verdict
-        else "The search could not decide whether it is linearizable."
-    )
-    found.sentence = f"{found.sentence} {said}".strip()
+
+    if verdict:
+        conclusion = "The history is linearizable."
+    else:
+        conclusion = "The search could not decide whether it is linearizable."
+    result.sentence = f"{result.sentence} {conclusion}".strip()
 
 
-def _missed(found: Timeline, staleness: Staleness, clock: Clock) -> None:
-    found.lost = tuple(staleness.lost)
-    found.stale = tuple(staleness.stale)
-    found.acknowledged = len(staleness.acknowledged)
-    found.reads = len(staleness.missed)
-    found.statuses |= dict.fromkeys(found.lost, "lost") | dict.fromkeys(found.stale, "stale")
-
-    def told(op: Op) -> str:
-        when = clock.words(op.completed or op.invoked)
-        return (
-            f"{process_name(op.process)}: {op.call}, {'answered' if op.type == 'ok' else 'sent'} "
-            f"{when}"
-        )
+def _add_staleness(result: Timeline, staleness: Staleness, clock: Clock) -> None:
+    """Fill in the lost writes and the stale reads, with their summary and examples."""
+    result.lost = tuple(staleness.lost)
+    result.stale = tuple(staleness.stale)
+    result.acknowledged = len(staleness.acknowledged)
+    result.reads = len(staleness.missed)
+    result.statuses |= dict.fromkeys(result.lost, "lost") | dict.fromkeys(result.stale, "stale")
+    all_writes = _plural(result.acknowledged, "acknowledged write")
 
     sentences = []
-    if lost := found.lost:
-        are, they = ("is", "It was") if len(lost) == 1 else ("are", "They were")
-        sentences.append(
-            f"{len(lost):,} of {_count(found.acknowledged, 'acknowledged write')} {are} gone."
-        )
-        sentences.append(f"{they} acknowledged {_when(found.history, clock, list(lost))}")
-        read = staleness.final[lost[0].key][-1]
-        found.numbered.append(lost[0])
-        found.examples["lost write"] = (
-            "Lost write: a client was told that its write had succeeded, but the final reads do "
-            f"not show it.\n{told(lost[0])}\n{told(read)}"
-            + (f", lacks {show(lost[0].value)}" if lost[0].f in ADDITIONS else "")
-        )
-    if stale := found.stale:
-        are, they = ("is", "It was") if len(stale) == 1 else ("are", "They were")
-        sentences.append(
-            f"{len(stale):,} of {_count(found.reads, 'read')} {are} stale (out of date)."
-        )
-        sentences.append(f"{they} answered {_when(found.history, clock, list(stale))}")
-        read = max(
-            stale, key=lambda op: clock.at[op.invoked] - clock.at[staleness.stale[op].invoked]
-        )
-        write = staleness.stale[read]
-        seen = (
-            ""
-            if write.completed is not None and write.completed < read.invoked
-            else ", and seen by an earlier read"
-        )
-        found.numbered.append(read)
-        found.examples["stale read"] = (
-            "Stale read: a read misses a write that had taken effect before the read began.\n"
-            f"{told(write)}{seen}\n{told(read)}"
-        )
-    if not sentences and found.reads and found.acknowledged:
-        if all(staleness.final[write.key] for write in staleness.acknowledged):
-            sentences.append(f"0 of {_count(found.acknowledged, 'acknowledged write')} are gone.")
-        sentences += [f"0 of {found.reads:,} reads are stale."] * (found.reads > 1)
-    found.sentence = " ".join(sentences)
+    if result.lost:
+        are, they_were = _verb_forms(len(result.lost))
+        when = _describe_when(result.history, clock, result.lost)
+        sentences.append(f"{len(result.lost):,} of {all_writes} {are} gone.")
+        sentences.append(f"{they_were} acknowledged {when}")
+        _add_lost_write_example(result, staleness, clock)
+    if result.stale:
+        are, they_were = _verb_forms(len(result.stale))
+        when = _describe_when(result.history, clock, result.stale)
+        all_reads = _plural(result.reads, "read")
+        sentences.append(f"{len(result.stale):,} of {all_reads} {are} stale (out of date).")
+        sentences.append(f"{they_were} answered {when}")
+        _add_stale_read_example(result, staleness, clock)
+
+    if not sentences and result.reads and result.acknowledged:
+        # Without a final read of every key, a loss could have gone unnoticed.
+        if all(staleness.final_reads[write.key] for write in staleness.acknowledged):
+            sentences.append(f"0 of {all_writes} are gone.")
+        if result.reads > 1:
+            sentences.append(f"0 of {result.reads:,} reads are stale.")
+    result.sentence = " ".join(sentences)
 
 
-def _transactions(found: Timeline, model: str | None, consistency: str, max_steps: int) -> None:
+def _add_lost_write_example(result: Timeline, staleness: Staleness, clock: Clock) -> None:
+    write = result.lost[0]
+    final_read = _describe_operation(staleness.final_reads[write.key][-1], clock)
+    if write.f in ADDITIONS:
+        final_read += f", lacks {show(write.value)}"
+
+    result.numbered.append(write)
+    result.examples["lost write"] = (
+        "Lost write: a client was told that its write had succeeded, but the final reads do "
+        f"not show it.\n{_describe_operation(write, clock)}\n{final_read}"
+    )
+
+
+def _add_stale_read_example(result: Timeline, staleness: Staleness, clock: Clock) -> None:
+    """Use the read that lags furthest behind the write that it missed."""
+
+    def lag(read: Op) -> float:
+        return clock.times[read.invoked] - clock.times[staleness.stale[read].invoked]
+
+    read = max(result.stale, key=lag)
+    write = staleness.stale[read]
+    missed_write = _describe_operation(write, clock)
+    if completion_index(write) > read.invoked:
+        missed_write += ", and seen by an earlier read"
+
+    result.numbered.append(read)
+    result.examples["stale read"] = (
+        "Stale read: a read misses a write that had taken effect before the read began.\n"
+        f"{missed_write}\n{_describe_operation(read, clock)}"
+    )
+
+
+# --- Transactions
+
+
+def _check_transactions(
+    result: Timeline, model: str | None, consistency: str, max_steps: int
+) -> None:
     from labkit.check.transactions import serializable
 
-    found.verdict = verdict = serializable(
-        found.history, model, consistency=consistency, max_steps=max_steps
-    )
-    found.outcome = verdict.outcome
+    history = result.history
+    verdict = serializable(history, model, consistency=consistency, max_steps=max_steps)
+    result.verdict = verdict
+    result.outcome = verdict.outcome
     involved = [verdict.transactions[name] for name in verdict.involved]
-    found.statuses |= dict.fromkeys(involved, "anomaly")
-    for name, anomaly in verdict.examples().items():
-        found.examples[name] = verdict.explain(anomaly)
-        found.numbered.append(verdict.transactions[anomaly.transactions[-1]])
-    holds = [level for level, outcome in verdict.levels.items() if outcome == HOLDS]
-    broken = [level for level, outcome in verdict.levels.items() if outcome == VIOLATED]
-    levels = [f"satisfies {level}" for level in holds[-1:]] + [
-        f"violates {level}" for level in broken[:1]
-    ]
-    said = f"The history {' but '.join(levels)}." + (
-        "" if verdict.outcome != UNKNOWN else f" {verdict.why}"
-    )
+    result.statuses |= dict.fromkeys(involved, "anomaly")
+    for kind, anomaly in verdict.examples().items():
+        result.examples[kind] = verdict.explain(anomaly)
+        result.numbered.append(verdict.transactions[anomaly.transactions[-1]])
+
+    committed = _plural(sum(op.type == "ok" for op in history), "committed transaction")
     if involved:
-        when = _when(found.history, Clock(found.history), involved)
-        found.sentence = (
-            f"At least {len(involved):,} of {_count(len(found.history), 'transaction')} take part "
-            f"in an anomaly ({', '.join(found.examples)}), found {when} {said}"
+        when = _describe_when(history, Clock(history), involved)
+        summary = (
+            f"At least {len(involved):,} of {_plural(len(history), 'transaction')} take part "
+            f"in an anomaly ({', '.join(result.examples)}), found {when}"
         )
+    elif VIOLATED in verdict.levels.values():
+        summary = f"No order explains the {committed}."
     else:
-        committed = _count(sum(op.type == "ok" for op in found.history), "committed transaction")
-        found.sentence = (
-            f"{'No order explains the' if broken else 'No anomaly was found in'} {committed}. "
-            f"{said}"
-        )
+        summary = f"No anomaly was found in {committed}."
+
+    result.sentence = f"{summary} {_describe_levels(verdict.levels)}"
+    if verdict.outcome == UNKNOWN:
+        result.sentence += f" {verdict.why}"
 
 
-def _count(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'s' * (number != 1)}"
+def _describe_levels(levels: dict[str, str]) -> str:
+    """Name the strongest isolation level that holds, and the weakest that is violated."""
+    satisfied = [level for level, outcome in levels.items() if outcome == HOLDS]
+    violated = [level for level, outcome in levels.items() if outcome == VIOLATED]
+    clauses = []
+    if satisfied:
+        clauses.append(f"satisfies {satisfied[-1]}")
+    if violated:
+        clauses.append(f"violates {violated[0]}")
+    return f"The history {' but '.join(clauses)}."
 
 
-def _when(history: History, clock: Clock, operations: list[Op]) -> str:
-    """When some operations ended, and the faults at that time, or else the next: the end of a
-    sentence.
-    """
-    ends = [op.completed or op.invoked for op in operations]
-    first = min(op.invoked for op in operations)
-    last = max(ends)
-    during = [
-        fault
-        for fault in history.faults
-        if fault.start < last and (fault.end is None or fault.end > first)
-    ]
-    following = [
-        fault
-        for fault in history.faults
-        if fault.start > last and operations[0].f not in ("read", "get")
-    ]
-    named = [
-        f"{fault.label}, {clock.words(fault.start, fault.end)}"
-        + (" and to the end" if fault.end is None else "")
-        for fault in during[:2] or following[:1]
-    ] + ([f"and {len(during) - 2} more"] if len(during) > 2 else [])
-    faults = f" {'Meanwhile' if during else 'Afterwards'}: {'; '.join(named)}." if named else ""
+# --- Wording
+
+
+def _plural(count: int, noun: str) -> str:
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
+def _verb_forms(count: int) -> tuple[str, str]:
+    return ("is", "It was") if count == 1 else ("are", "They were")
+
+
+def _last_event(op: Op) -> int:
+    """Return the index of an operation's completion, or of its invocation if it has none."""
+    return op.invoked if op.completed is None else op.completed
+
+
+def _describe_operation(op: Op, clock: Clock) -> str:
+    verb = "answered" if op.type == "ok" else "sent"
+    return f"{process_name(op.process)}: {op.call}, {verb} {clock.describe(_last_event(op))}"
+
+
+def _describe_when(history: History, clock: Clock, operations: Sequence[Op]) -> str:
+    """End a sentence with the time at which operations ended, and add one about related faults."""
+    ends = [_last_event(op) for op in operations]
+    text = clock.describe(min(ends), max(ends))
     processes = {op.process for op in operations}
-    only = (
-        f", all for {process_name(*processes)}"
-        if len(processes) == 1 and len(operations) > 1
-        else ""
-    )
-    return f"{clock.words(min(ends), last)}{only}.{faults}"
+    if len(processes) == 1 and len(operations) > 1:
+        text += f", all for {process_name(operations[0].process)}"
+
+    start = min(op.invoked for op in operations)
+    end = max(ends)
+    concurrent = [
+        fault
+        for fault in history.faults
+        if fault.start < end and (fault.end is None or fault.end > start)
+    ]
+    if concurrent:
+        faults = [_describe_fault(fault, clock) for fault in concurrent[:_MAX_NAMED_FAULTS]]
+        if len(concurrent) > _MAX_NAMED_FAULTS:
+            faults.append(f"and {len(concurrent) - _MAX_NAMED_FAULTS} more")
+        return f"{text}. Meanwhile: {'; '.join(faults)}."
+
+    # A later fault can explain why a write was lost, but not why a read was wrong.
+    later = [fault for fault in history.faults if fault.start > end]
+    if later and operations[0].f not in REGISTER_READS:
+        return f"{text}. Afterwards: {_describe_fault(later[0], clock)}."
+    return f"{text}."
+
+
+def _describe_fault(fault: FaultPeriod, clock: Clock) -> str:
+    text = f"{fault.label}, {clock.describe(fault.start, fault.end)}"
+    return f"{text} and to the end" if fault.end is None else text

@@ -1,272 +1,436 @@
-"""A whole history along a time axis, as SVG. Marks that touch are merged, so that any length stays
-readable.
+"""Draws a whole history along a time axis, as SVG.
+
+From top to bottom, the picture has the labels of the faults, a row of bars for each process, the
+axis and a legend. Bars that touch are merged, so that a history of any length stays readable. All
+lengths are in pixels.
 """
 
 from __future__ import annotations
 
 import math
 from collections import Counter
-from html import escape
+from typing import NamedTuple
 
+from labkit.check.diagram import MAX_NAME_LENGTH, svg_document, svg_text
 from labkit.check.history import History
 from labkit.check.operation import Op
-from labkit.display import SVG_STYLE, ink
+from labkit.display import ink
 from labkit.engine.descriptions import brief
 
-WIDTH = 860
-RIGHT = 24
-ROW = 30
-LINE = 17
-LETTER = 6.6
-ROWS = 16  # with more processes, each kind of operation gets a row instead
-LANES = 4  # lines for the labels of faults
-# of an operation that is not at fault, by its type
-STATUS = {"ok": "ok", "fail": "failed", "info": "unknown"}
-# For each status, in drawing order: its colour, its bar's top and height in the row, and its words
-# in the legend.
-LOOKS = {
-    "ok": ("blue", 6, 12, "ok"),
-    "failed": ("muted", 20, 3, "failed: did not happen"),
-    "unknown": ("amber", 20, 5, "unknown: no answer"),
-    "stale": ("fault", 6, 12, "stale"),
-    "lost": ("fault", 6, 12, "acknowledged, then lost"),
-    "anomaly": ("fault", 6, 12, "in an anomaly"),
-}
-# So that colour is not the only difference: a dot, a cross and a triangle above the bar.
-SIGNS = {
-    "stale": "m-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0 -5 0",
-    "lost": "m-3 -3l6 6m0 -6l-6 6",
-    "anomaly": "m-3 -2.5h6l-3 5z",
-}
+_WIDTH = 860
+_RIGHT_EDGE = _WIDTH - 24  # of the rows and the axis
+_ROW_HEIGHT = 30
+_FOOTER_HEIGHT = 58  # for the axis and the legend
+# With more processes than this, each kind of operation gets a row instead.
+_MAX_PROCESS_ROWS = 16
+
+# The labels of faults are stacked in lanes, so that they do not overlap.
+_LANE_HEIGHT = 17
+_MAX_LANES = 4
+_MAX_FAULT_LABEL_LENGTH = 60
+
+# Estimates of the average width of a character, in normal text and inside a bar.
+_CHARACTER_WIDTH = 6.6
+_SMALL_CHARACTER_WIDTH = 5.8
+
+_MIN_BAR_WIDTH = 1.5  # so that an instantaneous operation or fault is still visible
+_MIN_LABELLED_BAR_WIDTH = 40
+_MIN_OVERLAP_TO_MERGE = 0.8
+_MIN_SYMBOL_DISTANCE = 7
+_BADGE_SIZE = 14  # the diameter of the disc with the number of an example
+_MAX_TICKS = 10
+
+# Integer times that span more than this are taken to be nanoseconds, as in Jepsen's histories.
+_MIN_NANOSECOND_SPAN = 1e6
+# Times that begin after this many seconds come from a calendar or a machine's uptime, and are shown
+# relative to the first event.
+_MIN_ABSOLUTE_SECONDS = 1e6
 
 
-class Clock:
-    """The time of each event of a history: in seconds, or the event's number if the history has no
-    times.
+class StatusStyle(NamedTuple):
+    """How the operations with one status are drawn.
+
+    Attributes:
+        colour: The name of the bars' colour.
+        top: The distance of a bar from the top of its row.
+        height: The height of a bar.
+        legend: The text in the legend.
+        symbol: The SVG path of a symbol above the bar, so that colour is not the only difference.
     """
 
-    def __init__(self, history: History):
-        times = [event.get("time") for event in history.events]
-        known = [time for time in times if isinstance(time, int | float)]
-        self.timed = (
-            bool(known) and all(op.time is not None for op in history) and max(known) > min(known)
-        )
-        whole = all(isinstance(time, int) for time in known)
-        # Jepsen counts nanoseconds
-        scale = 1e-9 if whole and self.timed and max(known) - min(known) > 1e6 else 1
-        self.unit = " s" if self.timed and (scale != 1 or not whole) else ""
-        # a calendar's or a machine's clock
-        origin = min(known) if self.timed and min(known) * scale > 1e6 else 0
-        self.at: list[float] = []
-        for number, time in enumerate(times):
-            last = self.at[-1] if self.at else (min(known) - origin) * scale if self.timed else 0
-            self.at.append(
-                ((time - origin) * scale if time is not None else last) if self.timed else number
-            )
-        self.origin = origin
-        self.scale = scale
-        span = max(self.at, default=1) - min(self.at, default=0)
-        self.digits = max(1, 2 - math.floor(math.log10(span))) if self.unit else 0
-
-    def span(self, op: Op) -> tuple[float, float | None]:
-        """When an operation began, and when it ended or its client gave up; None if it is still
-        pending.
-        """
-        if op.completed is not None:
-            return self.at[op.invoked], self.at[op.completed]
-        return self.at[op.invoked], (
-            op.end - self.origin
-        ) * self.scale if self.timed and op.end is not None else None
-
-    def words(self, first: int, last: int | None = None) -> str:
-        """The time of one event, or from one to another: "at 1.5 s", "from 1.5 to 2.0 s"."""
-        start, end = (
-            f"{self.at[number]:.{self.digits}f}"
-            for number in (first, first if last is None else last)
-        )
-        name = "" if self.unit else "time " if self.timed else "event "
-        return (
-            f"at {name}{start}{self.unit}"
-            if start == end
-            else f"from {name}{start} to {end}{self.unit}"
-        )
+    colour: str
+    top: int
+    height: int
+    legend: str
+    symbol: str = ""
 
 
-class _Canvas:
-    def __init__(self, history: History, clock: Clock):
-        self.clock = clock
-        self.by_process = len({op.process for op in history}) <= ROWS
-        names = list(dict.fromkeys(map(self.row_name, history)))
-        self.rows = {name: row for row, name in enumerate(sorted(names, key=_natural))}
-        self.left = 24 + LETTER * max([6, *map(len, names)])
-        times = [time for op in history for time in clock.span(op) if time is not None] or [0.0]
-        times += [
-            clock.at[fault.start] for fault in history.faults if clock.at[fault.start] < max(times)
-        ][-1:]
-        self.first = min(times)
-        self.last = max(times) if max(times) > min(times) else min(times) + 1
-        self.parts: list[str] = []
+_DOT = "m-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0 -5 0"
+_CROSS = "m-3 -3l6 6m0 -6l-6 6"
+_TRIANGLE = "m-3 -2.5h6l-3 5z"
+# In drawing order, so that the faulty operations are on top.
+STATUS_STYLES = {
+    "ok": StatusStyle("blue", 6, 12, "ok"),
+    "failed": StatusStyle("muted", 20, 3, "failed: did not happen"),
+    "unknown": StatusStyle("amber", 20, 5, "unknown: no answer"),
+    "stale": StatusStyle("fault", 6, 12, "stale", _DOT),
+    "lost": StatusStyle("fault", 6, 12, "acknowledged, then lost", _CROSS),
+    "anomaly": StatusStyle("fault", 6, 12, "in an anomaly", _TRIANGLE),
+}
+_STATUS_BY_TYPE = {"ok": "ok", "fail": "failed", "info": "unknown"}
 
-    def row_name(self, op: Op) -> str:
-        return brief(process_name(op.process) if self.by_process else f"every {op.f}", 24)
 
-    def x(self, time: float | None) -> float:
-        share = 1.0 if time is None else (time - self.first) / (self.last - self.first)
-        return self.left + min(1.0, max(0.0, share)) * (WIDTH - RIGHT - self.left)
-
-    def text(self, x: float, y: float, words: str, colour: str = "text", more: str = "") -> None:
-        self.parts.append(
-            f'<text x="{x:.1f}" y="{y:.0f}" {more} {ink(fill=colour)}>{escape(words)}</text>'
-        )
-
-    def box(
-        self, x: float, y: float, width: float, height: float, colour: str, more: str = ""
-    ) -> None:
-        place = f'x="{x:.1f}" y="{y:.0f}" width="{width:.1f}" height="{height:.0f}"'
-        self.parts.append(f"<rect {place} {more} {ink(fill=colour)}/>")
-
-    def sign(self, x: float, y: float, status: str) -> None:
-        colours = ink(fill="fault", stroke="fault")
-        self.parts.append(
-            f'<path d="M{x:.1f} {y:.0f}{SIGNS[status]}" stroke-width="1.5" {colours}/>'
-        )
+def default_statuses(history: History) -> dict[Op, str]:
+    """Return the status of each operation before any is found to be at fault."""
+    return {op: _STATUS_BY_TYPE[op.type] for op in history}
 
 
 def process_name(process: str | int) -> str:
-    """A process in words: Jepsen's are mere numbers."""
+    """Return a name for a process. In Jepsen's histories, processes are just numbers."""
     return process if isinstance(process, str) else f"process {process}"
 
 
-def _natural(name: str) -> tuple[str, int, str]:
+class Clock:
+    """Assigns a time for display to each event of a history.
+
+    Attributes:
+        has_times: Whether the history has usable times. If not, an event's time is its index.
+        unit: " s" if the times are known to be seconds, and otherwise "".
+        times: The time of each event.
+    """
+
+    def __init__(self, history: History):
+        raw_times = [event.get("time") for event in history.events]
+        known = [time for time in raw_times if isinstance(time, int | float)]
+        self.has_times = len(set(known)) > 1 and all(op.time is not None for op in history)
+        self.unit = ""
+        self.times: list[float] = list(range(len(raw_times)))
+        self._origin: float = 0
+        self._scale: float = 1
+        self._decimals = 0
+        if not self.has_times:
+            return
+
+        self._detect_unit(known)
+        # An event without a time gets that of the event before it.
+        time = self._convert(min(known))
+        for index, raw_time in enumerate(raw_times):
+            if raw_time is not None:
+                time = self._convert(raw_time)
+            self.times[index] = time
+        if self.unit:
+            # Show about three significant digits of the history's duration.
+            duration = max(self.times) - min(self.times)
+            self._decimals = max(1, 2 - math.floor(math.log10(duration)))
+
+    def _detect_unit(self, raw_times: list[float]) -> None:
+        """Guess the unit and the origin of the times. Small integers have no known unit."""
+        if not all(isinstance(time, int) for time in raw_times):
+            self.unit = " s"
+        elif max(raw_times) - min(raw_times) > _MIN_NANOSECOND_SPAN:
+            self.unit = " s"
+            self._scale = 1e-9
+        if min(raw_times) * self._scale > _MIN_ABSOLUTE_SECONDS:
+            self._origin = min(raw_times)
+
+    def _convert(self, raw_time: float) -> float:
+        return (raw_time - self._origin) * self._scale
+
+    def span(self, op: Op) -> tuple[float, float | None]:
+        """Return when an operation began, and when it ended or timed out (None if it never did)."""
+        start = self.times[op.invoked]
+        if op.completed is not None:
+            return start, self.times[op.completed]
+        if self.has_times and op.end is not None:
+            return start, self._convert(op.end)
+        return start, None
+
+    def describe(self, first: int, last: int | None = None) -> str:
+        """Describe the time of an event or a range of events: "at 1.5 s", "from 1.5 to 2.0 s"."""
+        start = self._format(first)
+        end = start if last is None else self._format(last)
+        if self.unit:
+            noun = ""
+        elif self.has_times:
+            noun = "time "
+        else:
+            noun = "event "
+
+        if start == end:
+            return f"at {noun}{start}{self.unit}"
+        return f"from {noun}{start} to {end}{self.unit}"
+
+    def _format(self, index: int) -> str:
+        return f"{self.times[index]:.{self._decimals}f}"
+
+
+class _Canvas:
+    """The layout of a timeline, and the SVG elements drawn so far.
+
+    Attributes:
+        clock: The times of the events.
+        rows: The index of each row, by its name.
+        left: The x at which the rows and the axis begin.
+        first_time: The time at the left end of the axis.
+        last_time: The time at its right end.
+        elements: The elements, in drawing order.
+    """
+
+    def __init__(self, history: History):
+        self.clock = Clock(history)
+        self._has_row_per_process = len({op.process for op in history}) <= _MAX_PROCESS_ROWS
+        names = sorted({self._row_name(op) for op in history}, key=_natural_sort_key)
+        self.rows = {name: row for row, name in enumerate(names)}
+        self.left = 24 + _CHARACTER_WIDTH * max([6, *map(len, names)])
+        self.first_time, self.last_time = _time_range(history, self.clock)
+        self.elements: list[str] = []
+
+    def _row_name(self, op: Op) -> str:
+        name = process_name(op.process) if self._has_row_per_process else f"every {op.f}"
+        return brief(name, MAX_NAME_LENGTH)
+
+    def row_of(self, op: Op) -> int:
+        return self.rows[self._row_name(op)]
+
+    def x(self, time: float | None) -> float:
+        """Return the x of a time, clamped to the axis. None stands for the end of the history."""
+        fraction = 1.0
+        if time is not None:
+            fraction = (time - self.first_time) / (self.last_time - self.first_time)
+        return self.left + min(1.0, max(0.0, fraction)) * (_RIGHT_EDGE - self.left)
+
+    def text(self, x: float, y: float, text: str, colour: str = "text", style: str = "") -> None:
+        self.elements.append(svg_text(text, f'x="{x:.1f}" y="{y:.0f}" {style} {ink(fill=colour)}'))
+
+    def box(
+        self, x: float, y: float, width: float, height: float, colour: str, *, style: str = ""
+    ) -> None:
+        geometry = f'x="{x:.1f}" y="{y:.0f}" width="{width:.1f}" height="{height:.0f}"'
+        self.elements.append(f"<rect {geometry} {style} {ink(fill=colour)}/>")
+
+    def symbol(self, x: float, y: float, path: str) -> None:
+        colours = ink(fill="fault", stroke="fault")
+        self.elements.append(f'<path d="M{x:.1f} {y:.0f}{path}" stroke-width="1.5" {colours}/>')
+
+
+def _natural_sort_key(name: str) -> tuple[str, int, str]:
+    """Sort "c2" before "c10"."""
     return name.rstrip("0123456789"), len(name), name
 
 
-def draw(history: History, statuses: dict[Op, str], numbered: list[Op], words: str) -> str:
-    """The picture. statuses: a key of `LOOKS` for each operation.
+def _time_range(history: History, clock: Clock) -> tuple[float, float]:
+    """Return a range that covers all operations, and the last fault that began before their end."""
+    times = [time for op in history for time in clock.span(op) if time is not None] or [0.0]
+    first = min(times)
+    last = max(times)
 
-    numbered: those to label 1, 2, …. words: its text alternative.
+    fault_starts = [clock.times[fault.start] for fault in history.faults]
+    earlier_starts = [start for start in fault_starts if start < last]
+    if earlier_starts:
+        first = min(first, earlier_starts[-1])
+    return first, (last if last > first else first + 1)
+
+
+def draw_timeline(
+    history: History, statuses: dict[Op, str], numbered: list[Op], description: str
+) -> str:
+    """Draw a history as SVG.
+
+    Args:
+        history: The history.
+        statuses: For each operation, a key of `STATUS_STYLES`.
+        numbered: The operations to mark with the numbers 1, 2, and so on.
+        description: The picture's text alternative.
     """
-    canvas = _Canvas(history, Clock(history))
-    top = _faults(canvas, history)
-    bottom = top + ROW * len(canvas.rows)
-    _axis(canvas, top, bottom)
-    _operations(canvas, statuses, top)
-    taken: dict[int, list[float]] = {}
-    for number, op in enumerate(numbered, 1):
-        row = canvas.rows[canvas.row_name(op)]
-        x = canvas.x(canvas.clock.span(op)[0])
-        y = top + ROW * row + 25
-        while any(abs(x - other) < 14 for other in taken.setdefault(row, [])):
-            x += 7
-        taken[row].append(x)
-        canvas.box(x - 7, y - 7, 14, 14, "text", 'rx="7"')
-        canvas.text(
-            x, y + 4, str(number), "page", 'text-anchor="middle" font-size="10" font-weight="700"'
-        )
-    x = 12.0
-    counts = Counter(statuses.values())
-    for status, (colour, _, height, legend) in LOOKS.items():
-        if counts[status]:
-            canvas.box(x, bottom + 42 - height / 2, 12, height, colour)
-            if status in SIGNS:
-                canvas.sign(x + 6, bottom + 31, status)
-            canvas.text(x + 17, bottom + 46, said := f"{counts[status]:,} {legend}")
-            x += 36 + LETTER * len(said)
-    return (
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {bottom + 58}" width="{WIDTH}" role="img" '
-        f'aria-label="{escape(words)}" font-family="system-ui, sans-serif" font-size="12">{SVG_STYLE}'
-        f'<rect width="{WIDTH}" height="{bottom + 58}" rx="8" {ink(fill="page")}/>{"".join(canvas.parts)}</svg>'
-    )
+    canvas = _Canvas(history)
+    top = _draw_faults(canvas, history)
+    bottom = top + _ROW_HEIGHT * len(canvas.rows)
+    _draw_rows(canvas, top)
+    _draw_axis(canvas, bottom)
+    _draw_operations(canvas, statuses, top)
+    _draw_badges(canvas, numbered, top)
+    _draw_legend(canvas, statuses, bottom)
+    return svg_document(_WIDTH, bottom + _FOOTER_HEIGHT, description, canvas.elements)
 
 
-def _faults(canvas: _Canvas, history: History) -> int:
-    """Draw a band for each fault, with its label above the rows if there is room.
+class _FaultBand(NamedTuple):
+    """The layout of a fault. Its label is omitted if `lane` is `_MAX_LANES`."""
 
-    Returns the y of the first row.
-    """
-    at = canvas.clock.at
+    x: float
+    width: float
+    lane: int
+    label: str
+    label_x: float
+
+
+def _layout_faults(canvas: _Canvas, history: History) -> list[_FaultBand]:
+    """Put each visible fault in the first lane that is free at its start."""
+    times = canvas.clock.times
+    occupied_until = [-math.inf] * _MAX_LANES
     bands = []
-    lanes: list[float] = []  # up to where each is occupied
     for fault in history.faults:
-        if at[fault.start] >= canvas.last or (
-            fault.end is not None and at[fault.end] < canvas.first
-        ):
+        start_time = times[fault.start]
+        end_time = math.inf if fault.end is None else times[fault.end]
+        if start_time >= canvas.last_time or end_time < canvas.first_time:
             continue
-        start = canvas.x(at[fault.start])
-        end = canvas.x(None if fault.end is None else at[fault.end])
-        label = brief(fault.label, 60)
-        x = min(start + 4, WIDTH - 6 - LETTER * len(label))
-        lane = next((n for n, taken in enumerate(lanes) if taken <= min(x, start)), len(lanes))
-        if lane < LANES:
-            lanes[lane : lane + 1] = [max(end, x + LETTER * len(label))]
-        bands.append((start, max(1.5, end - start - 1.5), lane, x, label))
-    top = 16 + LINE * len(lanes)
-    for start, width, lane, _, _ in bands:
-        y = 8 + LINE * min(lane, LANES)
-        canvas.box(
-            start,
-            y,
-            width,
-            top + ROW * len(canvas.rows) - y,
-            "muted",
-            f'opacity="{0.17 if width > 2 else 1}"',
-        )
-    for start, width, lane, x, label in bands:
-        if lane < LANES:
-            canvas.box(start, 8 + LINE * lane, width, 2, "muted")
-            canvas.text(x, 22 + LINE * lane, label, more='font-weight="600"')
+        start = canvas.x(start_time)
+        end = canvas.x(end_time)
+
+        label = brief(fault.label, _MAX_FAULT_LABEL_LENGTH)
+        label_width = _CHARACTER_WIDTH * len(label)
+        label_x = min(start + 4, _WIDTH - 6 - label_width)
+        lane = 0
+        while lane < _MAX_LANES and occupied_until[lane] > min(label_x, start):
+            lane += 1
+        if lane < _MAX_LANES:
+            occupied_until[lane] = max(end, label_x + label_width)
+
+        # The band ends slightly early, which leaves a gap between consecutive faults.
+        width = max(_MIN_BAR_WIDTH, end - start - 1.5)
+        bands.append(_FaultBand(start, width, lane, label, label_x))
+    return bands
+
+
+def _draw_faults(canvas: _Canvas, history: History) -> int:
+    """Draw each fault as a labelled band across the rows, and return the y of the first row."""
+    bands = _layout_faults(canvas, history)
+    labelled = [band for band in bands if band.lane < _MAX_LANES]
+    top = 16 + _LANE_HEIGHT * len({band.lane for band in labelled})
+    bottom = top + _ROW_HEIGHT * len(canvas.rows)
+
+    for band in bands:
+        y = 8 + _LANE_HEIGHT * band.lane
+        opacity = 0.17 if band.width > 2 else 1  # A thin band would be invisible if it were faint.
+        canvas.box(band.x, y, band.width, bottom - y, "muted", style=f'opacity="{opacity}"')
+    for band in labelled:
+        y = 8 + _LANE_HEIGHT * band.lane
+        canvas.box(band.x, y, band.width, 2, "muted")
+        canvas.text(band.label_x, y + 14, band.label, style='font-weight="600"')
     return top
 
 
-def _axis(canvas: _Canvas, top: int, bottom: int) -> None:
+def _draw_rows(canvas: _Canvas, top: int) -> None:
+    """Draw the name and the baseline of each row."""
     for name, row in canvas.rows.items():
-        canvas.text(canvas.left - 10, top + ROW * row + 16, name, more='text-anchor="end"')
-        canvas.box(
-            canvas.left,
-            top + ROW * row + 12,
-            WIDTH - RIGHT - canvas.left,
-            1,
-            "line",
-            'opacity=".4"',
-        )
-    rough = max((canvas.last - canvas.first) / 10, 0 if canvas.clock.unit else 1)
-    power = 10 ** math.floor(math.log10(rough))
-    step = next(power * factor for factor in (1, 2, 5, 10) if power * factor >= rough)
-    canvas.box(canvas.left, bottom, WIDTH - RIGHT - canvas.left, 1, "line")
-    for tick in range(math.ceil(canvas.first / step), math.floor(canvas.last / step) + 1):
-        canvas.box(x := canvas.x(tick * step), bottom, 1, 5, "line")
-        canvas.text(
-            x, bottom + 18, f"{tick * step:.9g}{canvas.clock.unit}", "muted", 'text-anchor="middle"'
-        )
-    canvas.text(8, bottom + 18, "time" if canvas.clock.timed else "event", "muted")
+        y = top + _ROW_HEIGHT * row
+        canvas.text(canvas.left - 10, y + 16, name, style='text-anchor="end"')
+        canvas.box(canvas.left, y + 12, _RIGHT_EDGE - canvas.left, 1, "line", style='opacity=".4"')
 
 
-def _operations(canvas: _Canvas, statuses: dict[Op, str], top: int) -> None:
-    groups: dict[tuple[str, int], list[tuple[float, float, Op]]] = {}
+def _draw_axis(canvas: _Canvas, y: int) -> None:
+    canvas.box(canvas.left, y, _RIGHT_EDGE - canvas.left, 1, "line")
+    interval = _tick_interval(canvas)
+    first_tick = math.ceil(canvas.first_time / interval)
+    last_tick = math.floor(canvas.last_time / interval)
+    for tick in range(first_tick, last_tick + 1):
+        time = tick * interval
+        x = canvas.x(time)
+        canvas.box(x, y, 1, 5, "line")
+        canvas.text(x, y + 18, f"{time:.9g}{canvas.clock.unit}", "muted", 'text-anchor="middle"')
+    canvas.text(8, y + 18, "time" if canvas.clock.has_times else "event", "muted")
+
+
+def _tick_interval(canvas: _Canvas) -> float:
+    """Return a round interval between ticks: 1, 2 or 5 times a power of ten."""
+    minimum = (canvas.last_time - canvas.first_time) / _MAX_TICKS
+    if not canvas.clock.unit:
+        minimum = max(minimum, 1)  # The times are integers.
+    power = 10 ** math.floor(math.log10(minimum))
+    return min(power * factor for factor in (1, 2, 5, 10) if power * factor >= minimum)
+
+
+class _Bar(NamedTuple):
+    """The horizontal extent of one operation or, if `op` is None, of several merged ones."""
+
+    start: float
+    end: float
+    op: Op | None
+
+
+def _draw_operations(canvas: _Canvas, statuses: dict[Op, str], top: int) -> None:
+    # By status, then by row.
+    bars: dict[str, dict[int, list[_Bar]]] = {status: {} for status in STATUS_STYLES}
     for op, status in statuses.items():
-        start, end = map(canvas.x, canvas.clock.span(op))
-        groups.setdefault((status, canvas.rows[canvas.row_name(op)]), []).append(
-            (start, max(end, start + 1.5), op)
-        )
-    for (status, row), spans in sorted(
-        groups.items(), key=lambda group: list(LOOKS).index(group[0][0])
-    ):
-        colour, offset, height, _ = LOOKS[status]
-        y = top + ROW * row
-        signed = -math.inf
-        bars: list[tuple[float, float, str]] = []
-        for start, end, op in sorted(spans, key=lambda span: span[0]):
-            if bars and start < bars[-1][1] - 0.8:
-                bars[-1] = (bars[-1][0], max(end, bars[-1][1]), "")
-            else:
-                bars.append((start, end, op.call if end - start > 40 and height > 10 else ""))
-            if status in SIGNS and start - signed >= 7:
-                canvas.sign(start + 1, y + 1, status)
-                signed = start
-        shapes = (
-            f"M{a:.1f} {y + offset}H{b - (b - a > 4):.1f}v{height}H{a:.1f}z" for a, b, _ in bars
-        )
-        canvas.parts.append(f'<path d="{"".join(shapes)}" {ink(fill=colour)}/>')
-        for start, end, call in bars:
-            if call and 5.8 * len(call) + 6 < end - start:
-                canvas.text(start + 3, y + offset + 10, call, "on-blue", 'font-size="10"')
+        start_time, end_time = canvas.clock.span(op)
+        start = canvas.x(start_time)
+        end = max(canvas.x(end_time), start + _MIN_BAR_WIDTH)
+        bars[status].setdefault(canvas.row_of(op), []).append(_Bar(start, end, op))
+
+    for status, style in STATUS_STYLES.items():
+        for row, row_bars in bars[status].items():
+            row_bars.sort(key=lambda bar: bar.start)
+            row_top = top + _ROW_HEIGHT * row
+            if style.symbol:
+                _draw_symbols(canvas, row_bars, style.symbol, row_top)
+            _draw_bars(canvas, _merge_overlapping(row_bars), style, row_top)
+
+
+def _merge_overlapping(sorted_bars: list[_Bar]) -> list[_Bar]:
+    merged: list[_Bar] = []
+    for bar in sorted_bars:
+        if merged and bar.start < merged[-1].end - _MIN_OVERLAP_TO_MERGE:
+            previous = merged.pop()
+            merged.append(_Bar(previous.start, max(bar.end, previous.end), op=None))
+        else:
+            merged.append(bar)
+    return merged
+
+
+def _draw_symbols(canvas: _Canvas, sorted_bars: list[_Bar], symbol: str, row_top: int) -> None:
+    """Draw a symbol above the start of each bar, except where it would touch the previous one."""
+    previous_x = -math.inf
+    for bar in sorted_bars:
+        if bar.start - previous_x >= _MIN_SYMBOL_DISTANCE:
+            canvas.symbol(bar.start + 1, row_top + 1, symbol)
+            previous_x = bar.start
+
+
+def _draw_bars(canvas: _Canvas, bars: list[_Bar], style: StatusStyle, row_top: int) -> None:
+    """Draw the bars of one row and status as a single path, and label those that have room."""
+    y = row_top + style.top
+    rectangles = []
+    for start, end, _ in bars:
+        if end - start > 4:
+            end -= 1  # This separates the bar from the next one.
+        rectangles.append(f"M{start:.1f} {y}H{end:.1f}v{style.height}H{start:.1f}z")
+    canvas.elements.append(f'<path d="{"".join(rectangles)}" {ink(fill=style.colour)}/>')
+
+    font_size = 10
+    for start, end, op in bars:
+        if op is None or style.height <= font_size or end - start <= _MIN_LABELLED_BAR_WIDTH:
+            continue
+        label = op.call
+        if label and _SMALL_CHARACTER_WIDTH * len(label) + 6 < end - start:
+            canvas.text(start + 3, y + font_size, label, "on-blue", f'font-size="{font_size}"')
+
+
+def _draw_badges(canvas: _Canvas, numbered: list[Op], top: int) -> None:
+    """Draw a numbered disc below the start of each operation, shifted right to avoid overlaps."""
+    radius = _BADGE_SIZE // 2
+    font = 'text-anchor="middle" font-size="10" font-weight="700"'
+    xs_by_row: dict[int, list[float]] = {}
+    for number, op in enumerate(numbered, 1):
+        row = canvas.row_of(op)
+        used_xs = xs_by_row.setdefault(row, [])
+        x = canvas.x(canvas.clock.times[op.invoked])
+        while any(abs(x - used) < _BADGE_SIZE for used in used_xs):
+            x += radius
+        used_xs.append(x)
+
+        y = top + _ROW_HEIGHT * row + 25
+        canvas.box(x - radius, y - radius, _BADGE_SIZE, _BADGE_SIZE, "text", style=f'rx="{radius}"')
+        canvas.text(x, y + 4, str(number), "page", font)
+
+
+def _draw_legend(canvas: _Canvas, statuses: dict[Op, str], axis_y: int) -> None:
+    counts = Counter(statuses.values())
+    x = 12.0
+    for status, style in STATUS_STYLES.items():
+        if counts[status] == 0:
+            continue
+        canvas.box(x, axis_y + 42 - style.height / 2, 12, style.height, style.colour)
+        if style.symbol:
+            canvas.symbol(x + 6, axis_y + 31, style.symbol)
+        label = f"{counts[status]:,} {style.legend}"
+        canvas.text(x + 17, axis_y + 46, label)
+        x += 36 + _CHARACTER_WIDTH * len(label)

@@ -1,28 +1,49 @@
-"""Isolation of transactions, judged from what clients saw (Kingsbury and Alvaro, "Elle: inferring
-isolation anomalies from experimental observations", VLDB 2020; Adya, "Weak consistency", 1999).
+"""Checks the isolation of transactions, judging only by what the clients saw.
+
+The method is that of Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental
+observations", VLDB 2020, which builds on Adya, "Weak consistency", 1999:
+
+1. Infer the order of each key's versions from the values read (`labkit.check.versions`).
+2. Build the graph of dependencies between the transactions, and look for cycles. Each kind of cycle
+   is an anomaly that violates certain isolation levels (`labkit.check.dependencies`).
+3. The inferred order can be incomplete. So to prove that a level holds, search for an execution at
+   that level that explains every read (`labkit.check.executions`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from html import escape
 from typing import Any
 
 import networkx as nx
 
-from labkit.check.anomalies import ALLOWED, Anomaly, Dependency
-from labkit.check.dependencies import cycles, dependencies, part
-from labkit.check.executions import serial_order, snapshot_order, versions_known
+from labkit.check.anomalies import ALLOWED_BY, Anomaly, Dependency
+from labkit.check.dependencies import (
+    DATA_KINDS,
+    dependency_graph,
+    edges_of_kinds,
+    find_cycle_anomalies,
+)
+from labkit.check.diagram import cycle_picture, image
+from labkit.check.executions import (
+    find_serial_order,
+    graph_proves_snapshot_isolation,
+    has_snapshot_execution,
+)
 from labkit.check.history import History
 from labkit.check.operation import Op
 from labkit.check.runner import MAX_STEPS, Budget, collector_paused
-from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED, Verdict
-from labkit.check.versions import VersionHistory, gather
+from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED, Verdict, html_card, html_summary
+from labkit.check.versions import VersionHistory, infer_versions
+from labkit.display import markup
 from labkit.errors import LabkitError
 
-CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
-# What each level rules out, beyond the levels above it.
+__all__ = ["LEVELS", "Anomaly", "Dependency", "Isolation", "serializable"]
+
+# The anomalies whose names get a suffix if they depend on process or realtime edges.
+_ORDER_ANOMALIES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item", "no serial order")
+# The isolation levels, weakest first. Each forbids its own anomalies and those of weaker levels.
 LEVELS: dict[str, tuple[str, ...]] = {
     "read-uncommitted": ("G0", "duplicate elements", "cyclic versions", "garbage read"),
     "read-committed": ("G1a", "G1b", "G1c", "dirty update", "incompatible order", "future read"),
@@ -35,22 +56,51 @@ LEVELS: dict[str, tuple[str, ...]] = {
         "no snapshots",
     ),
     "serializable": ("G2-item", "G2", "no serial order"),
-    "strong-session-serializable": tuple(
-        f"{name}-process" for name in (*CYCLES, "no serial order")
-    ),
-    "strict-serializable": tuple(f"{name}-realtime" for name in (*CYCLES, "no serial order")),
+    "strong-session-serializable": tuple(f"{name}-process" for name in _ORDER_ANOMALIES),
+    "strict-serializable": tuple(f"{name}-realtime" for name in _ORDER_ANOMALIES),
 }
 WORKLOADS = ("list-append", "rw-register")
+
+# The levels that require a serial order, strongest first. Each has the kinds of edge that the order
+# must respect, and the name and the wording of the anomaly if there is no such order.
+_SERIAL_LEVELS = {
+    "strict-serializable": (
+        (*DATA_KINDS, "realtime"),
+        "no serial order-realtime",
+        "in serial order that respects real time",
+    ),
+    "strong-session-serializable": (
+        (*DATA_KINDS, "process"),
+        "no serial order-process",
+        "in serial order that preserves each process's order",
+    ),
+    "serializable": (DATA_KINDS, "no serial order", "in serial order"),
+}
+
+_LEVELS_TABLE = """
+<table>
+  {% for level, outcome in levels.items() %}
+    <tr><td>{{ signs[outcome] }} {{ outcome }}</td><td>{{ level }}</td></tr>
+  {% endfor %}
+</table>
+"""
+_EXAMPLE = """
+<p>{% for line in lines %}{% if not loop.first %}<br>{% endif %}{{ line }}{% endfor %}</p>
+{{ image|safe }}
+"""
 
 
 @dataclass(frozen=True, repr=False)
 class Isolation(Verdict):
     """A verdict on the isolation of transactions.
 
-    levels: for each level whether it holds ("holds", "violated" or "unknown"), weakest first.
-    anomalies: what was found, worst first; an anomaly's steps are the edges of its cycle. order:
-    the transactions by name in an order that explains every answer, where one was found. involved:
-    the transactions that are in one of the anomalies or on any other cycle of two.
+    Attributes:
+        levels: The outcome for each isolation level, weakest first.
+        anomalies: The anomalies found, worst first.
+        transactions: The operation of each transaction, by a name such as "T3".
+        order: The names in a serial order that explains every read, if one was found.
+        involved: The names of the transactions that are in an anomaly, or in any other cycle of
+            two transactions.
     """
 
     levels: dict[str, str]
@@ -60,98 +110,91 @@ class Isolation(Verdict):
     involved: tuple[str, ...] = ()
 
     def examples(self) -> dict[str, Anomaly]:
-        """The simplest anomaly of each kind, by its common name or else Adya's, worst first.
+        """Return the simplest anomaly of each kind, by `Anomaly.kind`, worst first.
 
-        A cycle without a common name is left out if an anomaly that has one rules out the same
+        A cycle without a common name is left out if an anomaly that has one violates the same
         levels.
         """
 
-        def size(anomaly: Anomaly) -> tuple[int, bool, int]:
-            calls = (self.transactions[name].call for name in anomaly.transactions)
-            return (
-                len(anomaly.transactions),
-                any(step.kind == "ww" for step in anomaly.steps),
-                sum(map(len, calls)),
-            )
+        def complexity(anomaly: Anomaly) -> tuple[int, bool, int]:
+            has_ww_edge = any(step.kind == "ww" for step in anomaly.steps)
+            text_length = sum(len(self.transactions[name].call) for name in anomaly.transactions)
+            return len(anomaly.transactions), has_ww_edge, text_length
 
-        named = {rules_out(anomaly.name)[0] for anomaly in self.anomalies if anomaly.known_as}
-        kinds: dict[str, list[Anomaly]] = {}
-        for anomaly in sorted(self.anomalies, key=lambda a: (-len(rules_out(a.name)), a.rank)):
-            if anomaly.known_as or not anomaly.steps or rules_out(anomaly.name)[0] not in named:
-                kinds.setdefault(anomaly.kind, []).append(anomaly)
-        return {kind: min(some, key=size) for kind, some in kinds.items()}
+        levels_with_named_example = {
+            _weakest_level_violated(anomaly) for anomaly in self.anomalies if anomaly.known_as
+        }
+        worst_first = sorted(
+            self.anomalies, key=lambda anomaly: (_weakest_level_violated(anomaly), anomaly.rank)
+        )
+        by_kind: dict[str, list[Anomaly]] = {}
+        for anomaly in worst_first:
+            is_unnamed_cycle = anomaly.steps and not anomaly.known_as
+            if is_unnamed_cycle and _weakest_level_violated(anomaly) in levels_with_named_example:
+                continue
+            by_kind.setdefault(anomaly.kind, []).append(anomaly)
+        return {kind: min(anomalies, key=complexity) for kind, anomalies in by_kind.items()}
 
     def explain(self, anomaly: Anomaly) -> str:
-        """An anomaly in a few lines: its names and meaning, its transactions, and what they did."""
-        names = () if anomaly.exhaustive else anomaly.transactions
-        lines = [
-            f"{name} = process {self.transactions[name].process}: {self.transactions[name].call}"
-            for name in names
-        ]
-        lines += [f"{n}. {step.words}" for n, step in enumerate(anomaly.steps, 1)] or [
-            anomaly.words
-        ]
-        allowed = (
-            f"Allowed by {ALLOWED[anomaly.kind]}, forbidden"
-            if anomaly.kind in ALLOWED
-            else "Forbidden"
-        )
-        return "\n  ".join(
-            [
-                f"{anomaly.title}: {anomaly.meaning} {allowed} by {rules_out(anomaly.name)[0]}.",
-                *lines,
-            ]
-        )
+        """Describe an anomaly in a few lines: its meaning, its transactions, and what they did."""
+        forbidden_by = rules_out(anomaly.name)[0]
+        if anomaly.kind in ALLOWED_BY:
+            levels = f"Allowed by {ALLOWED_BY[anomaly.kind]}, forbidden by {forbidden_by}."
+        else:
+            levels = f"Forbidden by {forbidden_by}."
+        lines = [f"{anomaly.title}: {anomaly.meaning} {levels}"]
+
+        if not anomaly.exhaustive:
+            for name in anomaly.transactions:
+                op = self.transactions[name]
+                lines.append(f"{name} = process {op.process}: {op.call}")
+        if anomaly.steps:
+            lines += [f"{number}. {step.words}" for number, step in enumerate(anomaly.steps, 1)]
+        else:
+            lines.append(anomaly.words)
+        return "\n  ".join(lines)
 
     def text(self) -> str:
         lines = [super().text()]
         lines += [f"  {SIGNS[outcome]} {level}" for level, outcome in self.levels.items()]
-        return "\n".join(
-            lines + [f"\n{self.explain(anomaly)}" for anomaly in self.examples().values()]
-        )
+        lines += [f"\n{self.explain(anomaly)}" for anomaly in self.examples().values()]
+        return "\n".join(lines)
 
     def document(self) -> dict[str, Any]:
         return super().document() | {
             "levels": self.levels,
-            "anomalies": [
-                {
-                    "name": a.name,
-                    "known_as": a.known_as,
-                    "transactions": list(a.transactions),
-                    "words": a.words,
-                    "rules_out": rules_out(a.name),
-                    "steps": [
-                        {"from": s.source, "to": s.target, "kind": s.kind, "words": s.words}
-                        for s in a.steps
-                    ],
-                }
-                for a in self.anomalies
-            ],
+            "anomalies": [_anomaly_document(anomaly) for anomaly in self.anomalies],
             "transactions": {name: op.call for name, op in self.transactions.items()},
             "order": list(self.order),
         }
 
     def _as_html(self) -> str:
-        from labkit.check.diagram import cycle_picture, image
-        from labkit.display import STYLE
-
-        rows = "".join(
-            f"<tr><td>{SIGNS[o]} {o}</td><td>{escape(level)}</td></tr>"
-            for level, o in self.levels.items()
-        )
         parts = [
-            f'<p class="said {self.outcome}">{SIGNS[self.outcome]} {escape(super().text())}</p>'
+            html_summary(super().text(), self.outcome),
+            markup(_LEVELS_TABLE, levels=self.levels, signs=SIGNS),
         ]
-        parts.append(f"<table>{rows}</table>")
         for anomaly in self.examples().values():
-            words = escape(self.explain(anomaly)).replace("\n", "<br>")
-            drawn = (
-                image(cycle_picture(anomaly, self.transactions), anomaly.words)
-                if anomaly.steps
-                else ""
-            )
-            parts.append(f"<p>{words}</p>{drawn}")
-        return f'<div class="labkit-verdict"><style>{STYLE}</style>{"".join(parts)}</div>'
+            cycle_image = ""
+            if anomaly.steps:
+                cycle_image = image(cycle_picture(anomaly, self.transactions), anomaly.words)
+            lines = self.explain(anomaly).split("\n")
+            parts.append(markup(_EXAMPLE, lines=lines, image=cycle_image))
+        return html_card(*parts)
+
+
+def _anomaly_document(anomaly: Anomaly) -> dict[str, Any]:
+    steps = [
+        {"from": step.source, "to": step.target, "kind": step.kind, "words": step.words}
+        for step in anomaly.steps
+    ]
+    return {
+        "name": anomaly.name,
+        "known_as": anomaly.known_as,
+        "transactions": list(anomaly.transactions),
+        "words": anomaly.words,
+        "rules_out": rules_out(anomaly.name),
+        "steps": steps,
+    }
 
 
 def serializable(
@@ -162,51 +205,87 @@ def serializable(
     linearizable_keys: bool = False,
     max_steps: int = MAX_STEPS,
 ) -> Isolation:
-    """Check whether the transactions of a history are serializable, or satisfy another isolation
-    level.
+    """Check whether a history of transactions is serializable, or satisfies another level.
 
-    consistency: the level that decides the verdict, although all are checked: "read-uncommitted",
-    "read-committed", "snapshot-isolation", "serializable", "strong-session-serializable" or
-    "strict-serializable". model: "list-append" or "rw-register"; None detects it.
-    linearizable_keys: whether each key is known to be linearizable, which constrains the order of
-    its versions. max_steps: the budget of the search that an ambiguous history needs; beyond it the
-    verdict is "unknown".
+    A key starts with its value in `history.initial`, or else as None. An anomaly is reported only
+    if the history proves it.
 
-    A key starts with its value in `history.initial`, or as null. An anomaly is reported only if the
-    history proves it. Raises LabkitError for other kinds of history, and if the same value is
-    written to a key twice.
+    Args:
+        history: A `History` of transactions, or the events to make one from.
+        model: The workload, "list-append" or "rw-register". By default, it is detected.
+        consistency: The level that decides the outcome, although all are checked:
+            "read-uncommitted", "read-committed", "snapshot-isolation", "serializable",
+            "strong-session-serializable" or "strict-serializable".
+        linearizable_keys: Whether each key is known to be linearizable, which constrains the order
+            of its versions.
+        max_steps: The budget of the search for an execution. If it runs out, the outcome for some
+            levels is "unknown".
+
+    Returns:
+        The verdict, with the outcome for each level (`levels`) and the `anomalies` found.
+
+    Raises:
+        LabkitError: The history does not consist of such transactions, or the same value is written
+            to a key twice.
     """
-    history = history if isinstance(history, History) else History(history)
+    if not isinstance(history, History):
+        history = History(history)
     if consistency not in LEVELS:
         raise LabkitError(
             f"unknown isolation level {consistency!r}: choose one of {', '.join(LEVELS)}"
         )
     if model is None:
-        appends = any(
-            step[0] == "append" for op in history if op.f == "txn" for step in op.value or ()
-        )
-        model = "list-append" if appends else "rw-register"
+        model = _detect_workload(history)
     if model not in WORKLOADS:
         raise LabkitError(
             f"unknown transaction workload {model!r}: choose list-append or rw-register"
         )
     with collector_paused():
-        return _judge(history, model, consistency, linearizable_keys, Budget(max_steps))
+        versions = infer_versions(history, model, linearizable_keys)
+        return _check(versions, model, consistency, Budget(max_steps))
 
 
-def _judge(
-    history: History, model: str, consistency: str, linearizable_keys: bool, budget: Budget
-) -> Isolation:
-    facts = gather(history, model, linearizable_keys)
-    graph = dependencies(facts)
-    found = _sorted(_without_doubles([*facts.anomalies, *cycles(facts, graph)]))
-    levels, order, more = _levels(facts, graph, found, budget)
-    found = _sorted([*found, *more])
-    outcome = levels[consistency]
-    against = [anomaly for anomaly in found if consistency in rules_out(anomaly.name)]
+def rules_out(name: str) -> list[str]:
+    """Return the levels that forbid the anomaly with this formal name, weakest first."""
+    for number, forbidden in enumerate(LEVELS.values()):
+        if name in forbidden:
+            return list(LEVELS)[number:]
+    return []
+
+
+def level_number(level: str) -> int:
+    """Return the position of an isolation level, where 0 is the weakest."""
+    return list(LEVELS).index(level)
+
+
+def _weakest_level_violated(anomaly: Anomaly) -> int:
+    """Return the number of the weakest level that forbids an anomaly. Lower is worse."""
+    return len(LEVELS) - len(rules_out(anomaly.name))
+
+
+def _detect_workload(history: History) -> str:
+    for op in history:
+        if op.f == "txn" and any(f == "append" for f, _, _ in op.value or ()):
+            return "list-append"
+    return "rw-register"
+
+
+def _check(versions: VersionHistory, model: str, consistency: str, budget: Budget) -> Isolation:
+    graph = dependency_graph(versions)
+    anomalies = [*versions.anomalies, *find_cycle_anomalies(versions, graph)]
+    anomalies = _without_repeated_lost_updates(anomalies)
+
+    search = _LevelSearch(versions, graph, anomalies)
+    search.run(budget)
+    if search.refutation is not None:
+        anomalies.append(search.refutation)
+    anomalies.sort(key=lambda anomaly: (_weakest_level_violated(anomaly), len(anomaly.steps)))
+
+    outcome = search.levels[consistency]
     if outcome == VIOLATED:
-        names = ", ".join(dict.fromkeys(anomaly.kind for anomaly in against))
-        why = f"The history contains anomalies that {consistency} forbids: {names}."
+        forbidden = [anomaly for anomaly in anomalies if consistency in rules_out(anomaly.name)]
+        kinds = ", ".join(dict.fromkeys(anomaly.kind for anomaly in forbidden))
+        why = f"The history contains anomalies that {consistency} forbids: {kinds}."
     elif outcome == HOLDS:
         why = (
             f"The {len(graph)} transactions that took effect contain no anomaly that "
@@ -214,100 +293,133 @@ def _judge(
         )
     else:
         why = "The checker found no anomaly, but also no order that explains every result."
-    named = {txn.name: txn.op for txn in facts.txns}
-    conflicts = part(graph, "ww", "wr", "rw") if found else nx.DiGraph()
-    blamed = {facts.txns[a - 1].name for a, b in conflicts.edges if conflicts.has_edge(b, a)}
-    blamed |= {name for anomaly in found if not anomaly.exhaustive for name in anomaly.transactions}
-    involved = tuple(name for name in named if name in blamed)
+
     return Isolation(
-        consistency, model, outcome, why, levels, tuple(found), named, tuple(order), involved
+        consistency=consistency,
+        model=model,
+        outcome=outcome,
+        why=why,
+        levels=search.levels,
+        anomalies=tuple(anomalies),
+        transactions={txn.name: txn.op for txn in versions.transactions},
+        order=search.serial_order,
+        involved=_involved_transactions(versions, graph, anomalies),
     )
 
 
-def rules_out(name: str) -> list[str]:
-    """The levels that an anomaly rules out, weakest first."""
-    first = next((n for n, names in enumerate(LEVELS.values()) if name in names), len(LEVELS))
-    return list(LEVELS)[first:]
+def _without_repeated_lost_updates(anomalies: list[Anomaly]) -> list[Anomaly]:
+    """Keep one report of each lost update, which can be found both directly and as a cycle.
 
-
-def level_number(level: str) -> int:
-    return list(LEVELS).index(level)
-
-
-def _sorted(anomalies: list[Anomaly]) -> list[Anomaly]:
-    return sorted(anomalies, key=lambda a: (-len(rules_out(a.name)), len(a.steps)))
-
-
-def _without_doubles(anomalies: list[Anomaly]) -> list[Anomaly]:
-    """A lost update is told once: with its cycle, if that rules out as much."""
-    anomalies = [a for a in anomalies if (a.name, a.known_as) != ("G2-item", "lost update")]
-    told = {frozenset(a.transactions): a for a in anomalies if a.known_as == "lost update"}
+    The cycle explains more, so it is preferred. But a G2-item cycle is dropped instead, because it
+    would not show that snapshot isolation is violated.
+    """
+    anomalies = [
+        anomaly
+        for anomaly in anomalies
+        if not (anomaly.name == "G2-item" and anomaly.known_as == "lost update")
+    ]
+    shown_as_cycles = {
+        frozenset(anomaly.transactions)
+        for anomaly in anomalies
+        if anomaly.known_as == "lost update"
+    }
     return [
-        a for a in anomalies if not (a.name == "lost update" and frozenset(a.transactions) in told)
+        anomaly
+        for anomaly in anomalies
+        if not (
+            anomaly.name == "lost update" and frozenset(anomaly.transactions) in shown_as_cycles
+        )
     ]
 
 
-def _levels(
-    facts: VersionHistory, graph: nx.DiGraph, anomalies: list[Anomaly], budget: Budget
-) -> tuple[dict[str, str], list[str], list[Anomaly]]:
-    """What holds; an order that explains every answer, if one was found; and what the searches for
-    one proved.
+def _involved_transactions(
+    versions: VersionHistory, graph: nx.DiGraph, anomalies: list[Anomaly]
+) -> tuple[str, ...]:
+    """Return the names of the transactions in an anomaly, or in any other cycle of two."""
+    if not anomalies:
+        return ()
+    names = {
+        name for anomaly in anomalies if not anomaly.exhaustive for name in anomaly.transactions
+    }
+    conflicts = edges_of_kinds(graph, *DATA_KINDS)
+    for source, target in conflicts.edges:
+        if conflicts.has_edge(target, source):
+            names.add(versions.transaction(source).name)
+    return tuple(txn.name for txn in versions.transactions if txn.name in names)
 
-    A level is violated by an anomaly, or where no execution at all explains the answers. It holds
-    where the order of all versions is known and shows none, or where an execution was found.
+
+class _LevelSearch:
+    """Decides the levels that no anomaly violates, by searching for executions.
+
+    Attributes:
+        levels: The outcome for each level.
+        serial_order: The names of the transactions in a valid serial order, if one was found.
+        refutation: An anomaly for the weakest level at which a search proved that no execution
+            exists. The stronger levels need none of their own.
     """
-    violated = {level for anomaly in anomalies for level in rules_out(anomaly.name)}
-    # any order that keeps the edges gives the versions one
-    proved = {"read-uncommitted", "read-committed"}
-    order: list[str] = []
-    more: list[Anomaly] = []
-    orders = {
-        "strict-serializable": "realtime",
-        "strong-session-serializable": "process",
-        "serializable": "",
-    }
-    left = [level for level in orders if level not in violated]
-    for level in left:
-        allowed = budget.left // (len(left) - left.index(level) + 1)
-        share = Budget(allowed)
-        kinds = ["ww", "wr", "rw", *filter(None, [orders[level]])]
-        found = serial_order(facts, part(graph, *kinds), share)
-        budget.spend(allowed - share.left)
-        if found.found:
-            order = [facts.txns[n - 1].name for n in found.order]
-            proved |= set(list(LEVELS)[: level_number(level) + 1])
-            break
-        if found.found is False:
-            more.append(_impossible("no serial order", orders[level], graph, facts))
-            violated |= set(rules_out(more[-1].name))
-    if "snapshot-isolation" not in violated | proved:
-        snapshots = (
-            True if versions_known(facts, graph) else snapshot_order(facts, graph, budget).found
+
+    def __init__(self, versions: VersionHistory, graph: nx.DiGraph, anomalies: list[Anomaly]):
+        self._versions = versions
+        self._graph = graph
+        self.serial_order: tuple[str, ...] = ()
+        self.refutation: Anomaly | None = None
+
+        self.levels = dict.fromkeys(LEVELS, UNKNOWN)
+        for anomaly in anomalies:
+            self.levels |= dict.fromkeys(rules_out(anomaly.name), VIOLATED)
+        # The two weakest levels need no search. Without their anomalies, the ww and wr edges have
+        # no cycle, and any order that respects those edges completes the order of the versions.
+        self._prove("read-committed")
+
+    def run(self, budget: Budget) -> None:
+        """Search from the strongest undecided level downwards, until one holds."""
+        candidates = [level for level in _SERIAL_LEVELS if self.levels[level] == UNKNOWN]
+        for index, level in enumerate(candidates):
+            # Leave equal shares of the budget for the later searches, including that for snapshots.
+            searches_left = len(candidates) - index + 1
+            allowance = budget.left // searches_left
+            share = Budget(allowance)
+            self._search_serial_order(level, share)
+            budget.spend(allowance - share.left)
+            if self.levels[level] == HOLDS:
+                break
+
+        if self.levels["snapshot-isolation"] == UNKNOWN:
+            self._search_snapshot_execution(budget)
+
+    def _search_serial_order(self, level: str, budget: Budget) -> None:
+        kinds, anomaly_name, manner = _SERIAL_LEVELS[level]
+        ordering = find_serial_order(self._versions, edges_of_kinds(self._graph, *kinds), budget)
+        if ordering.exists:
+            self.serial_order = self._names(ordering.order)
+            self._prove(level)
+        elif ordering.exists is False:
+            self._refute(anomaly_name, manner)
+
+    def _search_snapshot_execution(self, budget: Budget) -> None:
+        exists: bool | None = True
+        if not graph_proves_snapshot_isolation(self._versions, self._graph):
+            exists = has_snapshot_execution(self._versions, self._graph, budget)
+        if exists:
+            self._prove("snapshot-isolation")
+        elif exists is False:
+            self._refute("no snapshots", "under snapshot isolation")
+
+    def _prove(self, level: str) -> None:
+        """Record that a level and all weaker ones hold, unless an anomaly violates them."""
+        for weaker in list(LEVELS)[: level_number(level) + 1]:
+            if self.levels[weaker] == UNKNOWN:
+                self.levels[weaker] = HOLDS
+
+    def _refute(self, anomaly_name: str, manner: str) -> None:
+        """Record that an exhaustive search found no execution of a certain kind."""
+        names = self._names(sorted(self._graph))
+        words = (
+            f"no execution of the {len(names)} transactions {manner} explains their reads "
+            "(the search was exhaustive)"
         )
-        if snapshots:
-            proved.add("snapshot-isolation")
-        elif snapshots is False:
-            more.append(_impossible("no snapshots", "", graph, facts))
-            violated |= set(rules_out(more[-1].name))
-    more = sorted(more, key=lambda a: -len(rules_out(a.name)))[:1]  # the strongest says it all
-    outcomes = {
-        name: VIOLATED if name in violated else HOLDS if name in proved else UNKNOWN
-        for name in LEVELS
-    }
-    return outcomes, order, more
+        self.refutation = Anomaly(anomaly_name, "", names, words, exhaustive=True)
+        self.levels |= dict.fromkeys(rules_out(anomaly_name), VIOLATED)
 
-
-def _impossible(name: str, time_kind: str, graph: nx.DiGraph, facts: VersionHistory) -> Anomaly:
-    """What the search for an execution proved by trying them all."""
-    names = tuple(facts.txns[n - 1].name for n in sorted(graph))
-    what = "in serial order" if name == "no serial order" else "under snapshot isolation"
-    time_words = {
-        "process": " that preserves each process's order",
-        "realtime": " that respects real time",
-    }.get(time_kind, "")
-    words = f"no execution of the {len(names)} transactions {what}{time_words} explains their reads"
-    words += " (the search was exhaustive)"
-    return Anomaly(f"{name}-{time_kind}" if time_kind else name, "", names, words, exhaustive=True)
-
-
-__all__ = ["LEVELS", "Anomaly", "Dependency", "Isolation", "serializable"]
+    def _names(self, numbers: Iterable[int]) -> tuple[str, ...]:
+        return tuple(self._versions.transaction(number).name for number in numbers)

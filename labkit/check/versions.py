@@ -1,31 +1,47 @@
-"""What transactions wrote, which of their writes was read by whom, and in which order the versions
-of a key came.
+"""Infers which write each transaction read, and the order of each key's versions.
 
-Two workloads tell enough (Kingsbury and Alvaro, "Elle", VLDB 2020): with *list-append* each read of
-a key shows the order of all appends before it; with *rw-register* only a part of the order is
-known: the initial version comes first, and within a transaction what was read comes before what is
-then written. Each value is written to a key once.
+Clients cannot see a database's version order, but two workloads reveal enough of it (Kingsbury and
+Alvaro, "Elle", VLDB 2020). In both, each value is written to a key at most once, so a value
+identifies its writer, and serves as the name of a *version*.
+
+- In *list-append*, each key holds a list. A read shows the order of all appends before it. The
+  version that it saw is the last element, or None for an empty list.
+- In *rw-register*, only a part of the order is known. The initial version comes first, and what a
+  transaction read comes before what it then wrote.
+
+Along the way, this module reports the anomalies that can be recognized without looking for cycles.
 """
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 import networkx as nx
 
 from labkit.check.anomalies import Anomaly
 from labkit.check.history import History
-from labkit.check.operation import Op, show
+from labkit.check.operation import Op, completion_index, show, transaction_steps
 from labkit.errors import LabkitError
+
+# Whether a transaction committed, by the type of its completion.
+_COMMITTED = {"ok": True, "fail": False, "info": None}
+# A transaction can read the same list several times. Only this many of the latest reads are
+# searched for such a repetition, because searching all would take quadratic time.
+_REPEATED_READ_WINDOW = 8
 
 
 @dataclass(eq=False)
 class Txn:
-    """One transaction: `name` such as "T3", in order of invocation; `committed` is None while
-    nobody knows.
+    """One transaction.
+
+    Attributes:
+        number: Its position in order of invocation, from 1.
+        op: Its operation in the history.
+        committed: Whether it committed, or None if that is unknown.
+        steps: Its reads and writes as (f, key, value), where f is "r", "w" or "append".
     """
 
     number: int
@@ -38,432 +54,533 @@ class Txn:
         return f"T{self.number}"
 
     def writes(self) -> Iterator[tuple[Any, Any]]:
-        """Each (key, value) written, in order."""
+        """Yield the key and the value of each write or append, in order."""
         return ((key, value) for f, key, value in self.steps if f != "r")
 
     def __str__(self) -> str:
         return f"{self.name} (process {self.op.process}): {self.op.call}"
 
 
+class ExternalRead(NamedTuple):
+    """A committed transaction's read of a version that it did not write itself."""
+
+    reader: Txn
+    key: Any
+    version: Any
+
+
 @dataclass
 class VersionHistory:
-    """What is known of a history of transactions.
+    """What is known about the versions in a history of transactions.
 
-    writer: who wrote each (key, value). reads: what each transaction read that it had not itself
-    written, as (reader, key, version), where a version is the value last written. after: for each
-    key, the versions known to follow each version directly. anomalies: what can be told without a
-    cycle. complete: whether the order of the versions is known. rereads: like `reads`, where a
-    register had changed since the first read. initial: each key's initial value, if any.
+    Attributes:
+        transactions: All transactions, in order of invocation.
+        is_list_append: Whether the workload is list-append, rather than rw-register.
+        initial: The initial value of each key that has one.
+        writers: The writer of each (key, value).
+        reads: The external reads.
+        rereads: Repeated reads of a register that returned a different value than the first read.
+        lists_read: By (reader's number, key, version), the list that an external read returned,
+            without the reader's own appends.
+        successors: By key and version, the versions that are known to come next. If there are
+            several, their order among themselves may be unknown.
+        anomalies: The anomalies found so far.
     """
 
-    txns: list[Txn]
-    writer: dict[tuple[Any, Any], Txn] = field(default_factory=dict)
-    reads: list[tuple[Txn, Any, Any]] = field(default_factory=list)
-    after: dict[Any, dict[Any, list[Any]]] = field(default_factory=dict)
-    anomalies: list[Anomaly] = field(default_factory=list)
-    lists: dict[tuple[int, Any, Any], tuple[Any, ...]] = field(default_factory=dict)
-    complete: bool = True
-    rereads: list[tuple[Txn, Any, Any]] = field(default_factory=list)
+    transactions: list[Txn]
+    is_list_append: bool
     initial: dict[Any, Any] = field(default_factory=dict)
-    reported: set[tuple[Any, ...]] = field(default_factory=set)
+    writers: dict[tuple[Any, Any], Txn] = field(default_factory=dict)
+    reads: list[ExternalRead] = field(default_factory=list)
+    rereads: list[ExternalRead] = field(default_factory=list)
+    lists_read: dict[tuple[int, Any, Any], tuple[Any, ...]] = field(default_factory=dict)
+    successors: dict[Any, dict[Any, list[Any]]] = field(default_factory=dict)
+    anomalies: list[Anomaly] = field(default_factory=list)
+    _reported: set[tuple[Any, ...]] = field(default_factory=set)
 
-    def initial_versions(self, key: Any, lists: bool) -> tuple[Any, ...]:
-        """The versions of a key that precede all transactions: the elements of its initial list, or
-        its value.
+    def transaction(self, number: int) -> Txn:
+        return self.transactions[number - 1]
+
+    def initial_versions(self, key: Any) -> tuple[Any, ...]:
+        """Return the versions that precede all transactions: the initial elements, or the value."""
+        if self.is_list_append:
+            return self.initial.get(key, ())
+        return (self.initial.get(key),)
+
+    def initial_version(self, key: Any) -> Any:
+        """Return the version that a key has before the first transaction."""
+        versions = self.initial_versions(key)
+        return versions[-1] if versions else None
+
+    def value_read(self, reader_number: int, key: Any, version: Any) -> Any:
+        """Return what an external read saw: the list that ends in `version`, or else `version`."""
+        return self.lists_read.get((reader_number, key, version), version)
+
+    def effective_transactions(self) -> set[int]:
+        """Return the numbers of the transactions that are known to have taken effect.
+
+        They are the committed ones, and those of unknown outcome whose writes somebody read.
         """
-        return self.initial.get(key, ()) if lists else (self.initial.get(key),)
-
-    def first(self, key: Any) -> Any:
-        """The version that a key has before the first transaction."""
-        return (None, *self.initial_versions(key, self.complete))[-1]
-
-    def took_effect(self) -> set[int]:
-        """The numbers of the transactions that committed, or of which somebody saw a write."""
-        shown = {(key, value) for (_, key, _), whole in self.lists.items() for value in whole}
-        shown |= {(key, version) for _, key, version in self.reads}
-        seen = {self.writer[write].number for write in shown if write in self.writer}
+        observed = {
+            (key, element) for (_, key, _), values in self.lists_read.items() for element in values
+        }
+        observed |= {(key, version) for _, key, version in self.reads}
+        observed_writers = {self.writers[write] for write in observed if write in self.writers}
         return {
             txn.number
-            for txn in self.txns
-            if txn.committed or (txn.committed is None and txn.number in seen)
+            for txn in self.transactions
+            if txn.committed or (txn.committed is None and txn in observed_writers)
         }
 
-    def report(self, name: str, known_as: str, words: str, *txns: Txn) -> None:
-        names = tuple(dict.fromkeys(txn.name for txn in txns))
-        if (name, known_as, names) not in self.reported:
-            self.reported.add((name, known_as, names))
-            self.anomalies.append(Anomaly(name, known_as, names, words))
+    def report(self, name: str, words: str, *involved: Txn, known_as: str = "") -> None:
+        """Record an anomaly, unless one with these names involves the same transactions."""
+        txn_names = tuple(dict.fromkeys(txn.name for txn in involved))
+        if (name, known_as, txn_names) not in self._reported:
+            self._reported.add((name, known_as, txn_names))
+            self.anomalies.append(Anomaly(name, known_as, txn_names, words))
 
 
-def transactions_of(operations: Iterable[Op], place: Callable[[int], str]) -> list[Txn]:
-    """Number the transactions. Raises LabkitError for an operation that is none."""
-    txns = []
-    for number, op in enumerate(operations, 1):
+def infer_versions(history: History, model: str, linearizable_keys: bool = False) -> VersionHistory:
+    """Analyse a history of transactions. The arguments are as for `serializable`.
+
+    Raises:
+        LabkitError: The history does not fit the workload `model`.
+    """
+    versions = VersionHistory(_parse_transactions(history), is_list_append=model == "list-append")
+    _record_initial_values(versions, history)
+    for txn in versions.transactions:
+        if problem := _record_writes(versions, txn, model):
+            raise LabkitError(f"{history.place(txn.op.invoked)}: {problem}")
+
+    committed = [txn for txn in versions.transactions if txn.committed]
+    if versions.is_list_append:
+        for txn in committed:
+            _record_list_reads(versions, txn)
+        _order_list_versions(versions, committed)
+    else:
+        for txn in committed:
+            _record_register_reads(versions, txn)
+        _order_register_versions(versions)
+        _discard_cyclic_orders(versions)
+        if linearizable_keys:
+            _order_versions_by_real_time(versions)
+
+    _report_invalid_reads(versions)
+    _report_lost_updates(versions)
+    if not versions.is_list_append:
+        _report_fractured_reads(versions)
+    return versions
+
+
+def _describe_read(reader: Txn, key: Any, value: Any) -> str:
+    return f"{reader.name} read {show(key)} = {show(value)}"
+
+
+# --- Transactions and their writes
+
+
+def _parse_transactions(history: History) -> list[Txn]:
+    transactions = []
+    for number, op in enumerate(history, 1):
         if op.f != "txn":
             raise LabkitError(
-                f'{place(op.invoked)}: {op} is not a transaction: its "f" is {op.f!r}, not "txn"'
+                f'{history.place(op.invoked)}: {op} is not a transaction: its "f" is {op.f!r}, '
+                'not "txn"'
             )
-        done = op.result if op.type == "ok" and isinstance(op.result, tuple) else op.value
-        steps = [(f, key, value) for f, key, value in done or ()]
-        asked = [(f, key, None if f == "r" else value) for f, key, value in op.value or ()]
-        if asked and [(f, key, None if f == "r" else value) for f, key, value in steps] != asked:
+        steps = list(transaction_steps(op))
+        if op.value and _without_read_values(steps) != _without_read_values(op.value):
             raise LabkitError(
-                f"{place(op.invoked)}: the completion, {op}, does not match the invocation"
+                f"{history.place(op.invoked)}: the completion, {op}, does not match the invocation"
             )
-        txns.append(Txn(number, op, {"ok": True, "fail": False, "info": None}[op.type], steps))
-    return txns
+        transactions.append(Txn(number, op, _COMMITTED[op.type], steps))
+    return transactions
 
 
-def gather(history: History, model: str, linearizable_keys: bool = False) -> VersionHistory:
-    """The facts of a list-append or rw-register history. Raises LabkitError if it is neither."""
-    lists = model == "list-append"
-    facts = VersionHistory(transactions_of(history, history.place), complete=lists)
-    listed = history.initial if isinstance(history.initial, dict) else ()
-    for key in dict.fromkeys([*listed, *(key for txn in facts.txns for _, key, _ in txn.steps)]):
-        if (initial := history.initial_value(key)) is not None:
-            if lists and not isinstance(initial, tuple):
-                raise LabkitError(
-                    f"the initial value of {show(key)} is {show(initial)}, but list-append needs "
-                    "a list"
-                )
-            facts.initial[key] = initial
-    for txn in facts.txns:
-        if wrong := _register_writes(txn, facts, model):
-            raise LabkitError(f"{history.place(txn.op.invoked)}: {wrong}")
-    for txn in facts.txns:
-        if txn.committed:
-            (_internal_lists if lists else _internal_registers)(txn, facts)
-    (_order_lists if lists else _order_registers)(facts)
-    if not lists and linearizable_keys:
-        _order_by_time(facts)
-    _read_anomalies(facts)
-    _lost_updates(facts)
-    if not lists:
-        _fractured_reads(facts)
-    return facts
+def _without_read_values(steps: Iterable[tuple[str, Any, Any]]) -> list[tuple[str, Any, Any]]:
+    return [(f, key, None if f == "r" else value) for f, key, value in steps]
 
 
-def _register_writes(txn: Txn, facts: VersionHistory, model: str) -> str:
-    """Record what a transaction writes. Returns why it cannot be judged, or ""."""
-    lists = model == "list-append"
+def _record_initial_values(versions: VersionHistory, history: History) -> None:
+    keys = list(history.initial) if isinstance(history.initial, dict) else []
+    keys += [key for txn in versions.transactions for _, key, _ in txn.steps]
+    for key in dict.fromkeys(keys):
+        initial = history.initial_value(key)
+        if initial is None:
+            continue
+        if versions.is_list_append and not isinstance(initial, tuple):
+            raise LabkitError(
+                f"the initial value of {show(key)} is {show(initial)}, but list-append needs a list"
+            )
+        versions.initial[key] = initial
+
+
+def _record_writes(versions: VersionHistory, txn: Txn, model: str) -> str:
+    """Record a transaction's writes. Return why it does not fit the workload, or "" if it does."""
+    forbidden_step = "w" if versions.is_list_append else "append"
     for f, key, value in txn.steps:
-        if f == ("w" if lists else "append"):
+        if f == forbidden_step:
             return f"{txn}: {f!r} is not allowed in a {model} history"
         if f == "r":
-            if lists and not isinstance(value, tuple | None):
+            if versions.is_list_append and not isinstance(value, tuple | None):
                 return (
                     f"{txn} read {show(value)}: in a list-append history a read must return a list"
                 )
             continue
-        if value is None or value in facts.initial_versions(key, lists):
-            what = "null" if value is None else f"the initial value, {show(value)},"
+
+        if value is None or value in versions.initial_versions(key):
+            written = "null" if value is None else f"the initial value, {show(value)},"
             return (
-                f"{txn} writes {what} to {show(key)}, which no read could tell from no write; "
+                f"{txn} writes {written} to {show(key)}, which no read could tell from no write; "
                 "write another value"
             )
-        if (key, value) in facts.writer:
+        if (key, value) in versions.writers:
             return (
-                f"{facts.writer[key, value].name} and {txn.name} both write {show(value)} to "
+                f"{versions.writers[key, value].name} and {txn.name} both write {show(value)} to "
                 f"{show(key)}: the order can be inferred only if each value is written to a key "
                 "at most once"
             )
-        facts.writer[key, value] = txn
+        versions.writers[key, value] = txn
     return ""
 
 
-def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
-    """Reads against what the transaction itself did before; and what it read of others."""
-    known: dict[Any, tuple[Any, ...]] = {}
-    own: dict[Any, tuple[Any, ...]] = {}
+# --- Reads, checked against the transaction's own earlier steps
+
+
+def _record_list_reads(versions: VersionHistory, txn: Txn) -> None:
+    """Check a transaction's reads of lists against its own steps, and record the external ones."""
+    own_appends: dict[Any, tuple[Any, ...]] = {}
+    expected_lists: dict[Any, tuple[Any, ...]] = {}  # for the keys that it has already read
     for f, key, value in txn.steps:
+        own = own_appends.get(key, ())
         if f == "append":
-            own[key] = (*own.get(key, ()), value)
-            if key in known:
-                known[key] = (*known[key], value)
+            own_appends[key] = (*own, value)
+            if key in expected_lists:
+                expected_lists[key] = (*expected_lists[key], value)
             continue
-        got = () if value is None else value
-        mine = own.get(key, ())
-        if (key in known and got != known[key]) or got[len(got) - len(mine) :] != mine:
-            wanted = f"{show(known[key])}" if key in known else f"a list that ends in {show(mine)}"
-            words = (
-                f"{txn.name} read {show(key)} = {show(got)}, but after its own earlier steps it "
-                f"should be {wanted}"
-            )
-            if got[len(got) - len(mine) :] != mine:
-                facts.report("internal", "internal inconsistency", words, txn)
-                mine = ()
-            elif mine:  # its own appends are there, but what it read of others has changed
-                facts.report("internal", "non-repeatable read", words, txn)
-            else:
-                _report_reread(facts, txn, key, known[key], got)
-        known[key] = got
-        if len(set(got)) < len(got):
-            twice = next(item for item in got if got.count(item) > 1)
-            words = (
-                f"{txn.name} read {show(key)} = {show(got)}, which contains {show(twice)} more "
-                "than once"
-            )
-            facts.report("duplicate elements", "", words, txn)
-            continue
-        theirs = got[: len(got) - len(mine)]
-        if early := [item for item in theirs if facts.writer.get((key, item)) is txn]:
-            if early[0] not in own.get(key, ()):
-                words = (
-                    f"{txn.name} read {show(key)} = {show(got)}, which contains its own "
-                    f"{show(early[0])} before it was appended"
+
+        elements = () if value is None else value
+        expected = expected_lists.get(key)
+        expected_lists[key] = elements
+        if not _ends_with(elements, own):
+            wanted = f"a list that ends in {show(own)}" if expected is None else show(expected)
+            _report_unexpected_read(versions, txn, key, elements, wanted=wanted)
+        elif expected is not None and elements != expected:
+            if own:
+                # Its own appends are there, but what precedes them has changed.
+                _report_unexpected_read(
+                    versions,
+                    txn,
+                    key,
+                    elements,
+                    wanted=show(expected),
+                    known_as="non-repeatable read",
                 )
-                facts.report("future read", "", words, txn)
             else:
-                words = (
-                    f"{txn.name} read {show(key)} = {show(got)}, with its own {show(early[0])} in "
-                    "the wrong position"
-                )
-                facts.report("internal", "internal inconsistency", words, txn)
-            continue
-        version = theirs[-1] if theirs else None
-        facts.lists[txn.number, key, version] = theirs
-        if (txn, key, version) not in facts.reads[-8:]:
-            facts.reads.append((txn, key, version))
+                _report_changed_read(versions, txn, key, expected, elements)
+        _record_list_read(versions, txn, key, elements, own)
 
 
-def _report_reread(facts: VersionHistory, txn: Txn, key: Any, before: Any, after: Any) -> None:
-    """A transaction read two values of a key that it had not written.
-
-    An absent row that appears is a phantom.
-    """
-    words = f"{txn.name} read {show(key)} = {show(before)}, and then {show(key)} = {show(after)}"
-    facts.report(
-        "internal", "phantom" if before in (None, ()) else "non-repeatable read", words, txn
-    )
+def _ends_with(elements: tuple[Any, ...], suffix: tuple[Any, ...]) -> bool:
+    return not suffix or elements[-len(suffix) :] == suffix
 
 
-def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
-    now: dict[Any, Any] = {}
-    own: set[Any] = set()
+def _record_list_read(
+    versions: VersionHistory, txn: Txn, key: Any, elements: tuple[Any, ...], own: tuple[Any, ...]
+) -> None:
+    """Record the part of a list that precedes the reader's `own` appends, unless it is corrupt."""
+    if len(set(elements)) < len(elements):
+        repeated = next(element for element in elements if elements.count(element) > 1)
+        problem = f"which contains {show(repeated)} more than once"
+        versions.report(
+            "duplicate elements", f"{_describe_read(txn, key, elements)}, {problem}", txn
+        )
+        return
+
+    external = elements[: len(elements) - len(own)] if _ends_with(elements, own) else elements
+    misplaced = [element for element in external if versions.writers.get((key, element)) is txn]
+    if misplaced:
+        read = _describe_read(txn, key, elements)
+        if misplaced[0] in own:
+            words = f"{read}, with its own {show(misplaced[0])} in the wrong position"
+            versions.report("internal", words, txn, known_as="internal inconsistency")
+        else:
+            words = f"{read}, which contains its own {show(misplaced[0])} before it was appended"
+            versions.report("future read", words, txn)
+        return
+
+    version = external[-1] if external else None
+    versions.lists_read[txn.number, key, version] = external
+    external_read = ExternalRead(txn, key, version)
+    if external_read not in versions.reads[-_REPEATED_READ_WINDOW:]:
+        versions.reads.append(external_read)
+
+
+def _record_register_reads(versions: VersionHistory, txn: Txn) -> None:
+    """Check a transaction's register reads against its own steps, and record the external ones."""
+    expected: dict[Any, Any] = {}  # by key, its last write or else its first read
+    written_keys: set[Any] = set()
     for f, key, value in txn.steps:
         if f == "w":
-            now[key] = value
-            own.add(key)
-            continue
-        if key in now and now[key] != value and key not in own:
-            _report_reread(facts, txn, key, now[key], value)
-            facts.rereads.append((txn, key, value))
-        elif key in now and now[key] != value:
-            words = (
-                f"{txn.name} read {show(key)} = {show(value)}, but after its own earlier steps it "
-                f"should be {show(now[key])}"
-            )
-            facts.report("internal", "internal inconsistency", words, txn)
-        elif key not in own and facts.writer.get((key, value)) is txn:
-            words = f"{txn.name} read {show(key)} = {show(value)} before it wrote that value"
-            facts.report("future read", "", words, txn)
-        elif key not in own and key not in now:
-            facts.reads.append((txn, key, value))
-        now.setdefault(key, value)
+            expected[key] = value
+            written_keys.add(key)
+        elif key in written_keys:
+            if value != expected[key]:
+                _report_unexpected_read(versions, txn, key, value, wanted=show(expected[key]))
+        elif key in expected and value != expected[key]:
+            _report_changed_read(versions, txn, key, expected[key], value)
+            versions.rereads.append(ExternalRead(txn, key, value))
+        elif versions.writers.get((key, value)) is txn:
+            words = f"{_describe_read(txn, key, value)} before it wrote that value"
+            versions.report("future read", words, txn)
+        elif key not in expected:
+            versions.reads.append(ExternalRead(txn, key, value))
+        expected.setdefault(key, value)
 
 
-def _order_lists(facts: VersionHistory) -> None:
-    """The longest list of each key is the order of its versions; the others have to be its
-    beginnings.
-    """
-    longest: dict[Any, tuple[tuple[Any, ...], Txn]] = {}
-    seen: dict[Any, list[tuple[tuple[Any, ...], Txn]]] = {}
-    torn: set[Any] = set()  # keys whose reads agree on no order
-    for txn in facts.txns:
-        for f, key, value in txn.steps if txn.committed else ():
-            if f == "r" and len(set(value or ())) == len(value or ()):
-                seen.setdefault(key, []).append((value or (), txn))
-                if key not in longest or len(value or ()) > len(longest[key][0]):
-                    longest[key] = (value or (), txn)
-    for key, (order, by) in longest.items():
-        for value, txn in seen[key]:
-            if order[: len(value)] != value:
+def _report_unexpected_read(
+    versions: VersionHistory,
+    txn: Txn,
+    key: Any,
+    value: Any,
+    *,
+    wanted: str,
+    known_as: str = "internal inconsistency",
+) -> None:
+    """Report a read of a key that contradicts what the transaction itself wrote there."""
+    read = _describe_read(txn, key, value)
+    words = f"{read}, but after its own earlier steps it should be {wanted}"
+    versions.report("internal", words, txn, known_as=known_as)
+
+
+def _report_changed_read(
+    versions: VersionHistory, txn: Txn, key: Any, first: Any, second: Any
+) -> None:
+    """Report two different reads of a key that the transaction had not written."""
+    words = f"{_describe_read(txn, key, first)}, and then {show(key)} = {show(second)}"
+    was_absent = first in (None, ())
+    known_as = "phantom" if was_absent else "non-repeatable read"
+    versions.report("internal", words, txn, known_as=known_as)
+
+
+# --- The order of the versions of a list
+
+
+def _order_list_versions(versions: VersionHistory, committed: list[Txn]) -> None:
+    """Take the longest read of each key as the order of its versions."""
+    longest_lists: dict[Any, tuple[Any, ...]] = {}
+    conflicting_keys = set()
+    for key, reads in _list_reads_by_key(committed).items():
+        longest_reader, longest = max(reads, key=lambda read: len(read[1]))
+        longest_lists[key] = longest
+        for reader, elements in reads:
+            if longest[: len(elements)] != elements:
                 words = (
-                    f"{by.name} read {show(key)} = {show(order)}, and {txn.name} read "
-                    f"{show(value)}: "
+                    f"{_describe_read(longest_reader, key, longest)}, and {reader.name} read "
+                    f"{show(elements)}: neither is a prefix of the other"
                 )
-                facts.report(
-                    "incompatible order", "", f"{words}neither is a prefix of the other", by, txn
-                )
-                torn.add(key)
-    committed: dict[Any, list[Any]] = {}
-    effective = facts.took_effect()
-    for (key, value), txn in facts.writer.items():
-        if txn.number in effective and value not in longest.get(key, ((), None))[0]:
-            committed.setdefault(key, []).append(value)
-    for key in dict.fromkeys([*longest, *committed]):
-        if key in torn:
+                versions.report("incompatible order", words, longest_reader, reader)
+                conflicting_keys.add(key)
+
+    # Appends that took effect and are not in the longest read come after it, in an unknown order.
+    unread_appends: dict[Any, list[Any]] = {}
+    effective = versions.effective_transactions()
+    for (key, value), writer in versions.writers.items():
+        if writer.number in effective and value not in longest_lists.get(key, ()):
+            unread_appends.setdefault(key, []).append(value)
+
+    for key in dict.fromkeys([*longest_lists, *unread_appends]):
+        if key in conflicting_keys:
             continue
-        order = max(longest[key][0] if key in longest else (), facts.initial.get(key, ()), key=len)
-        chain: list[Any] = [None, *order]
-        follows: dict[Any, list[Any]] = {a: [b] for a, b in itertools.pairwise(chain)}
-        # committed, and not in the longest read
-        follows.setdefault(chain[-1], []).extend(committed.get(key, ()))
-        facts.after[key] = follows
-        _dirty_updates(facts, key, order)
+        order = max(longest_lists.get(key, ()), versions.initial_versions(key), key=len)
+        chain = [None, *order]
+        successors = {earlier: [later] for earlier, later in itertools.pairwise(chain)}
+        successors.setdefault(chain[-1], []).extend(unread_appends.get(key, ()))
+        versions.successors[key] = successors
+        _report_dirty_updates(versions, key, order)
 
 
-def _dirty_updates(facts: VersionHistory, key: Any, order: tuple[Any, ...]) -> None:
-    """Appends that were committed after one that was not, perhaps with unknown ones between."""
-    dirty: tuple[Txn, Any] | None = None
+def _list_reads_by_key(transactions: list[Txn]) -> dict[Any, list[tuple[Txn, tuple[Any, ...]]]]:
+    """Return the (reader, list) of each read, except those of lists with duplicate elements."""
+    reads: dict[Any, list[tuple[Txn, tuple[Any, ...]]]] = {}
+    for txn in transactions:
+        for f, key, value in txn.steps:
+            if f == "r":
+                elements = value or ()
+                if len(set(elements)) == len(elements):
+                    reads.setdefault(key, []).append((txn, elements))
+    return reads
+
+
+def _report_dirty_updates(versions: VersionHistory, key: Any, order: tuple[Any, ...]) -> None:
+    """Report each committed append that is the first to follow an aborted one."""
+    aborted_writer = None
+    aborted_value = None
     for value in order:
-        writer = facts.writer.get((key, value))
-        if writer and writer.committed is False:
-            dirty = (writer, value)
-        elif writer and writer.committed:
-            if dirty:
-                words = (
-                    f"{writer.name} appended {show(value)} to {show(key)} after {show(dirty[1])}"
-                )
-                facts.report(
-                    "dirty update",
-                    "",
-                    f"{words}, which was written by the aborted transaction {dirty[0].name}",
-                    dirty[0],
-                    writer,
-                )
-            dirty = None
-
-
-def _order_registers(facts: VersionHistory) -> None:
-    """The initial version comes first; and what a transaction read, or wrote, comes before what it
-    then writes.
-    """
-    effective = facts.took_effect()
-    for (key, value), txn in facts.writer.items():
-        if txn.number in effective:
-            _precedes(facts, key, facts.first(key), value)
-    for txn in facts.txns:
-        now: dict[Any, Any] = {}
-        for f, key, value in txn.steps if txn.committed is not False else ():
-            if f == "w":
-                if key in now and now[key] is not None:
-                    _precedes(facts, key, now[key], value)
-                now[key] = value
-            elif txn.committed:
-                now[key] = value
-    for key, follows in facts.after.items():
-        # null can be no node
-        graph = nx.DiGraph(((a,), (b,)) for a, later in follows.items() for b in later)
-        if not nx.is_directed_acyclic_graph(graph):
-            cycle = [a for (a,), _ in nx.find_cycle(graph)]
+        writer = versions.writers.get((key, value))
+        if writer is None or writer.committed is None:
+            continue
+        if not writer.committed:
+            aborted_writer = writer
+            aborted_value = value
+        elif aborted_writer is not None:
             words = (
-                f"the versions of {show(key)} form a cycle: "
-                f"{' < '.join(show(v) for v in [*cycle, cycle[0]])}"
+                f"{writer.name} appended {show(value)} to {show(key)} after {show(aborted_value)}, "
+                f"which was written by the aborted transaction {aborted_writer.name}"
             )
-            facts.report(
-                "cyclic versions",
-                "",
-                words,
-                *filter(None, (facts.writer.get((key, v)) for v in cycle)),
-            )
-            facts.after[key] = {}
+            versions.report("dirty update", words, aborted_writer, writer)
+            aborted_writer = None
 
 
-def _order_by_time(facts: VersionHistory) -> None:
-    """If each key is linearizable, a version written before another transaction began is older than
-    what that wrote.
+# --- The order of the versions of a register
+
+
+def _order_register_versions(versions: VersionHistory) -> None:
+    """Order each write after the initial version, and after what its writer last read or wrote."""
+    effective = versions.effective_transactions()
+    for (key, value), writer in versions.writers.items():
+        if writer.number in effective:
+            _add_successor(versions, key, versions.initial_version(key), value)
+
+    for txn in versions.transactions:
+        if txn.committed is False:
+            continue
+        latest: dict[Any, Any] = {}  # by key, the version that the transaction last read or wrote
+        for f, key, value in txn.steps:
+            if f == "w" and latest.get(key) is not None:
+                _add_successor(versions, key, latest[key], value)
+            # The values of the reads are known only if the transaction committed.
+            if f == "w" or txn.committed:
+                latest[key] = value
+
+
+def _discard_cyclic_orders(versions: VersionHistory) -> None:
+    """Report each key whose inferred order has a cycle, and forget that order."""
+    for key, successors in versions.successors.items():
+        # networkx does not accept None as a node, so each version is wrapped in a tuple.
+        graph = nx.DiGraph(((old,), (new,)) for old, newer in successors.items() for new in newer)
+        if nx.is_directed_acyclic_graph(graph):
+            continue
+
+        cycle = [version for (version,), _ in nx.find_cycle(graph)]
+        chain = " < ".join(show(version) for version in [*cycle, cycle[0]])
+        writers = [
+            versions.writers[key, version]
+            for version in cycle
+            if (key, version) in versions.writers
+        ]
+        words = f"the versions of {show(key)} form a cycle: {chain}"
+        versions.report("cyclic versions", words, *writers)
+        versions.successors[key] = {}
+
+
+def _order_versions_by_real_time(versions: VersionHistory) -> None:
+    """Order two versions if the writer of one completed before the writer of the other began.
+
+    This is valid only if each key is linearizable.
     """
-    by_key: dict[Any, list[tuple[Txn, Any]]] = {}
-    for (key, value), txn in facts.writer.items():
-        if txn.committed:
-            by_key.setdefault(key, []).append((txn, value))
-    for key, writes in by_key.items():
+    writes_by_key: dict[Any, list[tuple[Op, Any]]] = {}
+    for (key, value), writer in versions.writers.items():
+        if writer.committed:
+            writes_by_key.setdefault(key, []).append((writer.op, value))
+
+    for key, writes in writes_by_key.items():
         for first, old in writes:
+            first_end = completion_index(first)
             for second, new in writes:
-                if (
-                    first is not second
-                    and first.op.completed is not None
-                    and first.op.completed < second.op.invoked
-                ):
-                    _precedes(facts, key, old, new)
+                if first_end < second.invoked:
+                    _add_successor(versions, key, old, new)
 
 
-def _precedes(facts: VersionHistory, key: Any, old: Any, new: Any) -> None:
-    later = facts.after.setdefault(key, {}).setdefault(old, [])
-    if new not in later and new != old:
-        later.append(new)
+def _add_successor(versions: VersionHistory, key: Any, old: Any, new: Any) -> None:
+    successors = versions.successors.setdefault(key, {}).setdefault(old, [])
+    if new not in successors and new != old:
+        successors.append(new)
 
 
-def _read_anomalies(facts: VersionHistory) -> None:
-    """G1a, G1b, and reads of what nobody wrote."""
-    last = {(txn.number, key): value for txn in facts.txns for key, value in txn.writes()}
-    for reader, key, version in [*facts.reads, *facts.rereads]:
-        whole = facts.lists.get((reader.number, key, version))
-        shown = show(whole if whole is not None else version)
-        values = (version,) if whole is None else whole
-        initial = facts.initial_versions(key, whole is not None)
-        if values[: len(initial)] == initial:
-            values = values[len(initial) :]
-        elif whole is not None or version is None:
-            words = (
-                f"{reader.name} read {show(key)} = {shown}, but its initial value is "
-                f"{show(facts.initial[key])}"
-            )
-            facts.report("garbage read", "", words, reader)
+# --- Anomalies of external reads
+
+
+def _report_invalid_reads(versions: VersionHistory) -> None:
+    """Report reads of values that were never written, aborted (G1a) or not final (G1b)."""
+    final_writes = {
+        (txn.number, key): value for txn in versions.transactions for key, value in txn.writes()
+    }
+    for reader, key, version in [*versions.reads, *versions.rereads]:
+        value = versions.value_read(reader.number, key, version)
+        read = _describe_read(reader, key, value)
+
+        observed = value if versions.is_list_append else (value,)
+        initial = versions.initial_versions(key)
+        if observed[: len(initial)] == initial:
+            observed = observed[len(initial) :]
+        elif versions.is_list_append or version is None:
+            # Neither workload can remove an initial value.
+            words = f"{read}, but its initial value is {show(versions.initial[key])}"
+            versions.report("garbage read", words, reader)
             continue
-        for value in values:
-            writer = facts.writer.get((key, value))
+
+        for element in observed:
+            writer = versions.writers.get((key, element))
             if writer is None:
-                words = (
-                    f"{reader.name} read {show(key)} = {shown}, but no transaction wrote "
-                    f"{show(value)}"
-                )
-                facts.report("garbage read", "", words, reader)
+                words = f"{read}, but no transaction wrote {show(element)}"
+                versions.report("garbage read", words, reader)
             elif writer.committed is False:
-                words = (
-                    f"{reader.name} read {show(key)} = {shown}, although {writer.name}, which "
-                    f"wrote {show(value)}, "
-                )
-                facts.report("G1a", "aborted read", f"{words}aborted", writer, reader)
-        writer = facts.writer.get((key, version))
-        if writer and writer is not reader and last[writer.number, key] != version:
-            words = f"{reader.name} read {show(key)} = {shown}, but {writer.name} went on to write "
-            words += f"{show(last[writer.number, key])}"
-            facts.report("G1b", "intermediate read", words, writer, reader)
+                words = f"{read}, although {writer.name}, which wrote {show(element)}, aborted"
+                versions.report("G1a", words, writer, reader, known_as="aborted read")
+
+        writer = versions.writers.get((key, version))
+        if writer is not None and writer is not reader:
+            final = final_writes[writer.number, key]
+            if final != version:
+                words = f"{read}, but {writer.name} went on to write {show(final)}"
+                versions.report("G1b", words, writer, reader, known_as="intermediate read")
 
 
-def _lost_updates(facts: VersionHistory) -> None:
-    """Two transactions that read the same version of a key, and both wrote the key."""
-    first: dict[tuple[Any, Any], Txn] = {}
-    for txn, key, version in facts.reads:
-        if not txn.committed or not any(written == key for written, _ in txn.writes()):
+def _report_lost_updates(versions: VersionHistory) -> None:
+    """Report two transactions that read the same version of a key, and both wrote that key."""
+    first_updaters: dict[tuple[Any, Any], Txn] = {}  # by the key and the version read
+    for txn, key, version in versions.reads:
+        if not any(written_key == key for written_key, _ in txn.writes()):
             continue
-        other = first.setdefault((key, version), txn)
-        if other is not txn:
-            whole = facts.lists.get((txn.number, key, version), version)
+        first = first_updaters.setdefault((key, version), txn)
+        if first is not txn:
+            value = versions.value_read(txn.number, key, version)
             words = (
-                f"{other.name} and {txn.name} both read {show(key)} = {show(whole)}, and both "
+                f"{first.name} and {txn.name} both read {show(key)} = {show(value)}, and both "
                 f"wrote {show(key)}"
             )
-            facts.report("lost update", "", words, other, txn)
+            versions.report("lost update", words, first, txn)
 
 
-def _fractured_reads(facts: VersionHistory) -> None:
-    """Two transactions wrote the same two registers, and a third read one register from each
-    (Bailis and others 2014, "Scalable atomic visibility with RAMP transactions").
+def _report_fractured_reads(versions: VersionHistory) -> None:
+    """Report a reader that saw one register from each of two transactions that wrote both.
 
-    No snapshot looks like that, whichever of them came first.
+    No snapshot looks like that, whichever writer came first (Bailis and others 2014, "Scalable
+    atomic visibility with RAMP transactions").
     """
-    keys = {txn: {key for key, _ in txn.writes()} for txn in facts.txns}
-    for reader, group in itertools.groupby(facts.reads, key=lambda read: read[0]):
-        sources = [
-            (key, value, facts.writer[key, value])
-            for _, key, value in group
-            if (key, value) in facts.writer
-        ]
-        for (x, a, one), (y, b, two) in itertools.combinations(sources, 2):
-            if one is two or not (
-                one.committed and two.committed and {x, y} <= keys[one] & keys[two]
-            ):
+    written_keys = {txn: {key for key, _ in txn.writes()} for txn in versions.transactions}
+    for reader, reads in itertools.groupby(versions.reads, key=lambda read: read.reader):
+        observed = [(key, value) for _, key, value in reads if (key, value) in versions.writers]
+        for (key1, value1), (key2, value2) in itertools.combinations(observed, 2):
+            writer1 = versions.writers[key1, value1]
+            writer2 = versions.writers[key2, value2]
+            if writer1 is writer2 or not writer1.committed or not writer2.committed:
                 continue
-            first, last = sorted((one.op, two.op), key=lambda op: op.completed or 0)
-            name = "observed transaction vanishes" if last is one.op else "read skew"
-            if last.invoked < (first.completed or 0) and (last.completed or 0) < reader.op.invoked:
-                name = "dirty write"  # they overlapped, and left this mixture behind
+            if key2 not in written_keys[writer1] or key1 not in written_keys[writer2]:
+                continue
             words = (
-                f"{one.name} and {two.name} both wrote {show(x)} and {show(y)}, but {reader.name} "
-                f"read {show(x)} = {show(a)} from {one.name}, and then {show(y)} = {show(b)} from "
-                f"{two.name}"
+                f"{writer1.name} and {writer2.name} both wrote {show(key1)} and {show(key2)}, but "
+                f"{_describe_read(reader, key1, value1)} from {writer1.name}, and then "
+                f"{show(key2)} = {show(value2)} from {writer2.name}"
             )
-            facts.report("fractured read", name, words, one, two, reader)
+            known_as = _name_fractured_read(writer1.op, writer2.op, reader.op)
+            versions.report("fractured read", words, writer1, writer2, reader, known_as=known_as)
+
+
+def _name_fractured_read(seen_first: Op, seen_second: Op, reader: Op) -> str:
+    """Return the common name of a fractured read, which depends on the timing of its writers."""
+    earlier, later = sorted((seen_first, seen_second), key=completion_index)
+    writers_overlapped = later.invoked < completion_index(earlier)
+    if writers_overlapped and completion_index(later) < reader.invoked:
+        return "dirty write"  # Both had finished, so they left this mixture behind.
+    return "observed transaction vanishes" if later is seen_first else "read skew"

@@ -1,251 +1,321 @@
-"""Per-process views: the operations that each process must order, and the constraints on that
-order.
+"""Views: the sets of operations that a consistency model requires to have a valid order.
+
+Linearizability and sequential consistency have one view, which contains all operations. PRAM and
+causal consistency have one for each process, with its own operations and everybody's updates.
+
+To decide a view, this module collects the model's constraints of the form "a precedes b", adds
+those that follow from which write each read saw, and searches for an order that satisfies them and
+explains the results (`labkit.check.ordering`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.check.models import RegisterModel, start_of
-from labkit.check.operation import UNKNOWN, Op
-from labkit.check.ordering import explain, saturate
+from labkit.check.operation import REGISTER_READS, UNKNOWN, Op
+from labkit.check.ordering import RegisterRead, find_order, saturate
 from labkit.check.runner import Budget
 
-OVERWRITE = frozenset({"write", "put", "delete"})
-PUT = frozenset({"add", "enqueue"})  # beside a register's: what makes its value be seen
-SHRINKING = 5_000_000  # steps for making a core small
+# The updates of a register that do not depend on its previous value.
+_OVERWRITES = frozenset({"write", "put", "delete"})
+# The updates of sets and queues whose argument can appear in a later result.
+_INSERTIONS = frozenset({"add", "enqueue"})
+# A small core only improves the explanation, so minimizing it gets a limited budget.
+_MAX_MINIMIZING_STEPS = 5_000_000
+
+_Edge = tuple[Op, Op]  # The first operation must precede the second.
+
+
+class View(NamedTuple):
+    """Some operations to order, and the process whose results must be explained (None for all)."""
+
+    process: Any
+    operations: list[Op]
 
 
 class Views:
-    """The operations of a history, and what is known of who saw what.
+    """The operations of a history, with what their values reveal about who saw which update.
 
-    `sources[op]` are the updates whose values an operation shows, none if it shows the initial
-    state; `unclear` are the operations of which that is not known.
+    Attributes:
+        operations: The operations, in order of invocation.
+        model: The sequential specification.
+        sources: For an operation, the updates whose values it saw. An operation that saw only the
+            initial state has no entry.
+        ambiguous: The operations whose sources are not all known, as an ordered set.
     """
 
     def __init__(self, operations: list[Op], model: Any):
         self.operations = operations
         self.model = model
-        reads = getattr(model, "reads", ())
-        never = getattr(model, "never_changes", lambda op: op.f in reads)
-        self.is_read = {op: op.f in reads or (op.type == "ok" and never(op)) for op in operations}
-        self.processes = list(dict.fromkeys(op.process for op in operations))
         self.sources: dict[Op, list[Op]] = {}
-        self.unclear: dict[Op, None] = {}
-        start = start_of(model)
-        initial = start[0] if isinstance(start, tuple) and len(start) == 1 else None
-        written: dict[tuple[Any, Any], list[Op]] = {}
-        for op in operations:
-            if not self.is_read[op] and (op.f in PUT or isinstance(model, RegisterModel)):
-                written.setdefault((op.key, _put(op)), []).append(op)
-        for op in operations:
-            if op.completed is not None and _hides(op, self.is_read[op]):
-                self.unclear[op] = None
-            for value in _shown(op):
-                writers = [w for w in written.get((op.key, value), []) if w is not op]
-                if len(writers) == 1 and value != initial:
-                    self.sources.setdefault(op, []).append(writers[0])
-                elif writers or value != initial:
-                    self.unclear[op] = None
+        self.ambiguous: dict[Op, None] = {}
 
-    def of(self, consistency: str) -> Iterator[tuple[Any, list[Op]]]:
-        """The views that a model asks about: (process, its operations), of which None is everybody."""
+        read_names = getattr(model, "reads", ())
+        never_changes = getattr(model, "never_changes", lambda op: False)
+        self._reads = {
+            op for op in operations if op.f in read_names or (op.type == "ok" and never_changes(op))
+        }
+        self._is_register = isinstance(model, RegisterModel)
+        self._operations_by_process = _group_by_process(operations)
+        self._match_reads_to_updates()
+
+    def _match_reads_to_updates(self) -> None:
+        """Fill in `sources` and `ambiguous`."""
+        start = start_of(self.model)
+        initial_value = start[0] if isinstance(start, tuple) and len(start) == 1 else None
+        writers: dict[tuple[Any, Any], list[Op]] = {}  # by key and value
+        for op in self.operations:
+            if op not in self._reads and (self._is_register or op.f in _INSERTIONS):
+                writers.setdefault((op.key, _value_written(op)), []).append(op)
+
+        for op in self.operations:
+            if op.completed is None:
+                continue
+            if _hides_its_sources(op, is_read=op in self._reads):
+                self.ambiguous[op] = None
+            for value in _values_seen(op):
+                candidates = [
+                    other for other in writers.get((op.key, value), []) if other is not op
+                ]
+                if value == initial_value and not candidates:
+                    continue
+                if value != initial_value and len(candidates) == 1:
+                    self.sources.setdefault(op, []).append(candidates[0])
+                else:
+                    self.ambiguous[op] = None
+
+    def required_by(self, consistency: str) -> Iterator[View]:
+        """Yield the views that must each have a valid order under a consistency model."""
+        # A read without a result neither changes nor reveals anything.
+        relevant = [
+            op for op in self.operations if op.completed is not None or op not in self._reads
+        ]
         if consistency in ("linearizable", "sequential"):
-            yield (
-                None,
-                [op for op in self.operations if op.completed is not None or not self.is_read[op]],
-            )
+            yield View(None, relevant)
             return
-        for process in self.processes:
-            mine = [
-                op for op in self.operations if op.process == process and op.completed is not None
-            ]
-            own = set(mine)
-            others = [op for op in self.operations if not self.is_read[op] and op not in own]
-            yield process, sorted([*mine, *others], key=lambda op: op.invoked)
+        for process in self._operations_by_process:
+            visible = [op for op in relevant if op.process == process or op not in self._reads]
+            yield View(process, visible)
 
-    def explained(
-        self, view: list[Op], consistency: str, process: Any, budget: Budget
-    ) -> bool | None:
-        """Whether the operations of a view have an order; None if the budget is used up first."""
-        ops = sorted(view, key=lambda op: (op.completed is None, op.completed or op.invoked))
-        number = {op: n for n, op in enumerate(ops)}
-        before = [0] * len(ops)
-        for first, second in self._edges(ops, consistency, process):
-            before[number[second]] |= 1 << number[first]
-        seen = self._seen(number)
-        implied = saturate(before, seen)
-        if implied is None:
+    def has_order(self, view: View, consistency: str, budget: Budget) -> bool | None:
+        """Return whether a view has a valid order, or None if the budget runs out first."""
+        # The search tries the operations in this order, which is the most likely to be valid.
+        ops = sorted(
+            view.operations, key=lambda op: (op.completed is None, op.completed or op.invoked)
+        )
+        numbers = {op: number for number, op in enumerate(ops)}
+        direct_predecessors = [0] * len(ops)
+        for earlier, later in self._constraints(ops, consistency):
+            direct_predecessors[numbers[later]] |= 1 << numbers[earlier]
+
+        register_reads = self._register_reads(numbers)
+        predecessors = saturate(direct_predecessors, register_reads)
+        if predecessors is None:
             return False
-        if process is not None and len(seen) + sum(op.f in OVERWRITE for op in ops) == len(ops):
-            # reads in a row: before each place what must precede it, its own write the last of its
-            # key
+
+        overwrite_count = sum(op.f in _OVERWRITES for op in ops)
+        if view.process is not None and len(register_reads) + overwrite_count == len(ops):
+            # All reads belong to one process, so their order is fixed, and no search is needed.
+            # Before each read, place whatever must precede it, with its source as the last write
+            # of its key.
             return True
+        return self._search(ops, predecessors, view.process, budget)
+
+    def _search(
+        self, ops: list[Op], predecessors: list[int], process: Any, budget: Budget
+    ) -> bool | None:
+        """Search for an order that explains the results of `process`, or of all if it is None."""
         model = self.model
         argument = getattr(model, "argument", lambda op: op.value)
         partition = getattr(model, "partition", lambda op: op.key)
-        objects = {key: n for n, key in enumerate(dict.fromkeys(partition(op) for op in ops))}
-        hidden = [process is not None and op.process != process for op in ops]
-        steps = [
-            (objects[partition(op)], op.f, argument(op), UNKNOWN if hide else op.result)
-            for op, hide in zip(ops, hidden, strict=True)
-        ]
 
-        def step(state: tuple[Any, ...], n: int) -> tuple[Any, ...] | None:
-            which, f, value, result = steps[n]
-            new = model.step(state[which], f, value, result)
-            if new is None or new == state[which]:
-                return None if new is None else state
-            return (*state[:which], new, *state[which + 1 :])
+        # A state of the search is a tuple with one slot for the state of each object.
+        slots: dict[Any, int] = {}
+        step_arguments = []
+        is_optional = []
+        for op in ops:
+            slot = slots.setdefault(partition(op), len(slots))
+            is_foreign = process is not None and op.process != process
+            step_arguments.append((slot, op.f, argument(op), UNKNOWN if is_foreign else op.result))
+            is_optional.append(is_foreign or op.completed is None)
 
-        return explain(
-            len(ops),
-            implied,
+        def step(state: tuple[Any, ...], number: int) -> tuple[Any, ...] | None:
+            slot, f, value, result = step_arguments[number]
+            after = model.step(state[slot], f, value, result)
+            if after is None:
+                return None
+            if after == state[slot]:
+                return state
+            return (*state[:slot], after, *state[slot + 1 :])
+
+        ordering = find_order(
+            predecessors,
             step,
-            (start_of(model),) * len(objects),
+            start=(start_of(model),) * len(slots),
+            is_read=[op in self._reads for op in ops],
+            is_optional=is_optional,
             budget=budget,
-            reads=[self.is_read[op] for op in ops],
-            optional=[hide or op.completed is None for hide, op in zip(hidden, ops, strict=True)],
-        ).found
+        )
+        return ordering.exists
 
-    def _seen(self, number: dict[Op, int]) -> list[tuple[int, int | None, int]]:
-        """The reads of registers in a view: (the read, the write that it shows or None, the bits of
-        all the writes).
-        """
-        masks: dict[Any, int] = {}
-        other: set[Any] = set()
-        for op, n in number.items():
-            if not self.is_read[op]:
-                masks[op.key] = masks.get(op.key, 0) | 1 << n
-                if op.f not in OVERWRITE:
-                    other.add(op.key)
-        if not isinstance(self.model, RegisterModel):
+    def _register_reads(self, numbers: dict[Op, int]) -> list[RegisterRead]:
+        """Return a view's reads whose source is known, on keys that are only overwritten."""
+        if not self._is_register:
             return []
-        seen: list[tuple[int, int | None, int]] = []
-        for op, n in number.items():
+        write_masks: dict[Any, int] = {}
+        keys_with_other_updates = set()
+        for op, number in numbers.items():
+            if op not in self._reads:
+                write_masks[op.key] = write_masks.get(op.key, 0) | (1 << number)
+                if op.f not in _OVERWRITES:
+                    keys_with_other_updates.add(op.key)
+
+        register_reads = []
+        for op, number in numbers.items():
+            if op not in self._reads or op.completed is None or op in self.ambiguous:
+                continue
+            if op.key in keys_with_other_updates:
+                continue
             sources = self.sources.get(op, [])
-            known = (
-                self.is_read[op]
-                and op.completed is not None
-                and op not in self.unclear
-                and len(sources) < 2
-            )
-            if known and op.key not in other and all(source in number for source in sources):
-                seen.append((n, number[sources[0]] if sources else None, masks.get(op.key, 0)))
-        return seen
+            key_writes = write_masks.get(op.key, 0)
+            if not sources:
+                register_reads.append(RegisterRead(number, None, key_writes))
+            elif len(sources) == 1 and sources[0] in numbers:
+                register_reads.append(RegisterRead(number, numbers[sources[0]], key_writes))
+        return register_reads
 
-    def _edges(self, ops: list[Op], consistency: str, process: Any) -> list[tuple[Op, Op]]:
-        """What must come before what.
+    # --- The constraints of each consistency model
 
-        An operation without a known outcome comes after what its process did before, but before
-        nothing that it did then.
-        """
-        edges: list[tuple[Op, Op]] = []
+    def _constraints(self, ops: list[Op], consistency: str) -> list[_Edge]:
         if consistency == "linearizable":
-            return [
-                (a, b)
-                for a in ops
-                for b in ops
-                if a.completed is not None and a.completed < b.invoked
-            ]
-        for one in dict.fromkeys(op.process for op in ops):
-            mine = sorted((op for op in ops if op.process == one), key=lambda op: op.invoked)
-            edges += _chain([op for op in mine if op.completed is not None], mine)
-        return edges + self._causes(set(ops)) if consistency == "causal" else edges
+            return _real_time_order(ops)
+        if consistency == "causal":
+            return _program_order(ops) + self._causal_order(set(ops))
+        return _program_order(ops)
 
-    def _causes(self, ops: set[Op]) -> list[tuple[Op, Op]]:
-        """Updates before what was done by those who saw them, also where the one who saw is not in
-        the view.
+    def _causal_order(self, view: set[Op]) -> list[_Edge]:
+        """Order each update before the operation that saw it, and so before all that follow.
+
+        If that operation is not in the view, the next one of its process that is takes its place.
         """
-        edges: list[tuple[Op, Op]] = []
-        for process in self.processes:
-            seen: dict[Op, None] = {}  # those that are not implied by an operation before
-            for op in (op for op in self.operations if op.process == process):
-                if op in ops:
-                    edges += [(source, op) for source in seen if source in ops]
-                if op.completed is not None:
-                    sources = self.sources.get(op, ())
-                    if op in ops:
-                        edges += [(source, op) for source in sources if source in ops]
+        edges: list[_Edge] = []
+        for operations in self._operations_by_process.values():
+            # The updates that the process has seen since its last completed operation in the view.
+            seen: dict[Op, None] = {}
+            for op in operations:
+                seen |= dict.fromkeys(self.sources.get(op, ()))
+                if op in view:
+                    edges += [(source, op) for source in seen if source in view]
+                    if op.completed is not None:
                         seen.clear()
-                    else:
-                        seen |= dict.fromkeys(sources)
         return edges
 
-    def core(self, view: list[Op], consistency: str, process: Any, budget: Budget) -> list[Op]:
-        """As few operations as still have no order, where the process has none."""
-        budget = Budget(min(budget.left, SHRINKING))
+    # --- Explaining a violation
+
+    def minimal_core(self, process: Any, consistency: str, budget: Budget) -> list[Op]:
+        """Return a small subset of the history in which a process's view still has no valid order.
+
+        As in delta debugging, this tries to remove ever smaller chunks, until no single operation
+        can be removed or the budget runs out.
+        """
+        budget = Budget(min(budget.left, _MAX_MINIMIZING_STEPS))
         core = self.operations
-        size = max(len(core) // 2, 1)
+        chunk_size = max(len(core) // 2, 1)
         while True:
+            size_before = len(core)
             start = 0
-            whole = len(core)
             while start < len(core) and budget.left > 0:
-                gone = self._with_readers(core[start : start + size], core)
-                rest = [op for op in core if op not in gone]
+                removed = self._with_dependents(core[start : start + chunk_size], core)
+                rest = [op for op in core if op not in removed]
                 budget.spend(len(core) + len(rest) ** 2)  # the cost of deriving the constraints
-                if rest and Views(rest, self.model).refuted(consistency, process, budget):
+                if rest and Views(rest, self.model).is_refuted(process, consistency, budget):
                     core = rest
                 else:
-                    start += size
-            if size == 1 and len(core) == whole:
+                    start += chunk_size
+
+            if chunk_size == 1 and len(core) == size_before:
                 return sorted(core, key=lambda op: op.invoked)
-            size = max(size // 2, 1)
+            chunk_size = max(chunk_size // 2, 1)
 
-    def refuted(self, consistency: str, process: Any, budget: Budget) -> bool:
-        """Whether the process is proved to have no order."""
-        views = (view for whose, view in self.of(consistency) if whose == process)
-        return any(self.explained(view, consistency, process, budget) is False for view in views)
+    def is_refuted(self, process: Any, consistency: str, budget: Budget) -> bool:
+        """Return whether a process's view provably has no valid order."""
+        for view in self.required_by(consistency):
+            if view.process == process:
+                return self.has_order(view, consistency, budget) is False
+        return False
 
-    def _with_readers(self, dropped: list[Op], core: list[Op]) -> set[Op]:
-        """What is dropped, and what shows a value of it, or may do so."""
-        gone = set(dropped)
-        register = isinstance(self.model, RegisterModel)
+    def _with_dependents(self, chunk: list[Op], core: list[Op]) -> set[Op]:
+        """Return a chunk and all operations in `core` that saw, or may have seen, a part of it.
+
+        Removing an update without its readers would create a violation that the history lacks.
+        """
+        removed = set(chunk)
         while True:
-            keys = {op.key for op in gone if not self.is_read[op]}
-            more = {
-                op
-                for op in core
-                if op not in gone
-                and (
-                    any(source in gone for source in self.sources.get(op, ()))
-                    or (op.key in keys and (op in self.unclear or not register))
-                )
-            }
-            if not more:
-                return gone
-            gone |= more
+            updated_keys = {op.key for op in removed if op not in self._reads}
+            dependents = set()
+            for op in core:
+                if op in removed:
+                    continue
+                may_have_seen_any = op in self.ambiguous or not self._is_register
+                saw_removed = not removed.isdisjoint(self.sources.get(op, ()))
+                if saw_removed or (may_have_seen_any and op.key in updated_keys):
+                    dependents.add(op)
+            if not dependents:
+                return removed
+            removed |= dependents
 
 
-def _chain(first: list[Op], then: list[Op]) -> list[tuple[Op, Op]]:
-    """Each of `then` after the last of `first` that was invoked before it."""
+def _group_by_process(operations: list[Op]) -> dict[Any, list[Op]]:
+    groups: dict[Any, list[Op]] = {}
+    for op in operations:
+        groups.setdefault(op.process, []).append(op)
+    return groups
+
+
+def _real_time_order(ops: list[Op]) -> list[_Edge]:
+    """Order each operation before all that began after it had completed."""
+    return [
+        (earlier, later)
+        for earlier in ops
+        for later in ops
+        if earlier.completed is not None and earlier.completed < later.invoked
+    ]
+
+
+def _program_order(ops: list[Op]) -> list[_Edge]:
+    """Order each operation after the last completed one of its process.
+
+    An operation of unknown outcome may take effect at any later time, so it precedes nothing.
+    """
     edges = []
-    for op in then:
-        before = [other for other in first if other.invoked < op.invoked]
-        if before:
-            edges.append((before[-1], op))
+    last_completed: dict[Any, Op] = {}  # by process
+    for op in sorted(ops, key=lambda op: op.invoked):
+        if op.process in last_completed:
+            edges.append((last_completed[op.process], op))
+        if op.completed is not None:
+            last_completed[op.process] = op
     return edges
 
 
-def _put(op: Op) -> Any:
-    """The value that an update puts into its object."""
+def _value_written(op: Op) -> Any:
     return op.value[1] if op.f == "cas" and isinstance(op.value, tuple) else op.value
 
 
-def _hides(op: Op, is_read: bool) -> bool:
-    """Whether an operation has seen something of its object's state, but does not show which
-    updates that were.
-    """
-    if op.f == "cas" or op.f == "dequeue":
+def _hides_its_sources(op: Op, *, is_read: bool) -> bool:
+    """Return whether a result depends on the state without showing which updates it saw."""
+    if op.f in ("cas", "dequeue"):
         return op.result is False or op.result is None
-    return op.f in ("acquire", "release") or (is_read and op.f not in ("read", "get", "peek"))
+    if op.f in ("acquire", "release"):
+        return True
+    return is_read and op.f not in (*REGISTER_READS, "peek")
 
 
-def _shown(op: Op) -> tuple[Any, ...]:
-    """The values that an operation shows: of a list or a set each element."""
-    if op.completed is None or op.f not in ("read", "get", "dequeue", "peek", "cas"):
-        return ()
+def _values_seen(op: Op) -> tuple[Any, ...]:
+    """Return the values that a completed operation saw. Each element of a list counts as one."""
     if op.f == "cas":
         return () if op.result is False else (op.value[0],)
+    if op.f not in (*REGISTER_READS, "dequeue", "peek"):
+        return ()
     return op.result if isinstance(op.result, tuple) else (op.result,)

@@ -1,10 +1,10 @@
-"""Small histories made at random, and slow judges of them that try everything."""
+"""Random small histories, and a brute-force linearizability checker to compare labkit's with."""
 
 from itertools import permutations
 from random import Random
 
 from labkit.check import History
-from labkit.check.models import find, start_of
+from labkit.check.models import resolve_model, start_of
 
 ASKED = {
     "register": lambda rng: rng.choice([("read", None), ("write", rng.randrange(3))]),
@@ -25,8 +25,8 @@ ASKED = {
 }
 
 
-class TrueObject:
-    """An object that answers each request at one instant, as its model says."""
+class CorrectObject:
+    """A correct object, which executes each request atomically as its model specifies."""
 
     def __init__(self):
         self.values = None
@@ -35,7 +35,7 @@ class TrueObject:
         self.owner = None
 
     def apply(self, f, value, process):
-        """What the request gets back; False says that it is refused."""
+        """Execute a request and return its result. False means that it was refused."""
         if f in ("read", "get"):
             return sorted(self.items) if self.items or value == "set" else self.values
         if f in ("write", "put"):
@@ -72,10 +72,8 @@ class TrueObject:
 def events_of(
     model, rng: Random, operations: int, clients: int = 3, keys: int = 1, lost: float = 0.2
 ):
-    """The events of clients that use a true object for each key, with answers that come late, or
-    never.
-    """
-    objects = [TrueObject() for _ in range(keys)]
+    """Return the events of clients of correct objects, whose answers arrive late or never."""
+    objects = [CorrectObject() for _ in range(keys)]
     waiting: dict[int, list] = {}
     events = []
     asked = 0
@@ -99,7 +97,7 @@ def events_of(
             else:
                 result = thing.apply(f, "set" if model == "set" and f == "read" else value, process)
             waiting[process][3:] = ["done", result] if rng.random() > lost / 2 else ["lost", None]
-            # it never took effect, as far as anybody knows: try again, as another process
+            # Sometimes the operation has taken effect, but its answer is lost.
             if rng.random() < lost / 4:
                 waiting[process][3:] = ["lost", None]
         else:
@@ -116,8 +114,8 @@ def events_of(
     return events
 
 
-def spoilt(events, rng: Random):
-    """The same events, with one thing changed: an answer, an order, or whether there is an answer."""
+def corrupted(events, rng: Random):
+    """Return the events with one change: to a result, to the order, or to an outcome."""
     events = [dict(event) for event in events]
     answers = [n for n, event in enumerate(events) if event["type"] == "ok"]
     if not answers:
@@ -140,21 +138,21 @@ def spoilt(events, rng: Random):
         }
     else:
         start = max(i for i in range(n) if events[i]["process"] == events[n]["process"])
-        events.insert(rng.randrange(start + 1, n + 1), events.pop(n))  # its answer came earlier
+        events.insert(rng.randrange(start + 1, n + 1), events.pop(n))  # Move the answer earlier.
     return events
 
 
-def linearizable_by_trying(history: History, model: str) -> bool:
-    """Every order of every subset of the operations without an answer, key by key."""
-    judge = find(model, history)
+def linearizable_by_brute_force(history: History, model: str) -> bool:
+    """Check each key by trying every order, with every subset of the unanswered operations."""
+    judge = resolve_model(model, history)
     for key in {op.key for op in history}:
         mine = [op for op in history if op.key == key and op.type != "fail"]
-        if not _some_order(mine, judge, start_of(judge), frozenset()):
+        if not _has_valid_order(mine, judge, start_of(judge), frozenset()):
             return False
     return True
 
 
-def _some_order(operations, judge, state, done):
+def _has_valid_order(operations, judge, state, done):
     left = [op for op in operations if op not in done]
     if all(op.completed is None for op in left):
         return True
@@ -162,9 +160,9 @@ def _some_order(operations, judge, state, done):
     for op in left:
         if op.invoked < first:
             after = judge.step(state, op.f, judge.argument(op), op.result)
-            if after is not None and _some_order(operations, judge, after, done | {op}):
+            if after is not None and _has_valid_order(operations, judge, after, done | {op}):
                 return True
     return False
 
 
-__all__ = ["ASKED", "events_of", "linearizable_by_trying", "permutations", "spoilt"]
+__all__ = ["ASKED", "corrupted", "events_of", "linearizable_by_brute_force", "permutations"]

@@ -1,4 +1,4 @@
-"""`labkit check`: exit status, words and JSON."""
+"""`labkit check`: its exit status, text output and JSON output."""
 
 import json
 
@@ -7,8 +7,8 @@ from click.testing import CliRunner
 
 from labkit.check import History, linearizable
 from labkit.cli import main
-from tests.check.test_consistency import told
-from tests.check.test_transactions import told as transactions
+from tests.check.test_consistency import parse_history
+from tests.check.test_transactions import parse_history as transactions
 
 READ = '{"process": 1, "type": "invoke", "f": "read"}'
 
@@ -20,7 +20,7 @@ def run(*arguments):
 @pytest.fixture
 def stale(tmp_path):
     """Sequentially consistent, but not linearizable."""
-    told("a:wx=1 b:rx=nil b:rx=1").save(tmp_path / "stale.jsonl")
+    parse_history("a:wx=1 b:rx=nil b:rx=1").save(tmp_path / "stale.jsonl")
     return tmp_path / "stale.jsonl"
 
 
@@ -30,7 +30,7 @@ def skewed(tmp_path):
     return tmp_path / "skewed.jsonl"
 
 
-def test_status_0_says_that_it_holds(stale, skewed):
+def test_exit_status_is_0_if_the_model_holds(stale, skewed):
     result = run(stale, "--model", "kv", "--consistency", "sequential")
     assert (result.exit_code, result.stdout) == (
         0,
@@ -41,7 +41,7 @@ def test_status_0_says_that_it_holds(stale, skewed):
     )
 
 
-def test_status_1_says_that_it_does_not_and_why(stale, skewed):
+def test_exit_status_is_1_and_the_violation_is_explained(stale, skewed):
     result = run(stale, "--model", "kv")
     assert result.exit_code == 1
     assert (
@@ -56,8 +56,8 @@ def test_status_1_says_that_it_does_not_and_why(stale, skewed):
     )
 
 
-def test_status_2_says_that_it_is_unknown(tmp_path):
-    told("a:wx=1 b:wx=1 c:rx=1 c:wy=2").save(tmp_path / "h.jsonl")
+def test_exit_status_is_2_if_the_verdict_is_unknown(tmp_path):
+    parse_history("a:wx=1 b:wx=1 c:rx=1 c:wy=2").save(tmp_path / "h.jsonl")
     assert run(tmp_path / "h.jsonl", "--model", "kv", "--consistency", "eventual").exit_code == 2
     assert run(tmp_path / "h.jsonl", "--model", "kv", "--consistency", "causal").exit_code == 2
 
@@ -80,7 +80,7 @@ def test_status_2_says_that_it_is_unknown(tmp_path):
         (READ, ["--model", "kv", "--initial", "x"], "a string needs double quotes"),
     ],
 )
-def test_status_3_says_what_is_wrong_with_the_input(tmp_path, text, options, complaint):
+def test_exit_status_is_3_and_bad_input_is_explained(tmp_path, text, options, complaint):
     (tmp_path / "h.jsonl").write_text(text)
     result = run(tmp_path / "h.jsonl", *options)
     assert result.exit_code == 3
@@ -100,7 +100,7 @@ def test_a_history_may_come_from_the_standard_input():
     assert result.exit_code == 3 and "standard input, line 1: invalid JSON" in result.stderr
 
 
-def test_an_answer_that_the_model_cannot_read_is_bad_input(tmp_path):
+def test_a_result_of_the_wrong_type_is_bad_input(tmp_path):
     answer = READ.replace("invoke", "ok").replace("}", ', "value": 5}')
     (tmp_path / "h.jsonl").write_text(f"{READ}\n{answer}")
     result = run(tmp_path / "h.jsonl", "--model", "set")
@@ -110,20 +110,20 @@ def test_an_answer_that_the_model_cannot_read_is_bad_input(tmp_path):
     )
 
 
-def test_the_json_says_what_python_says(stale, skewed):
+def test_json_output_matches_the_python_verdict(stale, skewed):
     printed = json.loads(run(stale, "--model", "kv", "--json").stdout)
     assert printed == json.loads(json.dumps(linearizable(History.open(stale), "kv").document()))
     levels = json.loads(run(skewed, "--model", "list-append", "--json").stdout)["levels"]
     assert levels["snapshot-isolation"] == "holds" and levels["serializable"] == "violated"
 
 
-def test_the_table_of_all_models(stale):
+def test_all_models_can_be_checked_as_a_table(stale):
     result = run(stale, "--model", "kv", "--consistency", "all")
     assert result.exit_code == 1
     assert len([line for line in result.stdout.splitlines() if not line.startswith(" ")]) == 10
 
 
 def test_an_initial_value_can_be_given(tmp_path):
-    told("b:rx=0 a:wx=1 b:rx=1").save(tmp_path / "h.jsonl")
+    parse_history("b:rx=0 a:wx=1 b:rx=1").save(tmp_path / "h.jsonl")
     assert run(tmp_path / "h.jsonl", "--model", "kv").exit_code == 1
     assert run(tmp_path / "h.jsonl", "--model", "kv", "--initial", "0").exit_code == 0

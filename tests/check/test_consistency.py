@@ -1,4 +1,4 @@
-"""The weaker consistency models: textbook histories, a slow judge that agrees, and the table."""
+"""The weaker consistency models: textbook histories, brute-force comparison, and the table."""
 
 from itertools import combinations, permutations
 from random import Random
@@ -14,8 +14,8 @@ from labkit.check.sessions import GUARANTEES
 from tests.check.oracle import events_of
 
 
-def told(text):
-    """A history from words such as `a:wx=1 b:rx=nil`, one operation after the other."""
+def parse_history(text):
+    """Build a history from words such as `a:wx=1 b:rx=nil`, with no concurrent operations."""
     events = []
     for word in text.split():
         process, rest = word.split(":")
@@ -28,7 +28,7 @@ def told(text):
 
 
 STRONG = {"linearizable", "sequential", "causal", "pram"}
-# A history, and the models that it breaks (of those that do not concern convergence).
+# Each history, with the models that it violates (leaving aside the two about convergence).
 TEXTBOOK = {
     "an own write is not seen": ("a:wx=1 a:rx=nil", STRONG | {"read-your-writes"}),
     "an own write is forgotten": ("a:wx=1 a:wx=2 a:rx=1", STRONG | {"read-your-writes"}),
@@ -44,10 +44,10 @@ TEXTBOOK = {
         "a:wx=1 b:wx=2 c:rx=1 c:rx=2 d:rx=2 d:rx=1",
         {"linearizable", "sequential"},
     ),
-    # Lipton and Sandberg 1988: an effect of a write is seen in another order than the write.
+    # Lipton and Sandberg 1988: a reader sees a write and its effect in the opposite order.
     "an effect before its cause": (
         "a:wx=1 b:rx=1 b:wx=2 c:rx=2 c:rx=1",
-        # writes-follow-reads says that 2 is newer, but only to who goes back
+        # Under writes-follow-reads 2 is newer, but that matters only if a reader returns to it.
         {"linearizable", "sequential", "causal"},
     ),
     "stale, but in order": ("a:wx=1 b:rx=nil b:rx=1", {"linearizable"}),
@@ -60,7 +60,7 @@ TEXTBOOK = {
 @pytest.mark.parametrize("name", TEXTBOOK)
 def test_textbook_histories(name):
     text, broken = TEXTBOOK[name]
-    table = consistency(told(text), "kv")
+    table = consistency(parse_history(text), "kv")
     assert {model for model in IMPLIES if table[model].outcome == "violated"} - {
         "eventual",
         "strong-eventual",
@@ -86,8 +86,8 @@ def random_history(seed, operations):
     return History(events + [event for late in waiting.values() for event in late])
 
 
-def by_trying(history, model):
-    """Straight from the definitions: every order of every view."""
+def by_brute_force(history, model):
+    """Decide a model directly from its definition, by trying every order of every view."""
     ops = list(history)
     known = {op: op.type == "ok" for op in ops}
     read = {op: op.f == "get" for op in ops}
@@ -144,8 +144,8 @@ def by_trying(history, model):
     return True
 
 
-def by_trying_versions(history, guarantee):
-    """Straight from the definitions: every order of the writes that a reader may have in mind."""
+def by_brute_force_versions(history, guarantee):
+    """Decide a session guarantee by trying every order of the writes that a reader may assume."""
     ops = [op for op in history if op.type == "ok" or op.f == "put"]
     writes = [op for op in ops if op.f == "put"]
     before = {
@@ -200,21 +200,21 @@ WEAKER = ["sequential", "causal", "pram", *GUARANTEES]
 
 @given(st.integers(0, 2**32), st.integers(2, 6), st.sampled_from(WEAKER))
 @settings(max_examples=300)
-def test_a_small_history_is_judged_as_by_trying_every_order(seed, size, model):
+def test_verdicts_on_small_histories_match_brute_force(seed, size, model):
     history = random_history(seed, size)
     verdict = consistent(history, "kv", model)
-    judge = by_trying_versions if model in GUARANTEES else by_trying
+    judge = by_brute_force_versions if model in GUARANTEES else by_brute_force
     assert verdict.outcome == ("holds" if judge(history, model) else "violated"), (
         list(history),
         verdict,
     )
 
 
-# a compare-and-set of unknown outcome shows what it found, too
+# A compare-and-set of unknown outcome also depends on the value that it found.
 @example(seed=822, model="cas-register")
 @given(st.integers(0, 2**32), st.sampled_from(["kv", "set", "queue", "cas-register", "mutex"]))
 @settings(max_examples=40)
-def test_what_is_linearizable_keeps_to_every_model(seed, model):
+def test_linearizable_histories_violate_no_model(seed, model):
     history = History(events_of(model, Random(seed), 14, clients=3, keys=2))
     assert linearizable(history, model)
     for name in [name for name in IMPLIES if "eventual" not in name]:
@@ -223,17 +223,17 @@ def test_what_is_linearizable_keeps_to_every_model(seed, model):
 
 @given(st.integers(0, 2**32), st.integers(2, 9))
 @settings(max_examples=100)
-def test_what_a_stronger_model_admits_a_weaker_one_admits(seed, size):
+def test_stronger_models_imply_weaker_ones(seed, size):
     history = random_history(seed, size)
     admitted = {name for name in IMPLIES if consistent(history, "kv", name).outcome != "violated"}
     for stronger, implied in IMPLIES.items():
         assert stronger not in admitted or admitted >= {*implied, "eventual"}
 
 
-def test_the_core_has_what_is_needed_to_see_the_violation_and_no_more():
+def test_the_core_of_a_violation_is_minimal():
     noise = " ".join(f"d:wz={n} e:rz={n}" for n in range(20))
     verdict = consistent(
-        told(f"{noise} a:wx=1 b:rx=1 b:wy=2 {noise.replace('z', 'u')} c:ry=2 c:rx=nil"),
+        parse_history(f"{noise} a:wx=1 b:rx=1 b:wy=2 {noise.replace('z', 'u')} c:ry=2 c:rx=nil"),
         "kv",
         "causal",
     )
@@ -247,25 +247,32 @@ def test_the_core_has_what_is_needed_to_see_the_violation_and_no_more():
     ]
 
 
-def test_the_same_value_written_twice_leaves_causes_unknown():
-    assert consistent(told("a:wx=1 b:wx=1 c:rx=1 c:wy=2"), "kv", "causal").outcome == "unknown"
+def test_duplicate_values_make_causal_consistency_unknown():
+    assert (
+        consistent(parse_history("a:wx=1 b:wx=1 c:rx=1 c:wy=2"), "kv", "causal").outcome
+        == "unknown"
+    )
 
 
-def test_no_disagreement_breaks_a_promise_about_the_end():
+def test_disagreement_does_not_violate_eventual_consistency():
     assert (
         "a and b do not agree about x yet"
-        in consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2"), "kv", "eventual").why
+        in consistent(parse_history("a:wx=1 b:wx=2 a:rx=1 b:rx=2"), "kv", "eventual").why
     )
     assert (
-        consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2 a:rx=2"), "kv", "eventual").outcome == "holds"
+        consistent(parse_history("a:wx=1 b:wx=2 a:rx=1 b:rx=2 a:rx=2"), "kv", "eventual").outcome
+        == "holds"
     )
-    assert consistent(told("a:rx=nil a:wx=1 b:rx=nil"), "kv", "eventual").outcome == "unknown"
     assert (
-        "read 7, which was never written" in consistent(told("a:wx=1 a:rx=7"), "kv", "eventual").why
+        consistent(parse_history("a:rx=nil a:wx=1 b:rx=nil"), "kv", "eventual").outcome == "unknown"
+    )
+    assert (
+        "read 7, which was never written"
+        in consistent(parse_history("a:wx=1 a:rx=7"), "kv", "eventual").why
     )
 
 
-def test_reads_of_the_same_appends_agree_on_their_order():
+def test_strong_eventual_consistency_requires_the_same_order_of_appends():
     lists = [
         {"process": 1, "type": "invoke", "f": "get", "key": "x"},
         {"process": 1, "type": "ok", "f": "get", "key": "x", "value": [1, 2]},
@@ -275,8 +282,8 @@ def test_reads_of_the_same_appends_agree_on_their_order():
     assert consistent(lists, "kv", "strong-eventual").outcome == "violated"
 
 
-def test_the_table_shows_itself():
-    table = consistency(told("a:wx=1 b:rx=nil b:rx=1"), "kv")
+def test_the_table_can_be_displayed():
+    table = consistency(parse_history("a:wx=1 b:rx=nil b:rx=1"), "kv")
     assert [
         line.split()[1] for line in repr(table).splitlines() if "lin" in line or "seq" in line
     ] == [
@@ -289,12 +296,12 @@ def test_the_table_shows_itself():
 
 def test_an_unknown_model_is_refused():
     with pytest.raises(LabkitError, match="unknown consistency model 'casual'"):
-        consistent(told("a:wx=1"), "kv", "casual")
+        consistent(parse_history("a:wx=1"), "kv", "casual")
 
 
-def test_no_budget_gives_no_guess():
+def test_an_exhausted_budget_gives_an_unknown_verdict():
     rng = Random(3)
-    history = told(
+    history = parse_history(
         " ".join(
             f"{rng.choice('abcdef')}:{rng.choice('rw')}x={rng.randrange(3)}" for _ in range(300)
         )

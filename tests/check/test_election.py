@@ -1,4 +1,4 @@
-"""The properties of an election hold where they should, and are broken by exactly what they forbid."""
+"""The election properties hold on correct traces, and report exactly what they forbid."""
 
 import pytest
 
@@ -16,7 +16,7 @@ stable_leader = leader_within(1.0)
 
 
 class Story:
-    """A trace told event by event."""
+    """Builds a trace one event at a time."""
 
     def __init__(self, *nodes):
         self.trace = Trace(nodes=nodes)
@@ -106,7 +106,7 @@ def test_a_leader_needs_votes_that_have_arrived_in_its_own_term():
     assert elected_by_majority(story.trace) is not None
 
 
-def test_terms_never_go_back_not_even_over_a_crash():
+def test_terms_never_decrease_even_across_a_crash():
     story = three().state("n1", term=3).add("crash", "n1", data="fault").add("start", "n1", id=2)
     assert terms_only_grow(story.trace) is None
     assert (
@@ -124,7 +124,7 @@ def test_a_stable_majority_has_exactly_one_leader_in_time(leaders):
     assert (violation is None) == (leaders == 1)
 
 
-def test_only_a_stable_period_that_lasts_is_judged_and_one_that_a_majority_has():
+def test_a_leader_is_required_only_in_a_long_stable_period_with_a_majority():
     story = three().at(0.9)
     assert stable_leader(story.trace) is None  # not long enough
     story.add("crash", "n1", data="fault").at(1.8)

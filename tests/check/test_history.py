@@ -1,4 +1,4 @@
-"""Histories: read, written, refused, and made from a cluster's clients."""
+"""Reading, writing and validating histories, and deriving them from a cluster's clients."""
 
 import json
 
@@ -24,7 +24,7 @@ def event(process, type, f="read", **more):
 
 
 @given(st.sampled_from(list(ASKED)), st.integers(0, 2**32))
-def test_a_history_survives_its_file(tmp_path_factory, model, seed):
+def test_a_saved_history_can_be_read_back(tmp_path_factory, model, seed):
     history = History(events_of(model, Random(seed), 12))
     path = tmp_path_factory.mktemp("h") / "history.jsonl"
     history.save(path)
@@ -33,7 +33,7 @@ def test_a_history_survives_its_file(tmp_path_factory, model, seed):
     assert list(map(str, again)) == list(map(str, history))
 
 
-def test_operations_have_what_was_asked_and_what_came_back():
+def test_operations_have_their_arguments_and_results():
     cas = event(1, "invoke", "cas", key="x", value=[1, 2])
     read = event(2, "invoke", key="x")
     history = History(
@@ -56,7 +56,7 @@ def test_operations_have_what_was_asked_and_what_came_back():
     ]
 
 
-def test_an_unknown_result_equals_everything_but_has_no_truth():
+def test_an_unknown_result_equals_everything_but_has_no_truth_value():
     for value in (3, "x", None, (1, 2)):
         assert UNKNOWN == value and value == UNKNOWN  # noqa: SIM300
         assert not (UNKNOWN != value or value != UNKNOWN)  # noqa: SIM300
@@ -99,19 +99,20 @@ def test_an_unknown_result_equals_everything_but_has_no_truth():
         ([event(1, "invoke", "txn", value=3)], "line 1: a transaction's value must be a list"),
     ],
 )
-def test_a_bad_line_is_named(tmp_path, events, complaint):
+def test_the_error_for_a_malformed_event_names_its_line(tmp_path, events, complaint):
     with pytest.raises(LabkitError, match=complaint):
         History.open(lines(tmp_path / "h.jsonl", *events))
 
 
-def test_pairs_of_key_and_value_are_told_from_plain_values():
+def test_key_value_pairs_are_distinguished_from_plain_values():
     read = [event(1, "invoke", value=["x", None]), event(1, "ok", value=["x", 3])]
     (op,) = History(read)
     assert (op.key, op.value, op.result) == ("x", None, 3)
     (op,) = History(read, independent=False)
     assert (op.key, op.result) == (None, ("x", 3))
     cas = [event(1, "invoke", "cas", value=[1, 2]), event(1, "ok", "cas", value=[1, 2])]
-    (op,) = History(cas)  # a cas of a plain register looks like a pair, but nobody reads like one
+    # The argument of a cas looks like [key, value], but without a read it is not taken for one.
+    (op,) = History(cas)
     assert (op.key, op.value) == (None, (1, 2))
     (op,) = History([event(1, "invoke", "cas", value=["x", [1, 2]])], independent=True)
     assert (op.key, op.value) == ("x", (1, 2))
@@ -119,7 +120,7 @@ def test_pairs_of_key_and_value_are_told_from_plain_values():
         History([event(1, "invoke", "write", value=3)], independent=True)
 
 
-def test_what_is_no_text_is_named_by_its_line(tmp_path):
+def test_the_error_for_undecodable_input_names_its_line(tmp_path):
     (tmp_path / "h.jsonl").write_bytes(json.dumps(event(1, "invoke")).encode() + b"\n\xff\xfe\n")
     with pytest.raises(LabkitError, match="line 2: this is not UTF-8 text"):
         History.open(tmp_path / "h.jsonl")
@@ -129,7 +130,7 @@ def test_what_is_no_text_is_named_by_its_line(tmp_path):
         History.open(tmp_path)
 
 
-def test_the_nemesis_makes_no_operations():
+def test_nemesis_events_are_not_operations():
     assert (
         len(History([{"process": ":nemesis", "type": ":info", "value": {}}, event(1, "invoke")]))
         == 1
@@ -217,7 +218,7 @@ EXPECTED = [
 ]
 
 
-def test_a_clusters_history_is_told_by_the_names_of_its_messages(tmp_path):
+def test_operations_are_inferred_from_message_names(tmp_path):
     cluster = used()
     assert list(map(str, History.of(cluster))) == EXPECTED
     cluster.trace.save(tmp_path / "trace.jsonl")
@@ -235,7 +236,7 @@ class Refused(Message):
     why: str
 
 
-def test_other_names_are_explained_by_a_function():
+def test_a_meaning_function_interprets_other_messages():
     def meaning(request, reply):
         match request:
             case Put(key, value):
@@ -245,8 +246,8 @@ def test_other_names_are_explained_by_a_function():
             case _:
                 return None
 
-    told = [op.call for op in History.of(used(), meaning)]
-    assert told == ["add(x, 1)", "read(x) -> nil", "add(x, 4) -> ?", "read(x) -> ?"]
+    calls = [op.call for op in History.of(used(), meaning)]
+    assert calls == ["add(x, 1)", "read(x) -> nil", "add(x, 4) -> ?", "read(x) -> ?"]
 
 
 class Bank(Node):
@@ -259,7 +260,7 @@ class Bank(Node):
         return Done(ok=False) if msg.value < 0 else Refused(why="closed")
 
 
-def test_names_that_tell_nothing_are_refused_with_what_to_do():
+def test_ambiguous_field_names_raise_an_error_with_advice():
     cluster = Cluster(Bank, size=1)
     cluster.client("c1").call("n1", Move(account="a", amount=3))
     with pytest.raises(
@@ -268,7 +269,7 @@ def test_names_that_tell_nothing_are_refused_with_what_to_do():
         History.of(cluster)
 
 
-def test_a_refusal_means_that_it_did_not_happen():
+def test_a_refused_request_is_a_failed_operation():
     cluster = Cluster(Bank, size=1)
     cluster.client("c1").call("n1", Put(key="x", value=3))
     cluster.client("c1").call("n1", Put(key="x", value=-3))
@@ -306,13 +307,13 @@ def test_a_history_can_be_drawn_as_text():
         ("Ann: W(x)1\nAnn: R(x)1", "two lines"),
     ],
 )
-def test_a_drawing_that_makes_no_sense_is_refused_with_its_place(text, says):
+def test_the_error_for_a_malformed_diagram_quotes_the_mistake(text, says):
     with pytest.raises(LabkitError, match=says):
         History(text)
 
 
 @given(st.integers(0, 2**32))
-def test_a_drawing_keeps_what_was_asked_and_what_overlapped(seed):
+def test_a_diagram_preserves_operations_and_their_concurrency(seed):
     def facts(history):
         names = {}
         for op in history:

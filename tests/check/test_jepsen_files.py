@@ -1,4 +1,4 @@
-"""Jepsen's files are judged as they are, or refused with the line and the reason."""
+"""Jepsen's files can be checked unchanged, and malformed ones are rejected with a line number."""
 
 import pytest
 
@@ -10,9 +10,11 @@ MAPS = [
     "{:type :invoke, :f :write, :value 3, :process 0, :time 1000000100}",
     "{:type :invoke :f :cas :value [3 -4] :process 1 :time 1000000000}",
     "{:type :info, :f :start, :process :nemesis, :time 2000000000}",
-    '{:type :info, :f :start, :process :nemesis,\n :value [:isolated {"n1" #{"n2"}}], :time 2100000000}',
+    '{:type :info, :f :start, :process :nemesis,\n :value [:isolated {"n1" #{"n2"}}], '
+    ":time 2100000000}",
     "{:type :ok, :f :write, :value 3, :process 0, :time 3000000000}",
-    '{:type :info, :f :cas, :process 1, :time 4000000000, :error #object[Timeout 0x1f "a \\" } ; ["]}',
+    "{:type :info, :f :cas, :process 1, :time 4000000000, "
+    ':error #object[Timeout 0x1f "a \\" } ; ["]}',
     "{:type :info, :f :stop, :process :nemesis, :time 5000000000}",
     "{:type :invoke, :f :read, :value nil, :process 0, :time 6000000000}",
     "{:type :ok, :f :read, :value -4, :process 0, :time 7000000000}",
@@ -126,6 +128,6 @@ def test_the_command_writes_the_picture(file, tmp_path):
         ("0 :invoke :write 3\nann :ok :write 3", "line 2: an operation must read like"),
     ],
 )
-def test_what_cannot_be_read_is_refused_with_its_line(file, text, complaint):
+def test_the_error_for_a_malformed_file_names_its_line(file, text, complaint):
     with pytest.raises(LabkitError, match=complaint):
         History.open(file(text))

@@ -1,4 +1,4 @@
-"""Linearizability: known histories, a slow judge that agrees, and the evidence."""
+"""Linearizability: known histories, brute-force comparison, and the evidence in a verdict."""
 
 from collections import Counter
 from dataclasses import replace
@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 from labkit import LabkitError
 from labkit.check import History, consistent, linearizable
 from labkit.check.explain import explain_violation
-from tests.check.oracle import ASKED, events_of, linearizable_by_trying, spoilt
+from tests.check.oracle import ASKED, corrupted, events_of, linearizable_by_brute_force
 
 
-def told(text):
-    """A history from lines such as `A write 1` (asks), `A ok`, `B ok 3`, `A ?`, `A fail`."""
+def parse_history(text):
+    """Build a history from lines such as `A write 1` (an invocation), `B ok 3` or `A ?`."""
     events = []
     asked = {}
     for line in filter(None, map(str.strip, text.splitlines())):
@@ -69,18 +69,18 @@ REGISTERS = {
 @pytest.mark.parametrize("name", QUEUES)
 def test_the_queues_of_herlihy_and_wing(name):
     text, expected = QUEUES[name]
-    assert bool(linearizable(told(text), "queue")) is expected
+    assert bool(linearizable(parse_history(text), "queue")) is expected
 
 
 @pytest.mark.parametrize("name", REGISTERS)
 def test_registers(name):
     text, expected = REGISTERS[name]
-    assert bool(linearizable(told(text), "register")) is expected
+    assert bool(linearizable(parse_history(text), "register")) is expected
 
 
 @given(st.sampled_from(list(ASKED)), st.integers(0, 2**32), st.integers(1, 40), st.integers(1, 5))
 @settings(max_examples=150)
-def test_what_a_true_object_answers_is_linearizable(model, seed, size, clients):
+def test_histories_of_a_correct_object_are_linearizable(model, seed, size, clients):
     history = History(events_of(model, Random(seed), size, clients, keys=2))
     verdict = linearizable(history, model)
     assert verdict.outcome == "holds", verdict
@@ -89,7 +89,7 @@ def test_what_a_true_object_answers_is_linearizable(model, seed, size, clients):
 
 
 def check_order(order, operations):
-    """The order keeps what really came before, and has every operation with an answer."""
+    """Assert that an order respects real time, and contains every answered operation."""
     for n, op in enumerate(order):
         assert all(later.completed is None or later.completed > op.invoked for later in order[n:])
     assert {
@@ -98,7 +98,7 @@ def check_order(order, operations):
 
 
 @pytest.mark.slow
-def test_ten_thousand_corrupted_histories_are_judged_as_by_trying_everything():
+def test_verdicts_on_corrupted_histories_match_brute_force():
     outcomes = Counter()
     types = Counter()
     models = list(ASKED)
@@ -106,10 +106,10 @@ def test_ten_thousand_corrupted_histories_are_judged_as_by_trying_everything():
         rng = Random(seed)
         model = models[seed % len(models)]
         history = History(
-            spoilt(events_of(model, rng, rng.randint(2, 8), clients=4, keys=1 + seed % 2), rng)
+            corrupted(events_of(model, rng, rng.randint(2, 8), clients=4, keys=1 + seed % 2), rng)
         )
         verdict = linearizable(history, model)
-        assert (verdict.outcome == "holds") is linearizable_by_trying(history, model), (
+        assert (verdict.outcome == "holds") is linearizable_by_brute_force(history, model), (
             seed,
             verdict,
         )
@@ -122,7 +122,7 @@ def test_ten_thousand_corrupted_histories_are_judged_as_by_trying_everything():
     st.integers(0, 2**32), st.integers(3, 8), st.integers(2, 5), st.sampled_from([0.0, 0.2, 0.5])
 )
 @settings(max_examples=300)
-def test_appends_of_different_words_are_judged_as_by_trying_everything(seed, size, clients, lost):
+def test_verdicts_on_appends_of_distinct_words_match_brute_force(seed, size, clients, lost):
     rng = Random(seed)
     words = (f"<{n}>" for n in count())
 
@@ -133,25 +133,26 @@ def test_appends_of_different_words_are_judged_as_by_trying_everything(seed, siz
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setitem(ASKED, "kv", ask)
-        history = History(spoilt(events_of("kv", rng, size, clients, lost=lost), rng))
+        history = History(corrupted(events_of("kv", rng, size, clients, lost=lost), rng))
     verdict = linearizable(history, "kv")
-    assert (verdict.outcome == "holds") is linearizable_by_trying(history, "kv"), verdict
+    assert (verdict.outcome == "holds") is linearizable_by_brute_force(history, "kv"), verdict
 
 
-def test_what_nobody_wrote_is_seen_at_once_however_much_is_open():
+def test_a_read_of_an_unwritten_value_is_found_despite_high_concurrency():
     writes = "".join(f"{n} write {n}\n" for n in range(200))
     verdict = linearizable(
-        told(writes + "R read\nR ok 999\n" + "".join(f"{n} ok\n" for n in range(200))), "register"
+        parse_history(writes + "R read\nR ok 999\n" + "".join(f"{n} ok\n" for n in range(200))),
+        "register",
     )
     assert verdict.outcome == "violated" and str(verdict.operation) == "R: read() -> 999"
     assert "no client had tried to write 999 before it returned" in verdict.why
-    failed = told("A read\nB write 3\nB fail\nA ok 3")
+    failed = parse_history("A read\nB write 3\nB fail\nA ok 3")
     assert "no client had tried to write 3" in linearizable(failed, "cas-register").why
-    later = told("A read\nA ok 3\nB write 3\nB ok")
+    later = parse_history("A read\nA ok 3\nB write 3\nB ok")
     assert "no client had tried to write 3" in linearizable(later, "cas-register").why
 
 
-def test_a_store_of_strings_that_begins_empty_is_told_by_its_gets():
+def test_an_empty_string_as_initial_value_is_inferred_from_the_gets():
     events = [
         {"process": 1, "type": "invoke", "f": "get", "key": "x"},
         {"process": 1, "type": "ok", "f": "get", "key": "x", "value": ""},
@@ -184,14 +185,14 @@ def test_a_search_keeps_to_its_budget_however_many_outcomes_are_unknown():
     assert model.steps < 30_000
 
 
-def test_many_keys_leave_each_enough_memory():
+def test_a_history_with_many_keys_does_not_run_out_of_memory():
     hard = "".join(f"{n} enqueue {n}\n" for n in range(7)) + "".join(f"{n} ok\n" for n in range(7))
     hard += "".join(f"R dequeue\nR ok {n}\n" for n in (6, 4, 5, 1, 3, 9)) + "R peek\nR ok 0"
-    events = [event | {"key": "hard"} for event in told(hard).events]
+    events = [event | {"key": "hard"} for event in parse_history(hard).events]
     easy = [
         event | {"key": n, "process": "e"}
         for n in range(3_000)
-        for event in told("e peek\ne ok nil").events
+        for event in parse_history("e peek\ne ok nil").events
     ]
     verdict = linearizable(events + easy, "queue")
     assert verdict.outcome == "violated" and verdict.key == "hard"
@@ -211,31 +212,29 @@ def test_many_keys_leave_each_enough_memory():
         (lambda self, state: state, "raised TypeError"),
     ],
 )
-def test_a_model_that_raises_is_told_with_its_operation(step, complaint):
+def test_an_exception_in_the_model_names_the_operation(step, complaint):
     model = type("Mine", (), {"start": 0, "step": step})()
     with pytest.raises(LabkitError, match=complaint):
-        linearizable(told("A write 3\nA ok\nB write 3\nB ok"), model)
+        linearizable(parse_history("A write 3\nA ok\nB write 3\nB ok"), model)
     if "hashable" not in complaint:
         with pytest.raises(LabkitError, match=complaint):
-            consistent(told("A write 3\nA ok"), model, "sequential")
+            consistent(parse_history("A write 3\nA ok"), model, "sequential")
 
 
 @given(st.sampled_from(list(ASKED)), st.integers(0, 2**32), st.integers(2, 8))
 @settings(max_examples=150)
-def test_the_prefix_before_a_violation_can_be_explained_and_no_more(model, seed, size):
+def test_a_violation_comes_directly_after_the_longest_linearizable_prefix(model, seed, size):
     rng = Random(seed)
-    events = spoilt(events_of(model, rng, size, clients=4), rng)
+    events = corrupted(events_of(model, rng, size, clients=4), rng)
     verdict = linearizable(events, model)
     if verdict.outcome == "violated":
         end = verdict.operation.completed
-        assert linearizable_by_trying(before(end, events), model)
-        assert not linearizable_by_trying(before(end + 1, events), model)
+        assert linearizable_by_brute_force(before(end, events), model)
+        assert not linearizable_by_brute_force(before(end + 1, events), model)
 
 
 def before(end, events):
-    """What had been asked by then; who has no answer yet may or may not have taken effect, with the
-    answer to come.
-    """
+    """Return the history up to an event. Operations still pending may or may not take effect."""
     asked = [op for op in History(events) if op.invoked < end]
     return [
         replace(op, completed=None) if op.completed is None or op.completed >= end else op
@@ -243,9 +242,10 @@ def before(end, events):
     ]
 
 
-def test_a_violation_tells_what_was_possible_and_shows_it():
+def test_a_violation_lists_the_possible_values_and_has_a_picture():
     verdict = linearizable(
-        told("A write 1\nA ok\nA write 2\nB read\nB ok 2\nA ok\nC read\nC ok 1"), "register"
+        parse_history("A write 1\nA ok\nA write 2\nB read\nB ok 2\nA ok\nC read\nC ok 1"),
+        "register",
     )
     assert str(verdict.operation) == "C: read() -> 1"
     assert verdict.states == ("2",)
@@ -272,23 +272,23 @@ class Total:
             return state if result == state else None
 
 
-def test_a_model_of_ones_own_needs_a_start_and_a_step():
-    history = told("A add 2\nA ok\nB add 3\nB ?\nC read\nC ok 2\nC read\nC ok 5")
+def test_a_custom_model_needs_start_and_step():
+    history = parse_history("A add 2\nA ok\nB add 3\nB ?\nC read\nC ok 2\nC read\nC ok 5")
     assert linearizable(history, Total())
     assert linearizable(history, Total)
-    assert not linearizable(told("A add 2\nA ok\nC read\nC ok 3"), Total())
+    assert not linearizable(parse_history("A add 2\nA ok\nC read\nC ok 3"), Total())
 
 
 def test_an_operation_that_the_model_does_not_know_is_refused_by_name():
     with pytest.raises(LabkitError, match="the model register has no operation 'cas'"):
-        linearizable(told("A cas 1 2\nA ok"), "register")
+        linearizable(parse_history("A cas 1 2\nA ok"), "register")
     with pytest.raises(LabkitError, match="unknown model 'regster'"):
-        linearizable(told("A read\nA ok"), "regster")
+        linearizable(parse_history("A read\nA ok"), "regster")
 
 
-def test_no_budget_gives_no_guess():
+def test_an_exhausted_budget_gives_an_unknown_verdict():
     asked = "".join(f"{n} enqueue {n}\n" for n in range(16))
-    history = told(asked + "R peek\nR ok 99\n" + "".join(f"{n} ok\n" for n in range(16)))
+    history = parse_history(asked + "R peek\nR ok 99\n" + "".join(f"{n} ok\n" for n in range(16)))
     verdict = linearizable(history, "queue", max_steps=0)
     assert verdict.outcome == "unknown" and not verdict and "0 steps before it could" in verdict.why
 
@@ -316,13 +316,13 @@ def test_no_budget_gives_no_guess():
         ),
     ],
 )
-def test_a_violation_is_told_as_a_customer_would_complain(history, said):
-    assert explain_violation(linearizable(told(history), "register")) == said
+def test_a_violation_is_explained_from_the_clients_point_of_view(history, said):
+    assert explain_violation(linearizable(parse_history(history), "register")) == said
 
 
 def test_the_budget_alone_decides_how_far_a_search_gets():
     asked = "".join(f"{n} add {2**n}\n" for n in range(12))
-    history = told(asked + "R read\nR ok -1\n")
+    history = parse_history(asked + "R read\nR ok -1\n")
     first, second = (linearizable(history, Total, max_steps=30_000) for _ in range(2))
     assert first.outcome == "unknown" and first.decisions == second.decisions
     assert linearizable(history, Total, max_steps=1_000_000).outcome == "violated"

@@ -1,4 +1,4 @@
-"""The ready properties on small runs made for them."""
+"""The built-in properties, checked on small hand-made runs."""
 
 import pytest
 
@@ -114,7 +114,7 @@ def test_a_violation_says_what_happened_where_and_to_whom(property, changes, say
     assert property(states(*changes[:1])) is None or len(changes) == 1
 
 
-def test_logs_that_agree_keep_to_all_of_figure_3() -> None:
+def test_consistent_logs_satisfy_all_of_rafts_safety_properties() -> None:
     trace = states(
         ("n1", {"term": 1, "role": "leader", "log": [A1], "commit_index": 1, "last_applied": 1}),
         ("n2", {"term": 1, "role": "follower", "log": [A1]}),
@@ -137,7 +137,7 @@ class Granted(Message):
     token: int
 
 
-def test_a_commit_needs_the_yes_of_everybody() -> None:
+def test_a_commit_needs_every_participants_yes_vote() -> None:
     yes = [
         ("send", node, "n1", number, Vote(transaction=1, yes=True))
         for number, node in enumerate(["n2", "n3"])
@@ -150,14 +150,14 @@ def test_a_commit_needs_the_yes_of_everybody() -> None:
     assert "n3 had not voted" in violation.message
 
 
-def test_tokens_are_given_once() -> None:
+def test_a_token_must_not_be_granted_twice() -> None:
     grants = [
         ("send", "n1", node, number, Granted(token=1)) for number, node in enumerate(["n2", "n3"])
     ]
     assert "token 1" in tokens_are_unique(trace_of(*grants)).message
 
 
-def test_who_is_down_has_to_be_suspected() -> None:
+def test_a_crashed_node_must_be_suspected() -> None:
     trace = trace_of(
         ("start", "n1", None),
         ("start", "n2", None),
@@ -169,7 +169,7 @@ def test_who_is_down_has_to_be_suspected() -> None:
     assert completeness(20.0)(trace) is None, "it may still come to that"
 
 
-# --- answers
+# --- Linearizability of the clients' answers
 
 
 class Append(Message):
@@ -191,7 +191,7 @@ class Value(Message):
 
 
 class Forgetful(Node):
-    """Answers an append only when it is asked the second time, and does it both times."""
+    """Executes every attempt at an append, but answers only the second one."""
 
     def start(self):
         self.list = []

@@ -1,6 +1,4 @@
-"""Pruning and the greedy algorithms decide large histories, and agree with a search that tries
-everything.
-"""
+"""Pruning and the greedy algorithms decide large histories, and agree with brute force."""
 
 from collections import Counter
 from itertools import count
@@ -11,10 +9,10 @@ import pytest
 
 from labkit.check import History, KeyValueSpec, linearizable, serializable
 from labkit.check.explain import explain_violation
-from labkit.check.models import KeyValueModel, QueueModel, find, start_of
+from labkit.check.models import KeyValueModel, QueueModel, resolve_model, start_of
 from labkit.check.operation import UNKNOWN
-from tests.check.oracle import linearizable_by_trying
-from tests.check.test_linearizability import check_order, told
+from tests.check.oracle import linearizable_by_brute_force
+from tests.check.test_linearizability import check_order, parse_history
 
 WORDS = ["", "a", "a", "b", "ab", "ba"]
 SMALL = [0, 1, 2, 3, None, "", True]
@@ -57,7 +55,7 @@ def simulate(workload, rng, size, lost, clients=4, delay=3):
     The operations whose numbers are in `lost` time out, and take effect late or never.
     """
     name, kinds, values = WORKLOADS[workload]
-    model = find(name, [])
+    model = resolve_model(name, [])
     words = (f"ann{n} " for n in count())
     free = [0.0] * clients
     calls = []
@@ -106,7 +104,7 @@ def swap_answers(events, rng):
 @pytest.mark.parametrize(
     "seeds", [range(300), pytest.param(range(300, 3_000), marks=pytest.mark.slow)]
 )
-def test_small_histories_are_judged_as_by_trying_everything(workload, seeds):
+def test_verdicts_on_small_histories_match_brute_force(workload, seeds):
     model = WORKLOADS[workload][0]
     outcomes = Counter()
     for seed in seeds:
@@ -121,7 +119,7 @@ def test_small_histories_are_judged_as_by_trying_everything(workload, seeds):
         history = History(events, independent=False)
         verdict = linearizable(history, model)
         assert verdict.outcome == (
-            "holds" if linearizable_by_trying(history, model) else "violated"
+            "holds" if linearizable_by_brute_force(history, model) else "violated"
         ), seed
         if verdict:
             check_order(verdict.linearization, history)
@@ -143,14 +141,16 @@ def test_a_store_with_thirty_timed_out_writes_is_decided_in_few_steps(seed, dela
 def test_timed_out_writes_that_nobody_saw_do_not_hide_a_stale_read():
     lost = "".join(f"L write {100 + n}\nL ?\n" for n in range(100))
     verdict = linearizable(
-        told(lost + "A write 1\nA ok\nA write 2\nA ok\nA read\nA ok 1"), "register", max_steps=1_000
+        parse_history(lost + "A write 1\nA ok\nA write 2\nA ok\nA read\nA ok 1"),
+        "register",
+        max_steps=1_000,
     )
     assert verdict.outcome == "violated" and verdict.states == ("2", "a value that no client saw")
     assert explain_violation(verdict) == "A read 1 after it had finished writing 2"
 
 
 def test_a_failed_cas_may_depend_on_a_write_that_nobody_saw():
-    events = told("A write 1\nA ok\nB write 2\nB ?\nA cas 1 3\nA ok").events
+    events = parse_history("A write 1\nA ok\nB write 2\nB ?\nA cas 1 3\nA ok").events
     events[-1]["result"] = False
     assert linearizable(events, "cas-register")
 
@@ -167,7 +167,7 @@ def test_the_stale_read_of_etcd_is_found():
     )
 
 
-def test_postgres_keeps_to_read_committed_and_no_more():
+def test_recorded_postgres_history_satisfies_only_read_committed():
     levels = serializable(recorded("postgres-read-committed")).levels
     assert [level for level in levels if levels[level] != "violated"] == [
         "read-uncommitted",

@@ -1,6 +1,4 @@
-"""Reading a trace as steps, and checking rules in one pass: causes, order, deadlines and the stable
-period.
-"""
+"""Reading a trace as steps, and checking rules in one pass, with deadlines and stable periods."""
 
 import pytest
 
@@ -158,7 +156,7 @@ def test_an_exception_interrupts_a_step():
     assert put(replicas(), value=0).steps("n2")[-1].interrupted
 
 
-def test_a_boot_follows_the_attributes_at_the_crash():
+def test_a_boots_before_holds_the_attributes_at_the_crash():
     cluster = replicas()
     put(cluster)
     cluster.restart("n2")
@@ -171,7 +169,7 @@ def test_a_boot_follows_the_attributes_at_the_crash():
     )
 
 
-def test_a_faulty_disk_splits_neither_a_write_nor_a_boot():
+def test_disk_damage_does_not_split_a_step():
     cluster = replicas()
     put(cluster)
     cluster.disk("n1", lost=1.0, rot=1.0, checksum=False)
@@ -203,7 +201,7 @@ def test_a_saved_trace_is_read_like_the_original():
 # --- the pass
 
 
-def test_each_trigger_sees_only_what_it_names():
+def test_each_handler_is_called_only_for_its_trigger():
     watcher = rule()
     seen = []
     watcher.on_boot(lambda past, step: seen.append(f"boot {step.node}"))
@@ -322,7 +320,7 @@ def test_a_deadline_expires_in_real_or_in_stable_time(defer, seconds, faults, ti
     assert (found and found.time) == (time and pytest.approx(time))
 
 
-def test_a_handler_of_stable_periods_runs_once_in_each_that_is_long_enough():
+def test_on_stable_fires_once_in_each_long_enough_period():
     watcher = rule()
     times = []
     watcher.on_stable(0.15)(lambda past: times.append(past.now))
@@ -396,7 +394,7 @@ def test_other_faults_only_begin_a_new_period(fault):
         ({"a": "c1", "b": "n1"}, {"a": "n1"}, True),
     ],
 )
-def test_a_repair_counts_for_the_links_that_it_names(broken, repaired, stable):
+def test_a_repair_applies_only_to_the_links_that_it_names(broken, repaired, stable):
     cluster = replicas()
     cluster.client("c1")
     cluster.link(**broken, loss=0.5)

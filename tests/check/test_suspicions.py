@@ -1,6 +1,4 @@
-"""What a failure detector is worth: detection time, mistakes, messages; and what a learner is told
-about them.
-"""
+"""The quality of a failure detector (detection time, mistakes, messages), and its feedback."""
 
 import math
 
@@ -21,7 +19,7 @@ from labkit.protocols.failure_detector.invariants import suspicions
 
 
 class Scripted(Node):
-    """n1 suspects whom, and when, the script says; the others do nothing."""
+    """n1 changes its suspects as the script says, and the other nodes do nothing."""
 
     SCRIPT = ()  # (seconds, the new value of suspects)
 
@@ -83,7 +81,7 @@ def test_a_suspicion_that_outlasts_a_restart_is_no_mistake_but_must_end():
     assert withdrawn(3.5)(run) is None
 
 
-def test_a_node_that_suspects_itself_or_suspects_at_boot_is_told_so():
+def test_suspecting_oneself_or_suspecting_at_boot_is_reported():
     assert accuracy(trace((2.0, {"n1"}))).diagnosis == "itself"
     assert accuracy(trace((0.0, {"n2"}))).diagnosis == "at-boot"
 

@@ -1,6 +1,4 @@
-"""A history over time: what it counts is true, its faults are where they were, and anomalies have
-their names.
-"""
+"""Timelines: counts of lost writes and stale reads, fault periods, and the names of anomalies."""
 
 from random import Random
 from xml.etree import ElementTree
@@ -11,12 +9,13 @@ from labkit import Cluster, LabkitError
 from labkit.check import History, linearizable, lost_writes, serializable, stale_reads, timeline
 from tests.check.test_history import GetRequest, Put, Store
 from tests.check.test_pruning import WORKLOADS, recorded, simulate, swap_answers
-from tests.check.test_transactions import random_history, told
+from tests.check.test_transactions import parse_history, random_history
 
 
 def in_turn(*steps):
-    """One operation after the other, a second each: (process, f, value[, outcome]), or ("nemesis",
-    f, value).
+    """Build a history without concurrency, in which each operation takes one second.
+
+    A step is (process, f, value), (process, f, value, outcome), or ("nemesis", f, value).
     """
     events = []
     for second, (process, f, value, *outcome) in enumerate(steps):
@@ -31,7 +30,7 @@ def in_turn(*steps):
     return History(events)
 
 
-def test_a_simulated_run_tells_which_writes_a_crash_has_lost():
+def test_writes_lost_in_a_simulated_crash_are_reported():
     cluster = Cluster(Store, size=1, seed=1)
     client = cluster.client("c1")
     for n in range(5):
@@ -181,9 +180,9 @@ HERMITAGE = {
 
 
 @pytest.mark.parametrize("code", HERMITAGE)
-def test_each_anomaly_of_hermitage_has_its_name(code):
+def test_each_hermitage_anomaly_is_named(code):
     verdict = serializable(
-        History(told(HERMITAGE[code], lists=False).events, initial={"x": 0, "y": 0})
+        History(parse_history(HERMITAGE[code], lists=False).events, initial={"x": 0, "y": 0})
     )
     assert f"{code})" in next(iter(verdict.examples().values())).title, verdict
 
@@ -205,7 +204,7 @@ def test_initial_values_change_no_verdict(seed, lists):
 
 
 def test_an_initial_value_cannot_vanish_or_be_written_again():
-    assert not serializable(History(told("A rx-", lists=False).events, initial=5))
-    assert not serializable(History(told("A rx2").events, initial=[1, 2]), "list-append")
+    assert not serializable(History(parse_history("A rx-", lists=False).events, initial=5))
+    assert not serializable(History(parse_history("A rx2").events, initial=[1, 2]), "list-append")
     with pytest.raises(LabkitError, match=r"event 0: .* writes the initial value, 5, to x"):
-        serializable(History(told("A wx5").events, initial=5))
+        serializable(History(parse_history("A wx5").events, initial=5))

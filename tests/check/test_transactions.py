@@ -1,4 +1,4 @@
-"""Isolation: every anomaly is found and named, serial executions pass, and a slow judge agrees."""
+"""Isolation: every anomaly is found and named, and verdicts agree with brute force."""
 
 from itertools import permutations
 from random import Random
@@ -22,9 +22,10 @@ def step(word):
     return [{"a": "append", "w": "w"}[f], key, int(value)]
 
 
-def told(text, lists=True):
-    """A history from lines such as `A ax1 rx1`, all at once; `A! …` aborts, `A? …` has no answer,
-    and `then` lets all before it end first.
+def parse_history(text, lists=True):
+    """Build a history of concurrent transactions from lines such as `A ax1 rx1`.
+
+    `A! …` aborts, and `A? …` gets no answer. A line `then` lets all earlier transactions end.
     """
     events = []
     open_now = []
@@ -52,7 +53,7 @@ def told(text, lists=True):
     return History(events)
 
 
-# name: (history, anomaly, common name, strongest level that it leaves)
+# name: (history, anomaly, common name, the strongest level that still holds)
 LISTS = {
     "write cycle": ("A ax1 ay1\nB ax2 ay2\nC rx12 ry21", "G0", "write cycle", None),
     "aborted read": ("A! ax1\nB rx1", "G1a", "aborted read", "read-uncommitted"),
@@ -162,7 +163,7 @@ REGISTERS = {
 
 
 def check_planted(text, name, known_as, left, lists):
-    verdict = serializable(told(text, lists), "list-append" if lists else "rw-register")
+    verdict = serializable(parse_history(text, lists), "list-append" if lists else "rw-register")
     assert (name, known_as) in {
         (anomaly.name, anomaly.known_as) for anomaly in verdict.anomalies
     }, verdict
@@ -192,8 +193,8 @@ def test_each_anomaly_of_registers_is_named(name):
     check_planted(*REGISTERS[name], lists=False)
 
 
-def test_a_cycle_is_told_step_by_step():
-    verdict = serializable(told("A rx- ry- ax1\nB rx- ry- ay2"))
+def test_each_edge_of_a_cycle_is_explained():
+    verdict = serializable(parse_history("A rx- ry- ax1\nB rx- ry- ay2"))
     (anomaly,) = verdict.anomalies
     assert anomaly.transactions == ("T1", "T2")
     assert [step.words for step in anomaly.steps] == [
@@ -206,50 +207,52 @@ def test_a_cycle_is_told_step_by_step():
     assert "data:image/svg+xml" in verdict._repr_mimebundle_()["text/html"]
 
 
-def test_the_cycle_shown_is_as_short_as_can_be():
+def test_the_shortest_cycle_is_reported():
     longer = "A rx- ay1\nB ry1 az1\nC rz1 ax1"  # A before C by x, and A before B before C
-    verdict = serializable(told(f"{longer}\nD rx- ry1 rw- au1\nE rx1 rw- ru- aw1"))
+    verdict = serializable(parse_history(f"{longer}\nD rx- ry1 rw- au1\nE rx1 rw- ru- aw1"))
     assert min(len(anomaly.steps) for anomaly in verdict.anomalies) == 2
 
 
-def test_an_unknown_transaction_that_was_seen_took_effect_and_another_may_not_have():
-    assert serializable(told("A? ax1\nB rx1\nC rx1"))
-    assert serializable(told("A? ax1\nB rx-\nthen\nC rx-"), consistency="strict-serializable")
+def test_a_transaction_of_unknown_outcome_counts_only_if_it_was_observed():
+    assert serializable(parse_history("A? ax1\nB rx1\nC rx1"))
+    assert serializable(
+        parse_history("A? ax1\nB rx-\nthen\nC rx-"), consistency="strict-serializable"
+    )
     assert (
-        serializable(told("A? ax1\nB rx1\nthen\nC rx-"), consistency="strict-serializable").outcome
+        serializable(
+            parse_history("A? ax1\nB rx1\nthen\nC rx-"), consistency="strict-serializable"
+        ).outcome
         == "violated"
     )
 
 
-def test_a_committed_append_that_nobody_sees_is_missed():
+def test_a_read_that_misses_a_committed_append_is_detected():
     verdict = serializable(
-        told("A ax1\nthen\nB ax2\nthen\nC rx1"), consistency="strict-serializable"
+        parse_history("A ax1\nthen\nB ax2\nthen\nC rx1"), consistency="strict-serializable"
     )
     assert verdict.outcome == "violated"
-    assert serializable(told("A ax1\nthen\nB ax2\nthen\nC rx1"))
+    assert serializable(parse_history("A ax1\nthen\nB ax2\nthen\nC rx1"))
 
 
-def test_linearizable_keys_tell_more_of_the_versions_of_a_register():
-    history = told("A wx1\nthen\nB wx2\nthen\nC rx1", lists=False)
+def test_linearizable_keys_constrain_the_version_order():
+    history = parse_history("A wx1\nthen\nB wx2\nthen\nC rx1", lists=False)
     assert serializable(history).outcome == "holds"
     assert serializable(history, linearizable_keys=True).levels["strict-serializable"] == "violated"
 
 
-def test_what_is_no_history_of_transactions_is_refused():
+def test_an_invalid_history_of_transactions_is_refused():
     with pytest.raises(LabkitError, match="T1 and T2 both write 1 to x"):
-        serializable(told("A ax1\nB ax1"))
+        serializable(parse_history("A ax1\nB ax1"))
     with pytest.raises(LabkitError, match="is not a transaction"):
         serializable([{"process": 1, "type": "invoke", "f": "read"}])
     with pytest.raises(LabkitError, match="'w' is not allowed in a list-append history"):
-        serializable(told("A wx1"), "list-append")
+        serializable(parse_history("A wx1"), "list-append")
     with pytest.raises(LabkitError, match="unknown isolation level 'serialisable'"):
-        serializable(told("A ax1"), consistency="serialisable")
+        serializable(parse_history("A ax1"), consistency="serialisable")
 
 
 def random_history(rng, size, lists=True, clients=4, keys="xy", spoil=0, lost=0.1):
-    """Transactions that take effect one after the other, somewhere between their request and their
-    answer; of which then `spoil` reads are changed.
-    """
+    """Return a strictly serializable history, in which `spoil` reads are then corrupted."""
     state = {key: [] for key in keys}
     value = 0
     events = []
@@ -316,7 +319,7 @@ def test_serial_executions_pass_every_level(seed, size, lists):
 
 
 def replays(verdict, lists):
-    """Whether the order given explains every read."""
+    """Return whether the verdict's serial order explains every read."""
     state = {}
     for name in verdict.order:
         op = verdict.transactions[name]
@@ -330,8 +333,8 @@ def replays(verdict, lists):
     return True
 
 
-def by_trying(history, lists, realtime):
-    """Every order of the transactions; those without an answer may be left out."""
+def by_brute_force(history, lists, realtime):
+    """Try every serial order. Transactions without an answer may be left out."""
     ops = [op for op in history if op.type == "ok"] + [op for op in history if op.type == "info"]
     known = sum(op.type == "ok" for op in ops)
     for spare in range(1 << (len(ops) - known)):
@@ -359,8 +362,8 @@ def by_trying(history, lists, realtime):
     return False
 
 
-def by_trying_snapshots(history, lists):
-    """Every execution on snapshots; the transactions without an answer may be left out."""
+def by_brute_force_snapshots(history, lists):
+    """Try every snapshot-isolated execution. Transactions without an answer may be left out."""
     ops = [op for op in history if op.type == "ok"] + [op for op in history if op.type == "info"]
     known = sum(op.type == "ok" for op in ops)
     return any(
@@ -422,13 +425,13 @@ def snapshots_explain(ops, lists):
 )
 @example(12, 4, True, 1, "xyz")
 @settings(max_examples=400)
-def test_small_histories_are_judged_as_by_trying_every_execution(seed, size, lists, spoil, keys):
+def test_verdicts_on_small_histories_match_brute_force(seed, size, lists, spoil, keys):
     history = random_history(Random(seed), size, lists, keys=keys, spoil=spoil)
     verdict = serializable(history, "list-append" if lists else "rw-register")
     expected = {
-        "serializable": by_trying(history, lists, False),
-        "strict-serializable": by_trying(history, lists, True),
-        "snapshot-isolation": by_trying_snapshots(history, lists),
+        "serializable": by_brute_force(history, lists, False),
+        "strict-serializable": by_brute_force(history, lists, True),
+        "snapshot-isolation": by_brute_force_snapshots(history, lists),
     }
     for level, holds in expected.items():
         assert verdict.levels[level] == ("holds" if holds else "violated"), (
@@ -438,14 +441,14 @@ def test_small_histories_are_judged_as_by_trying_every_execution(seed, size, lis
         )
 
 
-def test_a_write_skew_of_registers_keeps_to_snapshot_isolation():
+def test_write_skew_on_registers_satisfies_snapshot_isolation():
     verdict = serializable(
-        told("A rx- ry- wx1\nB rx- ry- wy1", lists=False), consistency="snapshot-isolation"
+        parse_history("A rx- ry- wx1\nB rx- ry- wy1", lists=False), consistency="snapshot-isolation"
     )
     assert verdict.outcome == "holds" and verdict.levels["serializable"] == "violated"
 
 
-def test_what_rules_out_what_goes_from_the_weakest_level_up():
+def test_rules_out_lists_the_levels_weakest_first():
     assert rules_out("G0") == list(LEVELS)
     assert rules_out("G2-item") == [
         "serializable",

@@ -55,7 +55,7 @@ def test_every_checker_compares_values_as_json_does(written, read, outcome):
 
 
 @pytest.mark.parametrize("level", ["causal", "monotonic-reads", "eventual"])
-def test_true_was_not_written_by_a_write_of_one(level):
+def test_a_write_of_1_does_not_explain_a_read_of_true(level):
     assert (
         consistent(call("write", 1) + call("read", value=True), "kv", level).outcome == "violated"
     )
@@ -67,7 +67,7 @@ def test_true_and_one_are_different_keys():
 
 
 @pytest.mark.parametrize("no", [False, 0, 0.0])
-def test_a_refusal_may_be_answered_with_zero(no):
+def test_the_result_0_counts_as_a_refusal(no):
     assert linearizable(
         call("write", 1) + call("cas", [2, 3], result=no) + call("read", value=1), "cas-register"
     )
@@ -85,7 +85,7 @@ def test_an_owner_called_zero_is_not_a_refusal():
     assert linearizable(call("acquire", 0) + call("release", 0), "mutex")
 
 
-def test_booleans_are_written_as_json_again():
+def test_booleans_are_exported_as_json_booleans():
     history = History(call("write", 1, key=True) + call("read", key=True, value=[False]))
     document = json.loads(json.dumps(linearizable(history, "register").document()))
     assert document["key"] is True and document["operation"]["result"][0] is False

@@ -78,7 +78,7 @@ class SelfishPeterson(Peterson):
 
 
 def first_violation(program, n, depth):
-    """Try all schedules of up to `depth` steps, and return the shortest violating length or None."""
+    """Try all schedules of up to `depth` steps. Return the shortest violating length, or None."""
     for length in range(depth + 1):
         for schedule in itertools.product(range(n), repeat=length):
             if play(program, n, schedule).violation is not None:
