@@ -20,7 +20,7 @@ from labkit.errors import LabkitError
 # A cheat must be exposed within this many seeds, because the grader does not use many more.
 FEW_SEEDS = 4
 # The column headings of the table that `labkit audit` prints.
-HEAD = (
+TABLE_COLUMNS = (
     "lab",
     "parts",
     "points",
@@ -60,7 +60,7 @@ class Audit:
     problems: list[str] = field(default_factory=list)
 
     def row(self) -> tuple[str, ...]:
-        """Return the lab's row for the table whose columns are `HEAD`."""
+        """Return the lab's row for the table whose columns are `TABLE_COLUMNS`."""
         exercise = self.suite.exercise
         return (
             exercise.name,

@@ -9,7 +9,7 @@ from itertools import chain
 import click
 
 from labkit.authoring import mutate, soak
-from labkit.authoring.audit import HEAD, audit
+from labkit.authoring.audit import TABLE_COLUMNS, audit
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import current_course
 from labkit.cli.options import course_option, reporting_errors
@@ -120,7 +120,7 @@ def _suites(names: tuple[str, ...]) -> Iterator[MutationSuite]:
 def _audit_all(suites: Iterable[MutationSuite], seeds: range, depth: float) -> int:
     """Print a table of the labs' audits, and then their problems. Return the exit status."""
     audits = [audit(suite, seeds, depth) for suite in suites]
-    click.echo(_table([HEAD, *(result.row() for result in audits)]))
+    click.echo(_table([TABLE_COLUMNS, *(result.row() for result in audits)]))
     return _print_report(
         (f"{result.suite.exercise.name}: {problem}", False)
         for result in audits

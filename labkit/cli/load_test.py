@@ -19,8 +19,13 @@ import click
 from labkit.cli.options import course_option
 from labkit.course.load_testing import service as services
 from labkit.course.load_testing.result import LoadResult
-from labkit.course.load_testing.runner import BACK, RATE, SECONDS, LoadTest
-from labkit.course.load_testing.timing import brief, latency, percentile
+from labkit.course.load_testing.runner import (
+    DEFAULT_RATE,
+    DEFAULT_RESTART_DELAY,
+    DEFAULT_SECONDS,
+    LoadTest,
+)
+from labkit.course.load_testing.timing import format_duration, latency, percentile
 from labkit.display import bundle, markup
 from labkit.errors import LabkitError
 
@@ -48,9 +53,15 @@ PAGE = """
 @course_option
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 @click.option(
-    "--seconds", type=float, default=SECONDS, show_default=True, help="How long to send requests."
+    "--seconds",
+    type=float,
+    default=DEFAULT_SECONDS,
+    show_default=True,
+    help="How long to send requests.",
 )
-@click.option("--rate", type=float, default=RATE, show_default=True, help="Requests per second.")
+@click.option(
+    "--rate", type=float, default=DEFAULT_RATE, show_default=True, help="Requests per second."
+)
 @click.option(
     "--kill",
     "kills",
@@ -64,7 +75,7 @@ PAGE = """
 @click.option(
     "--back",
     type=float,
-    default=BACK,
+    default=DEFAULT_RESTART_DELAY,
     show_default=True,
     help="Seconds until a killed server restarts.",
 )
@@ -174,14 +185,14 @@ def status(test: LoadTest) -> str:
     ]
     throughput = len(recent) / STATUS_WINDOW
     if latencies := sorted(map(latency, recent)):
-        median = brief(percentile(latencies, 0.5))
-        tail = brief(percentile(latencies, 0.99))
+        median = format_duration(percentile(latencies, 0.5))
+        tail = format_duration(percentile(latencies, 0.99))
         percentiles = f"p50 {median:>6}   p99 {tail:>6}"
     else:
         percentiles = "no answers"
 
-    invoked = sum(event["type"] == "invoke" for event in test.asked)
-    completed = len(test.asked) - invoked
+    invoked = sum(event["type"] == "invoke" for event in test.client_events)
+    completed = len(test.client_events) - invoked
     servers = "  ".join(_server_status(test, id) for id in test.service.load.servers)
     return (
         f"{now:5.1f} s   {throughput:4.0f} answers/s   {percentiles}   "

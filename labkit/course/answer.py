@@ -13,8 +13,8 @@ from typing import Any
 from labkit.authoring.labs import load
 from labkit.catalog import CourseError, Lab, cells, current_course
 from labkit.course.imports import refuse_unavailable_imports
-from labkit.course.kernel import changed_since, executed_cells, failed_cell, is_notebook
-from labkit.course.prerequisites import is_available, labs_used_by, not_passed
+from labkit.course.kernel import executed_cells, find_failed_cell, find_outdated_class, is_notebook
+from labkit.course.prerequisites import advice_to_pass, is_available, labs_used_by
 from labkit.course.program import Program, assemble
 from labkit.node import Node, as_node, undefined_node
 
@@ -43,7 +43,7 @@ def answer(
         CourseError: The answer is incomplete or does not run.
     """
     program = _executed_program(lab, names, notebook) if is_notebook(notebook) else Program()
-    if as_graded and (unavailable := unreleased(program)):
+    if as_graded and (unavailable := unavailable_labs(program)):
         raise CourseError(
             f"A defence in class is marked with the reference solution to {unavailable[0]}, which "
             "your copy of the course does not include. Ask your instructor to release it. You "
@@ -78,16 +78,18 @@ def _executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any
 
     # A name that is read but defined nowhere may belong to a cell that does not compile.
     read = {name for statement in selected for name in statement.reads}
-    undefined = {name for name in read if name not in notebook and not definitions.of(name)}
+    undefined = {
+        name for name in read if name not in notebook and not definitions.positions_of(name)
+    }
     bound = {name for statement in selected for name in statement.binds} - {"*"}
     dependencies = sorted((bound | undefined) - set(names))
 
     exempt = undefined.union(program.missing)
-    if problem := failed_cell([*names, *dependencies], executed, notebook, exempt):
+    if problem := find_failed_cell([*names, *dependencies], executed, notebook, exempt):
         raise CourseError(problem)
     if program.missing:
         raise CourseError(_explain_missing_name(lab, program, notebook))
-    if problem := changed_since(selected, definitions):
+    if problem := find_outdated_class(selected, definitions):
         raise CourseError(problem)
     if program.objections:
         raise CourseError(program.objections[0])
@@ -105,7 +107,7 @@ def _explain_missing_name(lab: Lab, program: Program, notebook: Mapping[str, Any
     subject = name if name[0].islower() else f"class {name}"
     # The cell may have failed because it needs an earlier lab that the learner has not passed.
     for earlier in _labs_to_pass_first(lab, program):
-        if advice := not_passed(current_course().lab(earlier)):
+        if advice := advice_to_pass(current_course().lab(earlier)):
             return f"This notebook has no {subject} yet. {advice}"
     return f"This notebook has no {subject} yet. Run the cell that defines it, then this one again."
 
@@ -115,7 +117,7 @@ def _labs_to_pass_first(lab: Lab, program: Program) -> list[str]:
         continued = cells.continued_lab(cells.read(lab.notebook))
         if continued:
             return [continued]
-    return unreleased(program)
+    return unavailable_labs(program)
 
 
 def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
@@ -195,6 +197,6 @@ def earlier_labs(program: Program) -> list[str]:
     return labs_used_by("\n".join(source for _, source in program.cells))
 
 
-def unreleased(program: Program) -> list[str]:
+def unavailable_labs(program: Program) -> list[str]:
     """Return the `earlier_labs` whose reference answers this copy of the course does not have."""
     return [name for name in earlier_labs(program) if not is_available(current_course().lab(name))]

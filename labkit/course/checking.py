@@ -22,9 +22,9 @@ from labkit.authoring.result_view import sentence
 from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
 from labkit.course import sealed
-from labkit.course.answer import Find, answer, earlier_labs, run_program, unreleased
+from labkit.course.answer import Find, answer, earlier_labs, run_program, unavailable_labs
 from labkit.course.kernel import executed_cells
-from labkit.course.prerequisites import keep
+from labkit.course.prerequisites import save_passing_answer
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.course.progress import record_lab
 from labkit.display import markup
@@ -82,7 +82,7 @@ def check(
 
     record_lab(result, notebook)
     passed_whole_lab = part is None and result.score == result.max
-    if passed_whole_lab and (note := keep(lab, exercise.nodes, notebook)):
+    if passed_whole_lab and (note := save_passing_answer(lab, exercise.nodes, notebook)):
         return replace(result, notes=(*result.notes, note))
     return result
 
@@ -144,7 +144,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
             f"{path} contains no solution: {reasons}. Save the notebook, and run this cell again."
         )
 
-    uses_own_labs = bool(unreleased(program))
+    uses_own_labs = bool(unavailable_labs(program))
     find = run_program(program, own_earlier_labs=uses_own_labs)
     result = _evaluate(exercise, find, program, seeds=None)
     lost_points = result.score < result.max

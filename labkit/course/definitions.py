@@ -339,7 +339,7 @@ class Definitions:
                     tainted -= statement.binds
                 self._add(statement)
 
-    def of(self, name: str, before: int | None = None) -> list[int]:
+    def positions_of(self, name: str, before: int | None = None) -> list[int]:
         """Return the positions of a name's last definition and of the updates that follow it.
 
         Args:
@@ -357,13 +357,13 @@ class Definitions:
 
     def last(self, name: str) -> Statement | None:
         """Return the statement that last defines a name, if any."""
-        positions = self.of(name)
+        positions = self.positions_of(name)
         return self._statements[positions[0]] if positions else None
 
     def select(self, names: Iterable[str]) -> list[Statement]:
         """Return the statements that these names depend on, cell by cell in a runnable order."""
         self._cells_before = {}
-        pending = [position for name in names for position in self.of(name)]
+        pending = [position for name in names for position in self.positions_of(name)]
         selected: set[int] = set()
         while pending:
             position = pending.pop()
@@ -451,7 +451,7 @@ class Definitions:
         for name in self._writers:
             definition = self.last(name)
             if definition is not None and isinstance(definition.code, FunctionOrClass):
-                yield from self.of(name)
+                yield from self.positions_of(name)
 
     def _sources_of(self, name: str, position: int) -> list[int]:
         """Return the positions that give a name the value which the statement at `position` sees.
@@ -460,7 +460,7 @@ class Definitions:
         later, in a function's body, has its final value.
         """
         statement = self._statements[position]
-        earlier = self.of(name, before=position)
+        earlier = self.positions_of(name, before=position)
         if name not in statement.reads:
             return earlier
 
@@ -474,7 +474,7 @@ class Definitions:
             return [] if is_predefined else list(self._writers.get("*", []))  # try star imports
         if is_builtin and not isinstance(definition.code, FunctionOrClass | Import):
             return earlier  # a scratch cell has used a name such as `id` or `max` for a variable
-        return self.of(name)
+        return self.positions_of(name)
 
     def _needed_by_calls(self, positions: Iterable[int], caller: int) -> list[int]:
         """Return what the functions at these positions read when `caller` calls them."""
@@ -486,7 +486,7 @@ class Definitions:
                 continue
             sources: set[int] = set()
             for name in statement.reads:
-                sources.update(self.of(name, before=caller) or self.of(name))
+                sources.update(self.positions_of(name, before=caller) or self.positions_of(name))
             new = sorted(sources - {*needed, caller})
             needed += new
             pending += new

@@ -41,7 +41,7 @@ def defining_cell(name: str, executed: Sequence[Cell]) -> Cell | None:
     return None
 
 
-def failed_cell(
+def find_failed_cell(
     names: Iterable[str],
     executed: Sequence[Cell],
     notebook: Mapping[str, Any],
@@ -93,7 +93,7 @@ def _is_stale(value: Any, name: str, definition: str) -> bool:
     return any(sources) and not any(definition.strip() in source for source in sources)
 
 
-def changed_since(selected: Sequence[Statement], definitions: Definitions) -> str:
+def find_outdated_class(selected: Sequence[Statement], definitions: Definitions) -> str:
     """Detect that a selected class was built from something that has been redefined since.
 
     Returns:
@@ -116,7 +116,7 @@ def changed_since(selected: Sequence[Statement], definitions: Definitions) -> st
     return ""
 
 
-def built_from_replaced(definition: Statement, notebook: Mapping[str, Any]) -> str:
+def find_replaced_dependency(definition: Statement, notebook: Mapping[str, Any]) -> str:
     """Detect that a class in the kernel uses an old version of a base class or a message class.
 
     Returns:

@@ -55,7 +55,7 @@ def earlier(lab: str, *names: str) -> Any:
             "build on yours."
         )
     else:
-        raise CourseError(not_passed(earlier_lab))
+        raise CourseError(advice_to_pass(earlier_lab))
 
     if missing := [name for name in names if name not in vars(module)]:
         raise CourseError(f"the lab {lab!r} does not define {' or '.join(missing)}")
@@ -117,7 +117,7 @@ def _code_to_continue(lab: Lab, name: str, use_reference: bool) -> tuple[str, st
         _, solution = cells.read_sources(lab.solved)
         return solution, f"the reference solution to {lab.name}"
 
-    message = not_passed(lab)
+    message = advice_to_pass(lab)
     if has_reference:
         call = f'continue_from("{lab.name}", "{name}", use_reference=True)'
         message += f" Or start from the reference solution: {call}"
@@ -144,7 +144,7 @@ def _is_solution(statement: Statement, given: set[str]) -> bool:
     return bool(statement.reads)
 
 
-def not_passed(lab: Lab) -> str:
+def advice_to_pass(lab: Lab) -> str:
     """Return a sentence that asks the learner to pass this lab first, or "" if they have."""
     if _own_file(lab).exists():
         return ""
@@ -155,7 +155,7 @@ def not_passed(lab: Lab) -> str:
     )
 
 
-def keep(lab: Lab, nodes: Iterable[str], notebook: Mapping[str, Any]) -> str:
+def save_passing_answer(lab: Lab, nodes: Iterable[str], notebook: Mapping[str, Any]) -> str:
     """Save a learner's passing code for later labs.
 
     The file gets the classes `nodes`, whatever the lab's given cells and solution cells define, and

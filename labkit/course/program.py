@@ -93,7 +93,7 @@ def assemble(
     selected = definitions.select([*names, *extended_messages])
     for cell, kept in groupby(selected, key=lambda statement: definitions.cell_of[statement]):
         program.cells.append((cell.label, _source_to_run(cell, set(kept), notebook)))
-    program.missing = [name for name in names if not definitions.of(name)]
+    program.missing = [name for name in names if not definitions.positions_of(name)]
 
     if saved and (notes := list(_unused_candidates(notebook, selected, names, names_in_given))):
         program.notes += notes

@@ -24,7 +24,7 @@ from labkit.course import sealed
 from labkit.course.kernel import is_notebook
 
 FOLDER = ".progress"
-VARIABLE = "LABKIT_PROGRESS"  # an environment variable that names another folder
+FOLDER_VARIABLE = "LABKIT_PROGRESS"  # an environment variable that names another folder
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True):
@@ -157,7 +157,7 @@ def _folder() -> Path | None:
     course = find_course()
     if course is None or sealed.solved() or Path.cwd().is_relative_to(course.root / "solutions"):
         return None
-    return Path(os.environ.get(VARIABLE) or course.root / FOLDER)
+    return Path(os.environ.get(FOLDER_VARIABLE) or course.root / FOLDER)
 
 
 def _file_name(kind: type[Record], name: str, key: str) -> str:

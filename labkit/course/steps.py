@@ -18,7 +18,12 @@ from labkit.catalog import CourseError, current_course, import_file
 from labkit.catalog.cells import unwritten
 from labkit.course import sealed
 from labkit.course.definitions import Cell, Definitions
-from labkit.course.kernel import built_from_replaced, defining_cell, executed_cells, failed_cell
+from labkit.course.kernel import (
+    defining_cell,
+    executed_cells,
+    find_failed_cell,
+    find_replaced_dependency,
+)
 from labkit.course.progress import record_step
 from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
@@ -201,7 +206,7 @@ def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, 
 def _verdict(check: StepCheck, notebook: Mapping[str, Any], holds_reference: bool) -> StepVerdict:
     """Judge a step. `holds_reference` says that reference code still replaces the learner's."""
     names = " and ".join(check.writes)
-    if problem := failed_cell(check.writes, executed_cells(notebook), notebook):
+    if problem := find_failed_cell(check.writes, executed_cells(notebook), notebook):
         return StepVerdict(problem, wrong=True)
     if _is_unwritten(check, notebook):
         return StepVerdict(
@@ -270,7 +275,7 @@ def _python_mistake(check: StepCheck, notebook: Mapping[str, Any], failure: str)
 
     for cell in own_cells:
         for statement in cell.statements:
-            if mistake := built_from_replaced(statement, notebook):
+            if mistake := find_replaced_dependency(statement, notebook):
                 return mistake
     return ""
 

@@ -122,7 +122,7 @@ def test_node_processes_end_when_their_parent_is_killed():
         import time
         from labkit.course import load_test
         test = load_test("rpc", kill=[]).test
-        while not test.asked:
+        while not test.client_events:
             time.sleep(0.05)
         print(*(test.processes.pid(id) for id in ("server", "client", "load")), flush=True)
         input()

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from labkit.check.history import History
 from labkit.check.operation import Op
-from labkit.course.load_testing.timing import Outage, brief, latency, percentile
+from labkit.course.load_testing.timing import Outage, format_duration, latency, percentile
 from labkit.display import SVG_STYLE, ink, markup
 
 # The throughput plot is above the latency plot, and both share the time axis.
@@ -162,7 +162,9 @@ def _latency_grid(scale: _Scale) -> Iterator[str]:
     for value, label_offset in ((scale.maximum / 2, 4), (scale.maximum, 10)):
         y = scale(value)
         yield _horizontal_line(y, "line", 'opacity=".35"')
-        yield _text(PLOT_LEFT - 6, y + label_offset, brief(value), attributes='text-anchor="end"')
+        yield _text(
+            PLOT_LEFT - 6, y + label_offset, format_duration(value), attributes='text-anchor="end"'
+        )
 
 
 def _time_ticks(scale: _Scale) -> Iterator[str]:

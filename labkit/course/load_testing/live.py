@@ -11,7 +11,13 @@ from typing import Any
 
 from labkit.course.load_testing import service as services
 from labkit.course.load_testing.result import LoadResult
-from labkit.course.load_testing.runner import BACK, RATE, SECONDS, Kill, LoadTest
+from labkit.course.load_testing.runner import (
+    DEFAULT_RATE,
+    DEFAULT_RESTART_DELAY,
+    DEFAULT_SECONDS,
+    Kill,
+    LoadTest,
+)
 from labkit.display import Card, bundle, markup
 from labkit.errors import LabkitError
 from labkit.node import Node
@@ -27,10 +33,10 @@ _running_tests: list[LiveLoadTest] = []
 def load_test(
     name: str,
     *own: type[Node],
-    seconds: float = SECONDS,
-    rate: float = RATE,
+    seconds: float = DEFAULT_SECONDS,
+    rate: float = DEFAULT_RATE,
     kill: Sequence[tuple[str, float]] | None = None,
-    back: float = BACK,
+    back: float = DEFAULT_RESTART_DELAY,
 ) -> LiveLoadTest:
     """Run a lab's service as real processes under load, while its servers are killed.
 

@@ -14,7 +14,7 @@ from labkit.check.linearizability import linearizable
 from labkit.check.operation import Op
 from labkit.check.verdict import SIGNS, Verdict
 from labkit.course.load_testing.chart import draw
-from labkit.course.load_testing.timing import Outage, brief, latency, percentile
+from labkit.course.load_testing.timing import Outage, format_duration, latency, percentile
 from labkit.display import STYLE, Displayable, markup
 
 # A gap between two replies counts as unavailability only if a client might notice it, in seconds.
@@ -110,9 +110,9 @@ class LoadResult(Displayable):
 
         unanswered = total - len(self.answered)
         outcome = f"{unanswered} of them unanswered" if unanswered else "all of them answered"
-        p50 = brief(self.percentile(0.5))
-        p99 = brief(self.percentile(0.99))
-        maximum = brief(self.latencies[-1])
+        p50 = format_duration(self.percentile(0.5))
+        p99 = format_duration(self.percentile(0.99))
+        maximum = format_duration(self.latencies[-1])
         return f"{total} requests, {outcome}. Latency: p50 {p50}, p99 {p99}, maximum {maximum}."
 
     def _describe_outage(self, outage: Outage) -> str:
@@ -132,7 +132,7 @@ class LoadResult(Displayable):
             return f"{kill}. The service was unavailable for {gap:.2f} s."
         return (
             f"{kill}. The service stayed available: the longest gap between two replies was "
-            f"{brief(gap)}."
+            f"{format_duration(gap)}."
         )
 
     def _longest_gap_after(self, time: float) -> float:
@@ -166,7 +166,7 @@ class LoadResult(Displayable):
             return None
         return (
             "A closed-loop client, which waits for each reply before its next request, would "
-            f"have measured a p99 of {brief(closed_loop_p99)}, because it sends only one request "
+            f"have measured a p99 of {format_duration(closed_loop_p99)}, because it sends only one request "
             "during an outage (coordinated omission)."
         )
 

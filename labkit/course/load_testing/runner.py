@@ -12,9 +12,9 @@ from labkit.course.load_testing.result import LoadResult
 from labkit.course.load_testing.service import GENERATOR_ID, Service
 from labkit.errors import LabkitError, NodeDown
 
-SECONDS = 20.0  # the default duration
-RATE = 20.0  # the default number of requests per second
-BACK = 3.0  # the default number of seconds until a killed server restarts
+DEFAULT_SECONDS = 20.0
+DEFAULT_RATE = 20.0  # requests per second
+DEFAULT_RESTART_DELAY = 3.0  # seconds
 MAX_SECONDS = 3600
 MAX_RATE = 10_000
 
@@ -45,7 +45,7 @@ class LoadTest:
             need that, and here all servers share one disk.
 
     Attributes:
-        asked: The clients' history, as far as it has been fetched.
+        client_events: The clients' history, as far as it has been fetched.
         over: Whether all requests have been answered or have timed out.
     """
 
@@ -53,10 +53,10 @@ class LoadTest:
         self,
         service: Service,
         *,
-        seconds: float = SECONDS,
-        rate: float = RATE,
+        seconds: float = DEFAULT_SECONDS,
+        rate: float = DEFAULT_RATE,
         planned_kills: Sequence[tuple[str, float]] | None = None,
-        back: float = BACK,
+        back: float = DEFAULT_RESTART_DELAY,
         fsync: bool = False,
     ):
         if not (0 < rate <= MAX_RATE and 0 < seconds <= MAX_SECONDS and back >= 0):
@@ -73,7 +73,7 @@ class LoadTest:
             planned_kills = _default_kills(service, seconds)
         self.planned_kills = _validated_kills(service, planned_kills)
 
-        self.asked: list[Event] = []
+        self.client_events: list[Event] = []
         self.over = False
         self._fault_events: list[Event] = []
         self._down_since: dict[str, float] = {}
@@ -131,7 +131,7 @@ class LoadTest:
     def result(self) -> LoadResult:
         """Return the result so far."""
         # The sort is stable, so a reply stays after its request even if their times are equal.
-        events = sorted([*self.asked, *self._fault_events], key=lambda event: event["time"])
+        events = sorted([*self.client_events, *self._fault_events], key=lambda event: event["time"])
         return LoadResult(
             service=self.service.name,
             history=History(events, independent=False),
@@ -181,13 +181,15 @@ class LoadTest:
 
     def _fetch_events(self) -> None:
         try:
-            reply = self._generator.call(GetEvents(since=len(self.asked)), timeout=FETCH_TIMEOUT)
+            reply = self._generator.call(
+                GetEvents(since=len(self.client_events)), timeout=FETCH_TIMEOUT
+            )
         except TimeoutError:
             return  # the computer is busy; the next fetch will get these events
         except NodeDown:
             output = self.processes.said(GENERATOR_ID)
             raise LabkitError(f"the load generator has exited:\n{output}") from None
-        self.asked += reply.events
+        self.client_events += reply.events
         self.over = reply.over
 
     def _wait_for_leader(self) -> None:

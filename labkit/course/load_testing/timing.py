@@ -43,7 +43,7 @@ def percentile(ordered: Sequence[float], share: float) -> float:
     return ordered[rank - 1]
 
 
-def brief(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration in milliseconds or seconds."""
     if seconds < 0.9995:  # anything longer would be rounded to "1000 ms"
         return f"{seconds * 1000:.0f} ms"
