@@ -49,7 +49,7 @@ class Load(Node):
         victims: The nodes that are killed by default, in order. Each is an id or "leader".
         role: The attribute whose value is "leader" on the leader, or "" if there is no leader.
         model: The specification for the linearizability check. None skips the check.
-        patience: The timeout of a request, in seconds.
+        request_timeout: The timeout of a request, in seconds.
     """
 
     nodes: ClassVar[Mapping[str, str]]
@@ -57,7 +57,7 @@ class Load(Node):
     victims: ClassVar[tuple[str, ...]] = ("leader",)
     role: ClassVar[str] = ""
     model: ClassVar[Any] = None
-    patience: ClassVar[float] = 10.0
+    request_timeout: ClassVar[float] = 10.0
 
     def start(self) -> None:
         self.events: list[Event] = []
@@ -72,7 +72,7 @@ class Load(Node):
     async def ask(self, f: str, key: str, value: Any) -> Any:
         """Send one request to the service, and return its result.
 
-        The call is cancelled after `patience` seconds.
+        The call is cancelled after `request_timeout` seconds.
 
         Args:
             f: The operation that `choose` returned, such as "get".
@@ -113,7 +113,7 @@ class Load(Node):
         record("invoke", value=value)
         self.asked += 1
         try:
-            async with asyncio.timeout(self.patience):
+            async with asyncio.timeout(self.request_timeout):
                 answer = await self.ask(f, key, value)
         except TimeoutError:
             record("info", value=value)  # the request may or may not have taken effect

@@ -166,8 +166,8 @@ class LoadResult(Displayable):
             return None
         return (
             "A closed-loop client, which waits for each reply before its next request, would "
-            f"have measured a p99 of {format_duration(closed_loop_p99)}, because it sends only one request "
-            "during an outage (coordinated omission)."
+            f"have measured a p99 of {format_duration(closed_loop_p99)}, because it sends only "
+            "one request during an outage (coordinated omission)."
         )
 
     def _describe_verdict(self) -> str | None:
