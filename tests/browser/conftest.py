@@ -1,4 +1,4 @@
-"""Pages that hold the live view, with a kernel that is only a list of events."""
+"""Test pages that hold the live view, with the fake kernel of `harness.js`."""
 
 from pathlib import Path
 from typing import Any
@@ -62,11 +62,12 @@ def open_widget(
     page: Page,
     document: dict[str, Any] | None = None,
     *,
-    waitFor: str = ".lk-node",
+    wait_for: str = ".lk-node",
     **options: Any,
 ) -> Page:
-    """Put the live view on a page; `window.view` is what it was made with, `window.view.model.said`
-    what it asked.
+    """Put a live view on the page. The options are those of `FakeModel` in `harness.js`.
+
+    In the page, `view.model.sent` lists the messages that the view has sent to the kernel.
     """
     document = document or eventful_run()
     document = document | {
@@ -80,19 +81,19 @@ def open_widget(
     import_bundle(page, "widget.js", "labkitWidget")
     page.add_script_tag(content=HARNESS)
     page.evaluate("([run, options]) => { window.view = mount(run, options); }", [document, options])
-    page.wait_for_selector(waitFor)
-    page.wait_for_function("view.model.said.length")
+    page.wait_for_selector(wait_for)
+    page.wait_for_function("view.model.sent.length")
     drawn(page)
     return page
 
 
 @pytest.fixture
-def widget(page: Page) -> Page:
-    """A page with a live view that has seen nothing yet."""
+def empty_page(page: Page) -> Page:
+    """A page with a live view of a cluster that has not run yet."""
     return open_widget(page)
 
 
 @pytest.fixture
-def seen(page: Page) -> Page:
-    """A page with a live view of a run of one second, standing at now."""
+def live_page(page: Page) -> Page:
+    """A page with a live view whose cluster and cursor are both at 0.85 s."""
     return open_widget(page, known=0.85, openAt=0.85)

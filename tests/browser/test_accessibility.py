@@ -1,6 +1,4 @@
-"""axe-core finds nothing to say against any view, what can be opened in it, two runs side by side,
-a replay and what a saved notebook holds, in light and dark.
-"""
+"""axe-core finds no violation in the player, in a replay or in saved outputs, light or dark."""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -19,13 +17,12 @@ THEMES = {"light": "#fff;color:#222", "dark": "#111;color:#ddd"}
 
 
 @pytest.mark.parametrize("walk", [tour.views, tour.controls])
-def test_every_view_and_all_that_can_be_opened(page: Page, walk):
-    """And nothing of it is wider than a phone."""
+def test_every_state_of_the_player_is_accessible_and_fits_a_phone(page: Page, walk):
     wide = {"width": 1100, "height": 1000}
     found = {}
     page.set_viewport_size(wide)
     for stop in walk(page):
-        # the rest is the same in both
+        # Only the contrast depends on the theme, so the other rules are checked once.
         for theme, rules in (("light", None), ("dark", ["color-contrast"])):
             page.emulate_media(color_scheme=theme)
             lines = violations(page, of=".labkit-view", only=rules)
@@ -38,7 +35,7 @@ def test_every_view_and_all_that_can_be_opened(page: Page, walk):
     assert not found, "\n".join(f"{where}: {line}" for line, where in found.items())
 
 
-def pages_of_their_own(page: Page, folder):
+def standalone_pages(page: Page, folder):
     """Open one saved page after another, and yield a selector that each must show."""
     page.goto(Replay(eventful_run()).save(folder / "replay.html").as_uri())
     yield ".lk-banner"
@@ -48,15 +45,15 @@ def pages_of_their_own(page: Page, folder):
     yield ".lk-node"
 
 
-def test_pages_of_their_own(page: Page, tmp_path):
-    for shown in pages_of_their_own(page, tmp_path):
+def test_standalone_pages_are_accessible(page: Page, tmp_path):
+    for shown in standalone_pages(page, tmp_path):
         expect(page.locator(shown).first).to_be_visible()
         for theme in THEMES:
             page.emulate_media(color_scheme=theme)
             assert violations(page, whole=True) == []
 
 
-def test_what_a_saved_notebook_holds(page: Page):
+def test_saved_notebook_outputs_are_accessible(page: Page):
     cluster = Cluster(Raft, size=3, seed=7)
     cluster.run(0.5)
     cluster.crash("n2")
@@ -81,7 +78,8 @@ def test_what_a_saved_notebook_holds(page: Page):
     )
     for theme, colours in THEMES.items():
         page.emulate_media(color_scheme=theme)
-        host = f'<body data-jp-theme-light="{str(theme == "light").lower()}" style="background:{colours}">'
+        is_light = str(theme == "light").lower()
+        host = f'<body data-jp-theme-light="{is_light}" style="background:{colours}">'
         page.set_content(f"<!DOCTYPE html>{host}{shown}")
         page.evaluate(
             "() => { for (const folded of document.querySelectorAll('details')) folded.open = "

@@ -1,4 +1,4 @@
-"""The view of ballots: promises, what was accepted before, and the value that a majority accepted."""
+"""The ballots view: promises, earlier acceptances, and the value that a majority accepted."""
 
 import re
 
@@ -18,7 +18,7 @@ def show(page: Page, tmp_path, document, at) -> None:
 
 
 def column(page: Page, number: int) -> dict[str, str]:
-    """The cells of a ballot, by node."""
+    """Return the cells of a ballot, by node."""
     heads = page.locator("[data-view=ballots] thead .lk-cell b").all_inner_texts()
     place = heads.index(f"ballot {number}")
     rows = page.locator("[data-view=ballots] tbody tr")
@@ -28,12 +28,12 @@ def column(page: Page, number: int) -> dict[str, str]:
     }
 
 
-def test_a_run_without_ballots_says_what_the_view_looks_for(page: Page, tmp_path):
+def test_empty_view_names_the_ballot_attributes_it_needs(page: Page, tmp_path):
     show(page, tmp_path, eventful_run(), 0.5)
     expect(page.locator("[data-view=ballots] .lk-empty")).to_contain_text("promised or accepted_n")
 
 
-def test_what_was_accepted_and_promised_is_what_the_trace_says(page: Page, tmp_path):
+def test_promises_and_acceptances_match_the_trace(page: Page, tmp_path):
     document = rival_ballots()
     show(page, tmp_path, document, document["now"])
     page.wait_for_selector("[data-view=ballots] td")
@@ -59,7 +59,7 @@ def test_what_was_accepted_and_promised_is_what_the_trace_says(page: Page, tmp_p
     )
 
 
-def test_a_click_on_a_promise_goes_to_it_and_later_ballots_are_to_come(page: Page, tmp_path):
+def test_clicking_a_promise_seeks_to_it_and_marks_later_ballots_as_future(page: Page, tmp_path):
     document = rival_ballots()
     show(page, tmp_path, document, document["now"])
     page.locator("[data-view=ballots] tr:has(th[data-row=n5]) td").first.locator(".lk-cell").click()

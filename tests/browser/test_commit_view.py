@@ -1,6 +1,4 @@
-"""The view of atomic commitment: who knows what of a transaction, and how long a participant is in
-doubt.
-"""
+"""The atomic commit view: each node's state in a transaction, and how long it is in doubt."""
 
 import re
 
@@ -24,12 +22,12 @@ def cells(page: Page, node: str) -> list[str]:
     return [" ".join(text.split()) for text in row.all_inner_texts()]
 
 
-def test_a_run_without_transactions_says_so_even_if_it_has_votes_and_logs(page: Page, tmp_path):
+def test_votes_and_logs_are_not_mistaken_for_transactions(page: Page, tmp_path):
     show(page, tmp_path, eventful_run(), 0.5)
     expect(page.locator("[data-view=commit] .lk-empty")).to_contain_text("No transaction yet")
 
 
-def test_decisions_and_doubts_at_the_cursor(page: Page, tmp_path):
+def test_table_shows_decided_and_in_doubt_nodes_at_the_cursor(page: Page, tmp_path):
     show(page, tmp_path, commits(), 1.2)
     page.wait_for_selector("[data-view=commit] td")
     assert cells(page, "n2") == ["✓ commit", "✓ commit", "✗ abort", "? in doubt"]
@@ -43,7 +41,7 @@ def test_decisions_and_doubts_at_the_cursor(page: Page, tmp_path):
 def test_a_transaction_is_drawn_along_time_with_its_votes(page: Page, tmp_path):
     show(page, tmp_path, commits(), 0.2)
     view = page.locator("[data-view=commit]")
-    expect(view.locator(".lk-phase-vote")).to_have_count(3)  # the fourth decides
+    expect(view.locator(".lk-phase-vote")).to_have_count(3)  # The fourth triggers the decision.
     expect(view.locator(".lk-phase-doubt")).to_have_count(4)
     expect(view.locator(".lk-phase-commit")).to_have_count(5)
     view.locator("thead .lk-cell", has_text="T4").click()
@@ -55,7 +53,7 @@ def test_a_transaction_is_drawn_along_time_with_its_votes(page: Page, tmp_path):
     expect(page.locator(".lk-inspector")).to_contain_text("n1 crashes")
 
 
-def test_a_decision_to_commit_and_one_to_abort_are_an_alarm(page: Page, tmp_path):
+def test_conflicting_decisions_are_flagged(page: Page, tmp_path):
     columns = {name: [] for name in ("time", "kind", "node", "peer", "id", "due", "data")}
     words = [("a", "yes"), ("b", "prepared"), ("a", "committed"), ("b", "aborted")]
     for number, (node, word) in enumerate(words):

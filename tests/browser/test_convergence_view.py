@@ -1,6 +1,4 @@
-"""The view of convergence: groups of equal replicas, how many values there are, and since when all
-agree.
-"""
+"""The convergence view: groups of equal replicas, and since when all of them agree."""
 
 import re
 
@@ -8,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
-from tests.browser.test_gossip_view import document_of
+from tests.browser.test_gossip_view import build_document
 from tests.view import readings
 from tests.view.data_runs import counter_run
 from tests.view.runs import eventful_run
@@ -24,7 +22,7 @@ def show(page: Page, tmp_path, document, at):
     return page.locator("[data-view=convergence]")
 
 
-def test_before_there_are_replicas_the_view_says_what_it_wants(page: Page, tmp_path):
+def test_empty_view_explains_that_it_needs_replicas(page: Page, tmp_path):
     document = eventful_run()
     empty = document | {
         "events": {name: [] for name in document["events"]},
@@ -55,7 +53,7 @@ def test_replicas_with_equal_values_share_a_badge(page: Page, tmp_path, at):
     )
 
 
-def test_the_moment_since_when_all_agree_is_a_click_away(page: Page, tmp_path):
+def test_a_click_seeks_to_the_moment_of_convergence(page: Page, tmp_path):
     document = counter_run()
     now = document["now"]
     times = sorted({time for _, time, *_ in readings.events(document)})
@@ -78,7 +76,7 @@ def test_the_chart_shows_different_values_until_they_agree(page: Page, tmp_path)
         (0.1, "state", "a", None, None, {"value": 1}),
         (0.1, "state", "b", None, None, {"value": 2}),
     ]
-    view = show(page, tmp_path, document_of(rows, ["a", "b"]) | {"now": 1.0}, 1.0)
+    view = show(page, tmp_path, build_document(rows, ["a", "b"]) | {"now": 1.0}, 1.0)
     expect(view.locator(".lk-summary")).to_contain_text("2 different values")
     strip = view.locator("[data-line=distinct] svg")
     reach, width = strip.evaluate(
@@ -87,14 +85,14 @@ def test_the_chart_shows_different_values_until_they_agree(page: Page, tmp_path)
     assert reach > 0.85 * width
 
 
-def test_the_order_of_keys_does_not_count_and_a_crashed_replica_stands_apart(page: Page, tmp_path):
+def test_key_order_is_ignored_and_a_crashed_replica_is_shown_separately(page: Page, tmp_path):
     nodes = ["a", "b", "c"]
     rows = [(0.0, "start", id, None, 1, None) for id in nodes]
     rows += [(0.1, "state", "a", None, None, {"role": "x", "counts": {"p": 1, "q": [2]}})]
     rows += [(0.1, "state", "b", None, None, {"role": "y", "counts": {"q": [2], "p": 1}})]
     rows += [(0.1, "state", "c", None, None, {"counts": {"q": [1]}})]
     rows += [(0.2, "crash", "c", None, None, "fault")]
-    document = document_of(rows, nodes)
+    document = build_document(rows, nodes)
     view = show(page, tmp_path, document, 0.2)
     expect(view.locator("[data-group=A] [data-node]")).to_have_count(2)
     expect(view.locator("[data-group=none]")).to_contain_text("c crashed")

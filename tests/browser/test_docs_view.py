@@ -1,4 +1,4 @@
-"""The view that docs/views.md takes as its example works as it stands."""
+"""The example view in docs/views.md works as written."""
 
 import json
 import re
@@ -23,7 +23,7 @@ import("{SOURCES_URL}replay.js");
 """
 
 
-def test_the_example_is_a_view(page: Page, tmp_path, monkeypatch):
+def test_the_documented_example_view_works(page: Page, tmp_path, monkeypatch):
     (example,) = re.findall(r"```js\n(.*?)```", DOCS.read_text(encoding="utf-8"), re.DOTALL)
     serve_sources(page)
     page.route(f"{SOURCES_URL}views/sent.js", lambda route: serve_module(route, example))

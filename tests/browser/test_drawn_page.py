@@ -1,4 +1,4 @@
-"""How a node class wants to be drawn is how it is drawn, in the picture and in the views."""
+"""The picture and the views follow the `drawn` dictionary of a node class."""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -31,7 +31,7 @@ class Caller(Node):
         self.next_step = {"n1": "calls", "n2": "", "n3": "go"}[self.id]
 
 
-def test_what_stands_in_a_node_stays_in_it(page: Page, tmp_path):
+def test_text_inside_a_node_does_not_overflow(page: Page, tmp_path):
     cluster = Cluster(Caller, size=3)
     cluster.run(0.1)
     page.goto(Replay(cluster.trace, at=0.1, views=["cluster"]).save(tmp_path / "run.html").as_uri())

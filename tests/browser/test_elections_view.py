@@ -1,6 +1,4 @@
-"""The view of elections: each term with who stood, who voted for whom and who won, as far as the
-cursor has come.
-"""
+"""The elections view: the candidates, votes and winner of each term, up to the cursor."""
 
 import re
 
@@ -14,7 +12,7 @@ pytestmark = pytest.mark.slow
 
 
 def votes(document) -> dict[str, str]:
-    """What the trace says of the votes of term 1."""
+    """Return the votes of term 1, according to the trace."""
     events = document["events"]
     found = {}
     term = {}
@@ -41,7 +39,7 @@ def test_every_vote_of_a_term_is_in_its_column(page: Page, tmp_path):
     expect(head).to_contain_text(re.compile(r"term 1\s*n\d won"))
 
 
-def test_a_heading_leads_to_its_election_and_later_terms_are_still_to_come(page: Page, tmp_path):
+def test_clicking_a_term_seeks_to_it_and_marks_later_terms_as_future(page: Page, tmp_path):
     document = divergent_logs()
     show(page, tmp_path, document, document["now"])
     heads = page.locator("[data-view=elections] thead .lk-cell")
@@ -54,7 +52,7 @@ def test_a_heading_leads_to_its_election_and_later_terms_are_still_to_come(page:
     expect(page.locator("[data-view=elections] .lk-said")).to_contain_text("1 term so far. term 1")
 
 
-def test_a_second_vote_in_one_term_and_a_second_winner_are_alarms(page: Page, tmp_path):
+def test_double_votes_and_two_winners_in_a_term_are_flagged(page: Page, tmp_path):
     columns = {name: [] for name in ("time", "kind", "node", "peer", "id", "due", "data")}
 
     def event(time, kind, node, data=None, number=None):

@@ -1,6 +1,4 @@
-"""The few browser tests that always run: a replay plays, and the live view plays and injects a
-fault.
-"""
+"""The browser tests that always run: a replay plays, and the live view injects a fault."""
 
 import re
 from itertools import pairwise
@@ -8,7 +6,7 @@ from itertools import pairwise
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
-from tests.browser.test_live_page import said
+from tests.browser.test_live_page import sent_messages
 from tests.view.runs import eventful_run
 
 
@@ -23,19 +21,21 @@ def test_a_saved_page_opens_at_the_violation_and_plays(page: Page, tmp_path):
     expect(page.locator(".lk-fault-row")).to_be_hidden()
 
 
-def test_play_asks_for_more_and_shows_the_leader(widget: Page):
-    widget.select_option(".lk-pace", "even 1")
-    widget.click(".lk-play")
-    expect(widget.locator(".lk-node.lk-leader")).to_have_count(1)
-    expect(widget.locator(".lk-pill-leader")).to_contain_text("leads term 1")
-    asked = said(widget, "advance")
+def test_play_advances_the_cluster_and_shows_the_leader(empty_page: Page):
+    empty_page.select_option(".lk-pace", "even 1")
+    empty_page.click(".lk-play")
+    expect(empty_page.locator(".lk-node.lk-leader")).to_have_count(1)
+    expect(empty_page.locator(".lk-pill-leader")).to_contain_text("leads term 1")
+    asked = sent_messages(empty_page, "advance")
     assert len(asked) >= 2
     assert all(later["to"] > earlier["to"] for earlier, later in pairwise(asked))
 
 
-def test_a_click_on_a_node_can_crash_it(seen: Page):
-    seen.click(".lk-node[data-node=n2] .lk-ring")
-    seen.evaluate("() => { view.model.answering = false; }")
-    seen.click(".lk-danger")
-    expect(seen.locator(".lk-node[data-node=n2]")).to_have_class(re.compile("lk-pending"))
-    assert said(seen, "fault")[0]["action"] == "crash" and said(seen, "fault")[0]["args"] == ["n2"]
+def test_a_click_on_a_node_can_crash_it(live_page: Page):
+    live_page.click(".lk-node[data-node=n2] .lk-ring")
+    live_page.evaluate("() => { view.model.answering = false; }")
+    live_page.click(".lk-danger")
+    expect(live_page.locator(".lk-node[data-node=n2]")).to_have_class(re.compile("lk-pending"))
+    assert sent_messages(live_page, "fault")[0]["action"] == "crash" and said(live_page, "fault")[
+        0
+    ]["args"] == ["n2"]

@@ -1,4 +1,4 @@
-"""The player tells every fault in words, and shows what waits."""
+"""The player describes every kind of fault, and shows messages that are held back."""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -40,10 +40,11 @@ def run() -> Cluster:
 
 
 @pytest.mark.parametrize("kind", WORDS)
-def test_the_player_tells_every_fault_in_words(page: Page, tmp_path, run: Cluster, kind: str):
+def test_the_player_describes_every_kind_of_fault(page: Page, tmp_path, run: Cluster, kind: str):
     event = next(run.trace.select(kind))
     page.goto(Replay(run.trace.document(), at=event.seq).save(tmp_path / "replay.html").as_uri())
-    for key in ("ArrowLeft", "ArrowRight"):  # out of the step and into it again: then it is told
+    # A step is announced when the reader steps into it, so leave it and come back.
+    for key in ("ArrowLeft", "ArrowRight"):
         page.locator(".labkit-view").press(key)
     expect(page.locator(".lk-aloud")).to_contain_text(WORDS[kind])
 

@@ -1,6 +1,4 @@
-"""The player shows what an animation is about: matching captions, colours, an outcome, and one
-violation.
-"""
+"""The player follows an animation's focus: its captions, colours, outcome and violation."""
 
 import pytest
 from labkit.units.welcome.animations import rumour
@@ -22,7 +20,8 @@ PLAY = """async () => {
   do {
     now += 50;
     for (const callback of due.splice(0)) callback(now);
-    const green = [...document.querySelectorAll('[data-colour=green]')].map(one => one.dataset.node);
+    const greenNodes = document.querySelectorAll('[data-colour=green]');
+    const green = [...greenNodes].map(node => node.dataset.node);
     frames.push([document.querySelector('.lk-words').textContent, green]);
   } while (play.ariaLabel === 'Pause' && frames.length < 1000);
   return frames;
@@ -58,7 +57,7 @@ def test_the_first_animation_fits_its_frame_and_has_only_a_play_button(page: Pag
     assert page.frames[1].evaluate(FITS)
 
 
-def test_a_compact_replay_tells_one_violation(page: Page):
+def test_a_compact_replay_states_the_violation_once(page: Page):
     cluster = village()
     cluster.client("joe").invoke(
         "n1", cluster.trace.message(next(cluster.trace.select("send"))), timeout=0.1
@@ -87,7 +86,8 @@ def test_a_live_run_stops_at_its_outcome(page: Page):
     page.evaluate(
         """() => {
           const story = view.model.story.bind(view.model);
-          view.model.story = (asked) => ({ ...story(asked), outcome: { from: 0.5, phrases: [["The end."]] } });
+          const outcome = { from: 0.5, phrases: [["The end."]] };
+          view.model.story = (request) => ({ ...story(request), outcome });
         }"""
     )
     page.click(".lk-play")

@@ -1,4 +1,4 @@
-"""The view of gossip: who knows a rumour, since when, from whom and in which round."""
+"""The gossip view: who knows a rumour, since when, from whom and in which round."""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -17,8 +17,8 @@ def show(page: Page, tmp_path, document, at):
     return page.locator("[data-view=gossip]")
 
 
-def learnt(document, fact: str) -> dict[str, tuple[float, str | None]]:
-    """node -> when it learnt the fact, and from whom (None: by itself)."""
+def rumour_arrivals(document, fact: str) -> dict[str, tuple[float, str | None]]:
+    """Map each node to when it learnt the rumour, and from whom (None if it began there)."""
     found: dict[str, tuple[float, str | None]] = {}
     last: dict[str, tuple[float, str]] = {}
     for _, time, kind, node, peer, _, data in readings.events(document):
@@ -30,8 +30,8 @@ def learnt(document, fact: str) -> dict[str, tuple[float, str | None]]:
     return found
 
 
-def document_of(rows, nodes) -> dict:
-    """A run from (time, kind, node, peer, id, data)."""
+def build_document(rows, nodes) -> dict:
+    """Build a trace document from rows of (time, kind, node, peer, id, data)."""
     names = ("time", "kind", "node", "peer", "id", "data")
     columns = {name: [row[k] for row in rows] for k, name in enumerate(names)} | {
         "due": [None] * len(rows)
@@ -47,7 +47,7 @@ def document_of(rows, nodes) -> dict:
     return head | {"now": rows[-1][0], "events": columns}
 
 
-def test_before_anything_can_spread_the_view_says_what_it_wants(page: Page, tmp_path):
+def test_empty_view_explains_that_it_needs_a_rumour(page: Page, tmp_path):
     document = eventful_run()
     empty = document | {
         "events": {name: [] for name in document["events"]},
@@ -59,11 +59,11 @@ def test_before_anything_can_spread_the_view_says_what_it_wants(page: Page, tmp_
     )
 
 
-def test_each_node_stands_in_its_round_with_when_and_from_whom_it_learnt(page: Page, tmp_path):
+def test_each_node_shows_its_round_and_when_and_from_whom_it_learnt(page: Page, tmp_path):
     document = gossip_run()
     at = 0.36
     view = show(page, tmp_path, document, at)
-    found = {id: told for id, told in learnt(document, "fire").items() if told[0] <= at}
+    found = {id: told for id, told in rumour_arrivals(document, "fire").items() if told[0] <= at}
     rounds: dict[str, int] = {}
     for id, (_, sender) in sorted(found.items(), key=lambda item: item[1][0]):
         rounds[id] = 0 if sender is None else rounds[sender] + 1
@@ -75,9 +75,9 @@ def test_each_node_stands_in_its_round_with_when_and_from_whom_it_learnt(page: P
     expect(view.locator(".lk-summary")).to_contain_text(f"{len(found)} of 12 nodes know fire")
 
 
-def test_the_moments_when_half_and_all_know_are_told_once_they_have_come(page: Page, tmp_path):
+def test_half_and_full_coverage_are_shown_only_once_reached(page: Page, tmp_path):
     document = gossip_run()
-    times = sorted(time for time, _ in learnt(document, "fire").values())
+    times = sorted(time for time, _ in rumour_arrivals(document, "fire").values())
     view = show(page, tmp_path, document, times[5])
     expect(view.locator(".lk-summary")).to_contain_text(f"half at {times[5]:.3f} s")
     expect(view.locator(".lk-summary")).not_to_contain_text("all at")
@@ -86,7 +86,7 @@ def test_the_moments_when_half_and_all_know_are_told_once_they_have_come(page: P
     assert view.locator(".lk-points").get_attribute("d").count("M") >= 12
 
 
-def test_a_node_that_crashed_has_forgotten(page: Page, tmp_path):
+def test_a_crashed_node_no_longer_knows_the_rumour(page: Page, tmp_path):
     document = gossip_run()
     view = show(page, tmp_path, document, document["now"])
     expect(view.locator("[data-node=n3]")).to_have_class("lk-chip-node lk-forgot")
@@ -97,7 +97,7 @@ def test_the_reader_chooses_the_rumour_and_what_carries_it(page: Page, tmp_path)
     document = gossip_run()
     view = show(page, tmp_path, document, 0.8)
     view.get_by_role("combobox", name="Rumour", exact=True).select_option("flood")
-    found = [id for id, (time, _) in learnt(document, "flood").items() if time <= 0.8]
+    found = [id for id, (time, _) in rumour_arrivals(document, "flood").items() if time <= 0.8]
     expect(view.locator(".lk-summary")).to_contain_text(f"{len(found)} of 12 nodes know flood")
     view.get_by_role("combobox", name="What", exact=True).select_option(label="message Rumour")
     touched = set()
@@ -109,7 +109,7 @@ def test_the_reader_chooses_the_rumour_and_what_carries_it(page: Page, tmp_path)
     expect(page.locator(".lk-clock")).not_to_contain_text("0.800")
 
 
-def test_who_has_a_higher_version_knows_the_lower_ones(page: Page, tmp_path):
+def test_a_higher_version_implies_knowing_the_lower_ones(page: Page, tmp_path):
     nodes = ["a", "b", "c"]
     rows = [(0.0, "start", id, None, 1, None) for id in nodes]
     rows += [(0.0, "state", id, None, None, {"version": 0}) for id in nodes]
@@ -121,7 +121,7 @@ def test_who_has_a_higher_version_knows_the_lower_ones(page: Page, tmp_path):
         (0.3, "state", "b", None, None, {"version": 2}),
         (0.4, "state", "b", None, None, {"version": 1}),
     ]
-    document = document_of(rows, nodes)
+    document = build_document(rows, nodes)
     view = show(page, tmp_path, document, 0.3)
     view.get_by_role("combobox", name="Rumour", exact=True).select_option("2")
     expect(view.locator(".lk-summary")).to_contain_text("2 of 3 nodes know version 2")

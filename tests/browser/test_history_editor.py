@@ -1,6 +1,4 @@
-"""The editor for histories, driven by mouse, by keys and as text, with the judges answering as a
-kernel would.
-"""
+"""The history editor, driven by mouse, keyboard and text, with real checkers behind it."""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -11,11 +9,14 @@ from tests.browser.conftest import import_bundle
 pytestmark = pytest.mark.slow
 
 HOST = """state => {
-  const heard = [];
+  const listeners = [];
   window.model = {
     get: name => state[name], set: (name, value) => { state[name] = value; },
-    on: (_, then) => heard.push(then), off: () => {},
-    save_changes: async () => { Object.assign(state, await judge(state.text)); heard.forEach(then => then()); },
+    on: (_, listener) => listeners.push(listener), off: () => {},
+    save_changes: async () => {
+      Object.assign(state, await judge(state.text));
+      listeners.forEach(listener => listener());
+    },
   };
   editor.render({ model, el: document.body });
 }"""
@@ -52,7 +53,7 @@ def test_an_operation_that_is_dragged_until_it_overlaps_becomes_linearizable(edi
     assert "W(x)1---" in editor.locator("textarea").input_value()
 
 
-def test_keys_alone_draw_a_history(editor: Page):
+def test_a_history_can_be_drawn_with_the_keyboard(editor: Page):
     read = editor.get_by_role("button", name="Bob reads x = nil")
     read.press("ArrowRight")
     read.press("Shift+ArrowRight")
@@ -66,7 +67,7 @@ def test_keys_alone_draw_a_history(editor: Page):
     assert editor.locator("textarea").input_value() == "Ann: W(x)1 R(x)nil\nBob:"
 
 
-def test_what_is_typed_is_drawn_and_nonsense_is_named(editor: Page):
+def test_typed_text_is_drawn_and_syntax_errors_are_reported(editor: Page):
     editor.locator("textarea").fill("Ann: W(x)1 W(x)2\nBob: R(x)3")
     expect(editor.locator(".op")).to_have_count(3)
     expect(editor.get_by_text("Bob read 3, which was never written.").first).to_be_visible()

@@ -1,6 +1,4 @@
-"""The view of a history: operations as bars, the order in which they take effect, the one that has
-no place.
-"""
+"""The history view: operations as bars, their linearization, and the one that violates it."""
 
 import re
 
@@ -23,7 +21,7 @@ def open_history(page: Page, tmp_path, **options) -> None:
     page.wait_for_selector("[data-view=history] .lk-op")
 
 
-def test_a_run_without_clients_says_how_to_ask(page: Page, tmp_path):
+def test_empty_view_explains_how_to_add_client_requests(page: Page, tmp_path):
     page.goto(Replay(eventful_run(), views=["history"]).save(tmp_path / "run.html").as_uri())
     expect(page.locator("[data-view=history] .lk-empty")).to_contain_text(
         'cluster.client("c1").call("n1", request)'
@@ -43,7 +41,7 @@ def test_a_violation_is_marked_and_the_order_before_it_is_numbered(page: Page, t
     assert points == sorted(points, key=int) and "3" in points
 
 
-def test_a_point_lies_within_its_bar(page: Page, tmp_path):
+def test_a_linearization_point_lies_within_its_operation(page: Page, tmp_path):
     open_history(page, tmp_path, judged=True)
     page.locator(".lk-timeline").focus()
     page.keyboard.press("Home")
@@ -76,7 +74,7 @@ def test_choosing_an_operation_moves_the_cursor_to_it(page: Page, tmp_path):
     expect(view.locator(".lk-note")).to_contain_text("bob asks n1: Read")
 
 
-def test_the_text_tells_the_last_operations_and_the_verdict(page: Page, tmp_path):
+def test_screen_reader_text_has_the_last_operations_and_the_verdict(page: Page, tmp_path):
     open_history(page, tmp_path, judged=True)
     expect(page.locator("[data-view=history] .lk-said")).to_contain_text("alice Write 2")
     expect(page.locator("[data-view=history] .lk-said")).to_contain_text(

@@ -1,7 +1,4 @@
-"""The live view on a page: it plays, asks, and tells the kernel what was clicked.
-
-Keys stay within it.
-"""
+"""The live view: playback, keys, and the requests that it sends to a fake kernel."""
 
 from itertools import pairwise
 
@@ -20,20 +17,20 @@ from tests.view.runs import eventful_run
 pytestmark = pytest.mark.slow
 
 
-def said(page: Page, kind: str) -> list[dict]:
-    return page.evaluate("kind => view.model.said.filter(message => message.type === kind)", kind)
+def sent_messages(page: Page, kind: str) -> list[dict]:
+    return page.evaluate("kind => view.model.sent.filter(message => message.type === kind)", kind)
 
 
 def clock(page: Page) -> float:
     return float(page.inner_text(".lk-clock").split()[0])
 
 
-def test_an_empty_view_says_what_to_do(widget: Page):
-    expect(widget.locator(".lk-caption")).to_contain_text("Press play")
-    expect(widget.locator(".lk-node").first).to_have_attribute("aria-label", "n1, not started")
+def test_an_empty_view_says_what_to_do(empty_page: Page):
+    expect(empty_page.locator(".lk-caption")).to_contain_text("Press play")
+    expect(empty_page.locator(".lk-node").first).to_have_attribute("aria-label", "n1, not started")
 
 
-def test_a_picture_that_is_quicker_than_its_cluster_waits_smoothly_and_says_so(page: Page):
+def test_playback_slows_smoothly_for_a_lagging_cluster_and_shows_a_notice(page: Page):
     open_widget(page, known=0.0, openAt=0.0, speed=1, slow=0.004)
     page.click(".lk-play")
     expect(page.locator(".lk-why")).to_contain_text("The animation is waiting for the simulation")
@@ -48,7 +45,7 @@ def test_a_picture_that_is_quicker_than_its_cluster_waits_smoothly_and_says_so(p
     stamps, times = zip(*page.evaluate(frames), strict=True)
     assert list(times) == sorted(times) and times[-1] > times[0]
     moves = [later - earlier for earlier, later in pairwise(times)]
-    # long, where the machine is slow
+    # The longest frame, which depends on the machine's speed.
     frame = max(later - earlier for earlier, later in pairwise(stamps))
     assert sum(move > 0 for move in moves) > len(moves) / 2, "it stands, and then leaps"
     assert max(moves) <= frame + 0.002, "it runs faster than it was told to"
@@ -56,7 +53,7 @@ def test_a_picture_that_is_quicker_than_its_cluster_waits_smoothly_and_says_so(p
 
 
 def test_the_picture_and_the_table_never_contradict_each_other(page: Page):
-    """The table is drawn less often than the picture, but a change of role draws both."""
+    """The table is drawn less often than the picture, but a change of role redraws both."""
     open_widget(page, known=0.0, openAt=0.0)
     watch = """() => new Promise(done => {
       const wrong = [], leaders = new Set();
@@ -73,41 +70,41 @@ def test_the_picture_and_the_table_never_contradict_each_other(page: Page):
     assert page.evaluate(watch) == []
 
 
-def test_that_another_run_would_begin_is_said_when_somebody_reaches_for_a_fault(seen: Page):
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("Home")
-    expect(seen.locator(".lk-fault-row .lk-forks")).to_be_hidden()
-    seen.hover("[data-name=split]")
-    expect(seen.locator(".lk-fault-row .lk-forks")).to_be_visible()
+def test_the_fork_notice_appears_when_the_fault_buttons_are_hovered(live_page: Page):
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("Home")
+    expect(live_page.locator(".lk-fault-row .lk-forks")).to_be_hidden()
+    live_page.hover("[data-name=split]")
+    expect(live_page.locator(".lk-fault-row .lk-forks")).to_be_visible()
 
 
-def test_no_more_than_two_questions_wait_for_an_answer(widget: Page):
-    widget.evaluate("() => { view.model.answering = false; }")
-    widget.click(".lk-play")
-    widget.wait_for_timeout(500)
-    assert len(said(widget, "advance")) <= 2
+def test_at_most_two_advance_requests_are_unanswered(empty_page: Page):
+    empty_page.evaluate("() => { view.model.answering = false; }")
+    empty_page.click(".lk-play")
+    empty_page.wait_for_timeout(500)
+    assert len(sent_messages(empty_page, "advance")) <= 2
 
 
-def test_the_frames_stop_when_nothing_moves(seen: Page):
+def test_no_animation_frames_are_requested_while_idle(live_page: Page):
     count = """window.frames_ = 0; const real = window.requestAnimationFrame;
       window.requestAnimationFrame = callback => { window.frames_ += 1; return real(callback); };"""
-    seen.evaluate(f"() => {{ {count} }}")
-    seen.wait_for_timeout(300)
-    assert seen.evaluate("window.frames_") == 0
-    seen.click(".lk-play")
-    seen.wait_for_function("window.frames_ > 3", polling=50)
+    live_page.evaluate(f"() => {{ {count} }}")
+    live_page.wait_for_timeout(300)
+    assert live_page.evaluate("window.frames_") == 0
+    live_page.click(".lk-play")
+    live_page.wait_for_function("window.frames_ > 3", polling=50)
 
 
-def test_a_line_across_the_picture_splits_the_network(seen: Page):
-    box = seen.locator(".lk-picture").bounding_box()
+def test_a_line_across_the_picture_splits_the_network(live_page: Page):
+    box = live_page.locator(".lk-picture").bounding_box()
     x = box["x"] + box["width"] * 0.42
-    seen.mouse.move(x, box["y"] + 8)
-    seen.mouse.down()
-    seen.mouse.move(x, box["y"] + box["height"] / 2)
-    seen.mouse.move(x, box["y"] + box["height"] - 8)
-    expect(seen.locator(".lk-cut-line")).to_have_count(1)
-    seen.mouse.up()
-    fault = said(seen, "fault")[0]
+    live_page.mouse.move(x, box["y"] + 8)
+    live_page.mouse.down()
+    live_page.mouse.move(x, box["y"] + box["height"] / 2)
+    live_page.mouse.move(x, box["y"] + box["height"] - 8)
+    expect(live_page.locator(".lk-cut-line")).to_have_count(1)
+    live_page.mouse.up()
+    fault = sent_messages(live_page, "fault")[0]
     assert fault["action"] == "partition"
     assert (
         sorted(id for side in fault["args"] for id in side) == ["n1", "n2", "n3", "n4", "n5"]
@@ -115,86 +112,91 @@ def test_a_line_across_the_picture_splits_the_network(seen: Page):
     )
 
 
-def test_a_partition_can_be_made_by_ticking_nodes_with_the_keyboard(seen: Page):
-    seen.focus("[data-name=split]")
-    seen.keyboard.press("Enter")
+def test_a_partition_can_be_chosen_with_the_keyboard(live_page: Page):
+    live_page.focus("[data-name=split]")
+    live_page.keyboard.press("Enter")
     for node in ("n1", "n3"):
-        seen.focus(f".lk-node[data-node={node}]")
-        seen.keyboard.press("Enter")
-    expect(seen.locator(".lk-hint")).to_have_text("n1 n3 | n2 n4 n5")
-    seen.focus("[data-name=apply]")
-    seen.keyboard.press("Enter")
-    assert said(seen, "fault")[0]["args"] == [["n1", "n3"], ["n2", "n4", "n5"]]
+        live_page.focus(f".lk-node[data-node={node}]")
+        live_page.keyboard.press("Enter")
+    expect(live_page.locator(".lk-hint")).to_have_text("n1 n3 | n2 n4 n5")
+    live_page.focus("[data-name=apply]")
+    live_page.keyboard.press("Enter")
+    assert sent_messages(live_page, "fault")[0]["args"] == [["n1", "n3"], ["n2", "n4", "n5"]]
 
 
-def test_what_is_done_in_the_past_begins_another_run(seen: Page):
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("Home")
-    seen.click(".lk-node[data-node=n1] .lk-ring")
-    expect(seen.locator(".lk-inspector small").first).to_contain_text("forks a new run")
-    seen.click(".lk-inspector .lk-danger, .lk-inspector .lk-primary")
-    assert said(seen, "fault") == [] and said(seen, "fork")[0]["count"] == 0
-    seen.keyboard.press("l")
-    expect(seen.locator(".lk-inspector .lk-forks")).to_have_count(0)
-    seen.click(".lk-danger")
-    assert said(seen, "fault")[0]["action"] == "crash"
+def test_a_fault_in_the_past_forks_a_new_run(live_page: Page):
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("Home")
+    live_page.click(".lk-node[data-node=n1] .lk-ring")
+    expect(live_page.locator(".lk-inspector small").first).to_contain_text("forks a new run")
+    live_page.click(".lk-inspector .lk-danger, .lk-inspector .lk-primary")
+    assert (
+        sent_messages(live_page, "fault") == []
+        and sent_messages(live_page, "fork")[0]["count"] == 0
+    )
+    live_page.keyboard.press("l")
+    expect(live_page.locator(".lk-inspector .lk-forks")).to_have_count(0)
+    live_page.click(".lk-danger")
+    assert sent_messages(live_page, "fault")[0]["action"] == "crash"
 
 
-def test_everything_can_be_done_with_keys_and_none_leaks(seen: Page):
-    seen.evaluate(
+def test_keys_control_the_player_and_do_not_reach_the_host_page(live_page: Page):
+    live_page.evaluate(
         "() => { window.leaked = []; document.addEventListener('keydown', event => "
         "leaked.push(event.key)); }"
     )
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("Home")
-    expect(seen.locator(".lk-clock")).to_have_text("0.000 s")
-    seen.keyboard.press("n")
-    expect(seen.locator(".lk-clock")).not_to_have_text("0.000 s")
-    expect(seen.locator(".lk-aloud")).not_to_be_empty()
-    seen.click("text=Step through")
-    step = seen.locator(".lk-inspector header").text_content()
-    seen.keyboard.press("ArrowRight")
-    expect(seen.locator(".lk-inspector header")).not_to_have_text(step)
-    seen.keyboard.press("ArrowLeft")
-    expect(seen.locator(".lk-inspector header")).to_have_text(step)
-    seen.keyboard.press("End")
-    expect(seen.locator(".lk-clock")).to_have_text("0.850 s")
-    seen.focus(".lk-node[data-node=n4]")
-    seen.keyboard.press("Enter")
-    expect(seen.locator(".lk-inspector header b")).to_have_text("n4")
-    seen.keyboard.press("Escape")
-    expect(seen.locator(".lk-node[data-node=n4]")).to_be_focused()
-    seen.keyboard.press("x")
-    assert seen.evaluate("leaked") == []
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("Home")
+    expect(live_page.locator(".lk-clock")).to_have_text("0.000 s")
+    live_page.keyboard.press("n")
+    expect(live_page.locator(".lk-clock")).not_to_have_text("0.000 s")
+    expect(live_page.locator(".lk-aloud")).not_to_be_empty()
+    live_page.click("text=Step through")
+    step = live_page.locator(".lk-inspector header").text_content()
+    live_page.keyboard.press("ArrowRight")
+    expect(live_page.locator(".lk-inspector header")).not_to_have_text(step)
+    live_page.keyboard.press("ArrowLeft")
+    expect(live_page.locator(".lk-inspector header")).to_have_text(step)
+    live_page.keyboard.press("End")
+    expect(live_page.locator(".lk-clock")).to_have_text("0.850 s")
+    live_page.focus(".lk-node[data-node=n4]")
+    live_page.keyboard.press("Enter")
+    expect(live_page.locator(".lk-inspector header b")).to_have_text("n4")
+    live_page.keyboard.press("Escape")
+    expect(live_page.locator(".lk-node[data-node=n4]")).to_be_focused()
+    live_page.keyboard.press("x")
+    assert live_page.evaluate("leaked") == []
     missing = (
         "[...view.all('[tabindex], button, select')].filter(e => "
         "!e.dataset.lmSuppressShortcuts).length"
     )
-    assert seen.evaluate(missing) == 0
+    assert live_page.evaluate(missing) == 0
 
 
-def test_space_plays_and_pauses(seen: Page):
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("Space")
-    expect(seen.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
-    seen.keyboard.press("Space")
-    expect(seen.locator(".lk-play")).to_have_attribute("aria-label", "Play")
-    assert said(seen, "settled"), "a pause is told, so that a recording can be kept"
+def test_space_plays_and_pauses(live_page: Page):
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("Space")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
+    live_page.keyboard.press("Space")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    assert sent_messages(live_page, "settled"), "a pause is told, so that a recording can be kept"
 
 
-def test_a_run_in_a_cell_is_played_from_where_the_reader_stands(seen: Page):
-    seen.evaluate(
-        "() => { view.model.now = 0.95; view.model.tell({type: 'more', now: 0.95, length: "
+def test_events_from_a_notebook_cell_play_on_from_the_cursor(live_page: Page):
+    live_page.evaluate(
+        "() => { view.model.now = 0.95; view.model.emit({type: 'more', now: 0.95, length: "
         "view.model.length()}); }"
     )
     between = "(([at]) => at > 0.85 && at < 0.95)(view.find('.lk-clock').textContent.split(' '))"
-    seen.wait_for_function(between, polling="raf")
-    expect(seen.locator(".lk-play")).to_have_attribute("aria-label", "Play")
-    assert clock(seen) == pytest.approx(0.95)
-    assert said(seen, "advance") == [], "what was recorded is played, and no more is asked for"
+    live_page.wait_for_function(between, polling="raf")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    assert clock(live_page) == pytest.approx(0.95)
+    assert sent_messages(live_page, "advance") == [], (
+        "what was recorded is played, and no more is asked for"
+    )
 
 
-def test_with_reduced_motion_flights_are_steps(browser, guard):
+def test_with_reduced_motion_messages_do_not_glide(browser, guard):
     context = browser.new_context(reduced_motion="reduce")
     guard.watch(context)
     page = open_widget(context.new_page(), known=0.85, openAt=0.0)
@@ -225,55 +227,55 @@ def test_with_reduced_motion_flights_are_steps(browser, guard):
     context.close()
 
 
-def test_a_step_forward_at_now_makes_something_happen(seen: Page):
-    before = clock(seen)
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("ArrowRight")
-    expect(seen.locator(".lk-clock")).not_to_have_text(f"{before:.3f} s")
-    assert clock(seen) > before
-    assert len(said(seen, "advance")) < 25
-    expect(seen.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+def test_stepping_past_the_end_advances_the_cluster(live_page: Page):
+    before = clock(live_page)
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("ArrowRight")
+    expect(live_page.locator(".lk-clock")).not_to_have_text(f"{before:.3f} s")
+    assert clock(live_page) > before
+    assert len(sent_messages(live_page, "advance")) < 25
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
 
 
-def test_a_fault_that_changes_nothing_does_not_stay_pending(seen: Page):
-    seen.click(".lk-node[data-node=n2] .lk-ring")
-    seen.click(".lk-danger")
-    expect(seen.locator(".lk-pending")).to_have_count(0)
+def test_a_fault_that_changes_nothing_does_not_stay_pending(live_page: Page):
+    live_page.click(".lk-node[data-node=n2] .lk-ring")
+    live_page.click(".lk-danger")
+    expect(live_page.locator(".lk-pending")).to_have_count(0)
 
 
-def test_an_error_of_the_cluster_stops_the_play_and_is_told(seen: Page):
-    seen.click(".lk-play")
-    seen.evaluate(
+def test_a_cluster_error_pauses_playback_and_is_shown(live_page: Page):
+    live_page.click(".lk-play")
+    live_page.evaluate(
         "() => view.model.answer({type: 'advance', have: 0}, {error: 'n1 sent 20000 messages at "
         "one instant.'})"
     )
-    expect(seen.locator(".lk-alert")).to_have_text("n1 sent 20000 messages at one instant.")
-    expect(seen.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(live_page.locator(".lk-alert")).to_have_text("n1 sent 20000 messages at one instant.")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
 
 
-def test_two_views_on_a_page_are_independent(seen: Page):
-    seen.set_viewport_size({"width": 1200, "height": 2200})  # what is out of sight is not drawn
-    seen.evaluate(
+def test_two_views_on_a_page_are_independent(live_page: Page):
+    live_page.set_viewport_size({"width": 1200, "height": 2200})  # A view off screen is not drawn.
+    live_page.evaluate(
         "run => { window.other = mount(run, {known: 0.5, openAt: 0.5}); }",
-        seen.evaluate(
+        live_page.evaluate(
             "({...view.model.values.header, events: view.model.events, story: "
             "view.model.stories[0]})"
         ),
     )
-    expect(seen.locator(".lk-clock")).to_have_text(["0.850 s", "0.500 s"])
+    expect(live_page.locator(".lk-clock")).to_have_text(["0.850 s", "0.500 s"])
 
 
-def test_a_removed_view_frees_everything(seen: Page):
-    seen.click(".lk-play")
-    seen.evaluate("() => view.dispose()")
-    assert seen.evaluate("[view.el.childElementCount, view.model.listeners.size]") == [0, 0]
-    assert said(seen, "bye")
-    before = len(said(seen, "advance"))
-    seen.wait_for_timeout(200)
-    assert len(said(seen, "advance")) == before
+def test_a_removed_view_cleans_up_its_listeners_and_elements(live_page: Page):
+    live_page.click(".lk-play")
+    live_page.evaluate("() => view.dispose()")
+    assert live_page.evaluate("[view.el.childElementCount, view.model.listeners.size]") == [0, 0]
+    assert sent_messages(live_page, "bye")
+    before = len(sent_messages(live_page, "advance"))
+    live_page.wait_for_timeout(200)
+    assert len(sent_messages(live_page, "advance")) == before
 
 
-def test_a_silent_kernel_gives_its_place_to_the_recording(page: Page):
+def test_the_recording_replaces_the_view_when_the_kernel_is_silent(page: Page):
     page.clock.install()
     open_widget(page)
     page.evaluate("() => { view.model.answering = false; }")
@@ -283,8 +285,8 @@ def test_a_silent_kernel_gives_its_place_to_the_recording(page: Page):
     expect(page.locator(".labkit-live")).to_have_count(0)
 
 
-def test_the_scene_is_a_pure_function_of_trace_and_time(seen: Page):
-    import_sources(seen, ["trace.js", "scene.js"], "tools")
+def test_the_scene_is_a_pure_function_of_trace_and_time(live_page: Page):
+    import_sources(live_page, ["trace.js", "scene.js"], "tools")
     pure = """run => {
       const {Trace, scene} = window.tools;
       const plain = (_, value) => value instanceof Map || value instanceof Set ? [...value] : value;
@@ -292,7 +294,8 @@ def test_the_scene_is_a_pure_function_of_trace_and_time(seen: Page):
       const whole = new Trace(run); whole.append(run.events, run.now);
       const parts = new Trace(run);
       const columns = Object.entries(run.events);
-      const cut = (from, to) => Object.fromEntries(columns.map(([name, values]) => [name, values.slice(from, to)]));
+      const cut = (from, to) => Object.fromEntries(
+        columns.map(([name, values]) => [name, values.slice(from, to)]));
       for (let i = 0; i < run.events.time.length; i += 97) parts.append(cut(i, i + 97), run.now);
       const times = Array.from({length: 60}, (_, i) => run.now * ((i * 37) % 60) / 59);
       const first = times.map(time => text(scene(whole, time)));
@@ -300,12 +303,12 @@ def test_the_scene_is_a_pure_function_of_trace_and_time(seen: Page):
       const pieces = times.map(time => text(scene(parts, time)));
       return [first.join() === again.join(), first.join() === pieces.join(), new Set(first).size];
     }"""
-    again, pieces, different = seen.evaluate(pure, eventful_run())
+    again, pieces, different = live_page.evaluate(pure, eventful_run())
     assert again and pieces and different > 40
 
 
 def changing_run() -> Cluster:
-    """Three nodes; at 0.5 s, n4 joins, and at 1 s, n2 is removed."""
+    """Run three nodes; add n4 at 0.5 s, and remove n2 at 1 s."""
     cluster = Cluster(RaftLog, size=3, seed=1)
     cluster.run(0.5)
     cluster.add("n4", peers=["n1"])
@@ -322,13 +325,14 @@ def shown(page: Page) -> list[str]:
     )
 
 
-def test_every_view_goes_on_while_nodes_join_and_leave(page: Page):
+def test_every_view_keeps_working_while_nodes_join_and_leave(page: Page):
     errors: list[str] = []
     page.on("pageerror", lambda error: errors.append(str(error)))
     document = changing_run().trace.document()
     places = positions(document["nodes"], None)
     del document["joined"]
-    document["nodes"] = document["nodes"][:3]  # all that the kernel knew when the view was opened
+    # The header lists only the nodes that existed when the view was opened.
+    document["nodes"] = document["nodes"][:3]
     widget = open_widget(page, document, views=list(names()), known=0.4, openAt=0.4)
     assert shown(widget) == ["n1", "n2", "n3"]
     widget.evaluate(
@@ -338,7 +342,7 @@ def test_every_view_goes_on_while_nodes_join_and_leave(page: Page):
     )
     for now, there in ((0.9, ["n1", "n2", "n3", "n4"]), (1.4, ["n1", "n3", "n4"])):
         widget.evaluate(
-            "now => { view.model.now = now; view.model.tell({ type: 'more', now, length: 1e9 }); }",
+            "now => { view.model.now = now; view.model.emit({ type: 'more', now, length: 1e9 }); }",
             now,
         )
         widget.wait_for_function(

@@ -1,6 +1,4 @@
-"""The view of load: what waits and what is served, from attributes or from messages, at the cursor
-and over time.
-"""
+"""The load view: waiting and active requests, read from attributes or from messages."""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -19,8 +17,8 @@ def show(page: Page, tmp_path, document, at):
     return page.locator("[data-view=load]")
 
 
-def at_the_door(document, node: str, upto: float) -> int:
-    """Messages that have reached a node and wait."""
+def count_waiting(document, node: str, upto: float) -> int:
+    """Count the messages that have reached a node and are waiting there."""
     waiting = set()
     for _, _, kind, receiver, _, number, _ in readings.events(document, upto):
         if kind == "wait" and receiver == node:
@@ -39,7 +37,7 @@ def line(view, id):
     return view.locator(f"[data-line={id}]")
 
 
-def test_without_a_queue_or_a_request_the_view_says_what_it_wants(page: Page, tmp_path):
+def test_empty_view_explains_that_it_needs_a_queue_or_requests(page: Page, tmp_path):
     document = eventful_run()
     empty = document | {
         "events": {name: [] for name in document["events"]},
@@ -52,12 +50,12 @@ def test_without_a_queue_or_a_request_the_view_says_what_it_wants(page: Page, tm
 
 
 @pytest.mark.parametrize("at", [0.4, 1.15, 1.6])
-def test_queue_and_service_at_the_cursor_are_what_the_attributes_say(page: Page, tmp_path, at):
+def test_waiting_and_active_counts_match_the_attributes(page: Page, tmp_path, at):
     document = load_run()
     view = show(page, tmp_path, document, at)
     queue, active = (readings.attribute(document, name, at) for name in ("queue", "active"))
     for id in queue:
-        waiting = len(queue[id]) + at_the_door(document, id, at)
+        waiting = len(queue[id]) + count_waiting(document, id, at)
         expect(line(view, id).locator(".lk-line-words > span").last).to_have_text(
             words(active[id], waiting)
         )
@@ -74,7 +72,7 @@ def test_a_slow_server_and_a_crashed_one_are_named_and_marked(page: Page, tmp_pa
     expect(view.locator(".lk-said")).to_contain_text("s2 crashed")
 
 
-def test_the_full_height_is_the_longest_queue_of_the_run(page: Page, tmp_path):
+def test_strips_are_scaled_to_the_longest_queue(page: Page, tmp_path):
     document = load_run()
     view = show(page, tmp_path, document, 0.1)
     state: dict[str, dict] = {}
@@ -97,9 +95,7 @@ def test_the_full_height_is_the_longest_queue_of_the_run(page: Page, tmp_path):
     expect(view.locator(".lk-note")).to_contain_text(f"with a maximum of {most} ")
 
 
-def test_a_server_that_says_nothing_is_measured_by_the_requests_it_has_not_answered(
-    page: Page, tmp_path
-):
+def test_without_queue_attributes_load_is_the_number_of_unanswered_requests(page: Page, tmp_path):
     document = load_run(Secretive)
     at = 1.0
     view = show(page, tmp_path, document, at)
@@ -113,7 +109,7 @@ def test_a_server_that_says_nothing_is_measured_by_the_requests_it_has_not_answe
         elif kind == "deliver" and names[number] == "Work":
             opened[node] += 1
     for id in ("s1", "s2", "s3", "s4"):
-        told = words(opened[id], at_the_door(document, id, at))
+        told = words(opened[id], count_waiting(document, id, at))
         expect(line(view, id).locator(".lk-line-words > span").last).to_have_text(told)
     expect(view.locator(".lk-note")).to_contain_text("requests that a server has not answered yet")
     assert any(opened.values())

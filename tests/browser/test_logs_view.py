@@ -1,4 +1,4 @@
-"""The view of replicated logs: committed, applied and divergent entries, on the one cursor."""
+"""The logs view: committed, applied and divergent entries."""
 
 import re
 
@@ -22,7 +22,7 @@ def cell(page: Page, node: str, index: int):
     return row.locator("td").nth(index - 1).locator(".lk-cell")
 
 
-def test_before_there_is_a_log_the_view_says_what_it_waits_for(page: Page, tmp_path):
+def test_empty_view_explains_that_it_needs_a_log(page: Page, tmp_path):
     document = eventful_run()
     empty = document | {
         "events": {name: [] for name in document["events"]},
@@ -33,9 +33,7 @@ def test_before_there_is_a_log_the_view_says_what_it_waits_for(page: Page, tmp_p
     expect(page.locator("[data-view=logs] .lk-empty")).to_contain_text("a public attribute log")
 
 
-def test_entries_are_committed_applied_or_only_stored_and_a_divergent_suffix_has_another_shape(
-    page: Page, tmp_path
-):
+def test_stored_committed_applied_and_divergent_entries_look_different(page: Page, tmp_path):
     document = divergent_logs()
     events = document["events"]
     cut = next(k for k, kind in enumerate(events["kind"]) if kind == "partition")
@@ -58,7 +56,7 @@ def test_entries_are_committed_applied_or_only_stored_and_a_divergent_suffix_has
     )
 
 
-def test_a_click_on_an_entry_goes_to_where_it_came_from(page: Page, tmp_path):
+def test_clicking_an_entry_seeks_to_its_origin(page: Page, tmp_path):
     document = divergent_logs()
     show(page, tmp_path, document, document["now"])
     cell(page, "n1", 1).click()
@@ -70,7 +68,7 @@ def test_a_click_on_an_entry_goes_to_where_it_came_from(page: Page, tmp_path):
 
 
 @pytest.mark.parametrize("width", [380, 1200])
-def test_a_long_log_is_condensed_and_its_beginning_is_a_click_away(page: Page, tmp_path, width):
+def test_a_long_log_is_condensed_and_can_be_paged_back(page: Page, tmp_path, width):
     page.set_viewport_size({"width": width, "height": 700})
     document = long_log()
     show(page, tmp_path, document, document["now"])

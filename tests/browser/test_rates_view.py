@@ -1,6 +1,4 @@
-"""The view of rates: messages by type, lost and doubled, and percentiles of latencies, as the trace
-has them.
-"""
+"""The rates view: messages by type, losses, duplicates and latency percentiles."""
 
 from collections import Counter
 
@@ -29,7 +27,7 @@ def milliseconds(view, what: str) -> list[float]:
     return [float(text.split()[1]) for text in texts]
 
 
-def test_before_a_message_is_sent_the_view_waits_for_one(page: Page, tmp_path):
+def test_empty_view_explains_that_it_needs_a_message(page: Page, tmp_path):
     document = eventful_run()
     empty = document | {
         "events": {name: [] for name in document["events"]},
@@ -42,7 +40,7 @@ def test_before_a_message_is_sent_the_view_waits_for_one(page: Page, tmp_path):
 
 
 @pytest.mark.parametrize("at", [0.65, 1.683])
-def test_counts_and_rates_by_type_are_those_of_the_trace(page: Page, tmp_path, at):
+def test_counts_and_rates_by_type_match_the_trace(page: Page, tmp_path, at):
     document = lossy_run()
     view = show(page, tmp_path, document, at)
     rows = readings.events(document, at)
@@ -70,7 +68,7 @@ def test_counts_and_rates_by_type_are_those_of_the_trace(page: Page, tmp_path, a
 
 
 @pytest.mark.parametrize("at", [0.9, 1.683])
-def test_percentiles_are_those_of_all_that_ended_by_the_cursor(page: Page, tmp_path, at):
+def test_percentiles_cover_all_latencies_up_to_the_cursor(page: Page, tmp_path, at):
     document = lossy_run()
     view = show(page, tmp_path, document, at)
     for what, took in [
@@ -82,7 +80,7 @@ def test_percentiles_are_those_of_all_that_ended_by_the_cursor(page: Page, tmp_p
         expect(view.locator(f"[data-line={what}] small")).to_contain_text(f"{len(took)} so far")
 
 
-def test_the_windows_hold_every_message_and_the_highest_one_fills_the_strip(page: Page, tmp_path):
+def test_time_bins_count_every_message_and_the_peak_fills_the_strip(page: Page, tmp_path):
     document = lossy_run()
     view = show(page, tmp_path, document, 0.0)
     width = 0.001
@@ -99,7 +97,7 @@ def test_the_windows_hold_every_message_and_the_highest_one_fills_the_strip(page
     )
 
 
-def test_the_rarer_types_are_counted_in_words(page: Page, tmp_path):
+def test_rare_message_types_are_summarized_in_text(page: Page, tmp_path):
     document = lossy_run()
     events = dict(document["events"])
     names = iter(range(1000))

@@ -1,4 +1,4 @@
-"""A saved replay plays without kernel, network or host; where scripts are off its still remains."""
+"""A saved replay plays without a kernel or network, and shows a still image without scripts."""
 
 import re
 
@@ -12,7 +12,7 @@ from tests.view.runs import big_run, eventful_run
 pytestmark = pytest.mark.slow
 
 
-def test_a_message_on_the_diagram_tells_its_name_and_fields(page: Page, tmp_path):
+def test_a_message_on_the_diagram_shows_its_type_and_fields(page: Page, tmp_path):
     page.goto(
         Replay(eventful_run(), at=0.5, views=["spacetime"]).save(tmp_path / "replay.html").as_uri()
     )
@@ -34,7 +34,7 @@ def test_a_replay_in_a_notebook_takes_the_notebooks_theme(page: Page, theme, dar
     assert (sum(map(int, re.findall(r"\d+", color)[:3])) < 200) is dark
 
 
-def test_without_scripts_the_still_remains(browser, guard):
+def test_without_scripts_the_still_image_is_shown(browser, guard):
     context = browser.new_context(java_script_enabled=False)
     guard.watch(context)
     page = context.new_page()
@@ -61,7 +61,8 @@ def test_fifty_nodes_do_not_overlap(page: Page, tmp_path):
     page.wait_for_selector(".lk-node")
     drawn(page)
     overlaps = """() => {
-      const nodes = [...document.querySelectorAll('.lk-ring')].map(ring => ring.getBoundingClientRect());
+      const nodes = [...document.querySelectorAll('.lk-ring')]
+        .map(ring => ring.getBoundingClientRect());
       let count = 0;
       nodes.forEach((a, i) => nodes.slice(i + 1).forEach(b => {
         if (Math.hypot(a.x - b.x, a.y - b.y) < a.width) count += 1;
@@ -71,18 +72,20 @@ def test_fifty_nodes_do_not_overlap(page: Page, tmp_path):
     assert page.evaluate(overlaps) == [50, 0]
 
 
-def test_what_messages_say_covers_no_node_and_no_other_message(page: Page, tmp_path):
+def test_message_labels_cover_no_node_and_no_other_label(page: Page, tmp_path):
     page.goto(Replay(eventful_run(), at=0.3).save(tmp_path / "replay.html").as_uri())
     page.wait_for_selector(".lk-node")
     page.locator(".labkit-view").focus()
     look = """async () => {
       await new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)));
-      const seen = selector => [...document.querySelectorAll(selector)].filter(it => it.style.display !== 'none')
+      const seen = selector => [...document.querySelectorAll(selector)]
+        .filter(it => it.style.display !== 'none')
         .map(it => [it.textContent, it.getBoundingClientRect()]);
       const names = seen('.lk-label');
       const covered = [...names, ...seen('.lk-ring')].filter((one) => names.some((name) => {
         const [a, b] = [one[1], name[1]];
-        return name !== one && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+        return name !== one && a.left < b.right && b.left < a.right
+          && a.top < b.bottom && b.top < a.bottom;
       }));
       return [names.length, covered.map(([text]) => text)];
     }"""
@@ -95,7 +98,7 @@ def test_what_messages_say_covers_no_node_and_no_other_message(page: Page, tmp_p
     assert shown > 20
 
 
-def test_the_player_covers_the_still_behind_it(page: Page):
+def test_the_player_covers_the_still_image_behind_it(page: Page):
     page.set_content(f"<!DOCTYPE html><body>{Replay(big_run(9, 0.6), at=0.5).fragment()}</body>")
     root = page.frame_locator("iframe").locator(".labkit-view")
     root.locator(".lk-node").first.wait_for()

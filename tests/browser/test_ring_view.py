@@ -1,6 +1,4 @@
-"""The view of a hash ring: shares, keys at their owners, and what changed owner when a node joined
-or crashed.
-"""
+"""The hash ring view: shares, keys, and what changes owner when a node joins or crashes."""
 
 import re
 
@@ -21,7 +19,7 @@ def show(page: Page, tmp_path, document, at):
     return page.locator("[data-view=ring]")
 
 
-def test_without_tokens_the_view_says_which_attributes_it_wants(page: Page, tmp_path):
+def test_empty_view_names_the_token_attributes_it_needs(page: Page, tmp_path):
     expect(show(page, tmp_path, eventful_run(), 0.5).locator(".lk-empty")).to_contain_text(
         "a public attribute tokens"
     )
@@ -63,7 +61,7 @@ def test_when_a_node_has_joined_its_arcs_and_the_keys_that_moved_are_marked(page
     assert titles and all(re.match(r"n\d → n5: ", title) for title in titles)
 
 
-def test_a_key_that_its_owner_has_not_got_is_a_cross(page: Page, tmp_path):
+def test_a_key_missing_from_its_owner_is_drawn_as_a_cross(page: Page, tmp_path):
     document = ring_run()
     joined = next(
         time
@@ -99,7 +97,7 @@ def test_the_keys_of_a_crashed_node_are_stored_nowhere(page: Page, tmp_path):
     expect(page.locator(".lk-clock")).to_contain_text("1.300")
 
 
-def test_a_chosen_node_tells_who_would_take_over_from_it(page: Page, tmp_path):
+def test_selecting_a_node_shows_who_would_take_over_its_keys(page: Page, tmp_path):
     document = ring_run()
     view = show(page, tmp_path, document, 0.9)
     view.locator(".lk-share[data-node=n3]").click()

@@ -1,6 +1,4 @@
-"""The space-time diagram: what an event could know and what could know of it, and painting that
-keeps up with a run.
-"""
+"""The space-time diagram: an event's causal past and future, and incremental painting."""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -28,9 +26,7 @@ NO_EVENT = {
 
 
 def happened_before(document: dict) -> tuple[list[int], dict[int, set[int]]]:
-    """The events, and for each all that happened before it: by the definition, one step after the
-    other.
-    """
+    """Return the events, and for each its causal past, computed directly from the definition."""
     events = document["events"]
     seqs = [
         seq
@@ -55,7 +51,7 @@ def happened_before(document: dict) -> tuple[list[int], dict[int, set[int]]]:
 
 
 @pytest.mark.parametrize("run", [eventful_run, rival_ballots])
-def test_past_future_and_vector_clock_are_those_of_the_definition(page: Page, run):
+def test_causal_past_future_and_vector_clock_match_happened_before(page: Page, run):
     document = run()
     seqs, past = happened_before(document)
     node = document["events"]["node"]
@@ -94,7 +90,7 @@ def test_past_future_and_vector_clock_are_those_of_the_definition(page: Page, ru
         assert lit["clock"] == clock
 
 
-def test_c_lights_up_the_event_at_the_cursor_and_follows_the_steps(page: Page, tmp_path):
+def test_key_c_highlights_the_causes_of_the_event_at_the_cursor(page: Page, tmp_path):
     page.goto(
         Replay(eventful_run(), at=0.6, views=["spacetime"]).save(tmp_path / "run.html").as_uri()
     )
@@ -115,7 +111,7 @@ def test_c_lights_up_the_event_at_the_cursor_and_follows_the_steps(page: Page, t
     expect(words).to_be_hidden()
 
 
-def test_on_a_phone_the_buttons_of_the_diagram_are_seen_and_cover_nothing(browser, guard, tmp_path):
+def test_on_a_phone_the_diagram_buttons_are_visible_and_cover_nothing(browser, guard, tmp_path):
     context = browser.new_context(
         viewport={"width": 390, "height": 800}, has_touch=True, is_mobile=True
     )
@@ -133,8 +129,8 @@ def test_on_a_phone_the_buttons_of_the_diagram_are_seen_and_cover_nothing(browse
     context.close()
 
 
-def test_what_is_painted_bit_by_bit_is_what_is_painted_at_once(page: Page):
-    """The window moves on while the run grows; in the end all is as if it had been painted there."""
+def test_incremental_painting_matches_a_full_repaint(page: Page):
+    """The diagram scrolls while the run grows, and must end up as if painted in one go."""
     document = big_run(5, 4.0)
     open_widget(page, document, speed=1)
     page.focus(".lk-timeline")
@@ -151,7 +147,8 @@ DIFFERENCE = """async () => {
     for (let i = 0; i < count; i += 1) await new Promise(requestAnimationFrame);
   };
   const canvas = view.find('.lk-spacetime canvas');
-  const [wide, high] = [canvas.width * 0.84, canvas.height - 20];  /* left of the cursor, above the axis */
+  // Compare only the area left of the cursor and above the axis.
+  const [wide, high] = [canvas.width * 0.84, canvas.height - 20];
   const pixels = () => canvas.getContext('2d').getImageData(0, 0, wide, high).data.slice();
   const before = pixels();
   const causes = view.find('.lk-zoom button');

@@ -1,6 +1,4 @@
-"""The picture tells what happens: a sentence, chapters, what messages say, and answers to what one
-would ask.
-"""
+"""The player narrates a run: captions, chapters, message labels, and the reader's questions."""
 
 import re
 from typing import Any
@@ -29,7 +27,7 @@ def leader(cluster: Cluster) -> str:
 
 
 def raft_run() -> Cluster:
-    """Two elections, a write and a crash."""
+    """Run Raft through two elections, a write and a crash."""
     cluster = Cluster(raft_log.RaftLog, size=5, seed=4, title="Raft")
     cluster.run(0.6)
     first = leader(cluster)
@@ -50,7 +48,7 @@ def raft(page: Page, tmp_path) -> Page:
 
 
 def seek_to(page: Page, words: str) -> None:
-    """Steps from sentence to sentence, as far as one that begins so."""
+    """Jump from caption to caption until one begins with the given words."""
     page.locator(".lk-timeline").focus()
     page.keyboard.press("Home")
     drawn(page)
@@ -62,7 +60,7 @@ def seek_to(page: Page, words: str) -> None:
     raise AssertionError(f"nothing begins with {words!r}")
 
 
-def test_a_sentence_says_what_happens_and_one_line_why(raft: Page):
+def test_the_caption_has_a_headline_and_an_explanation(raft: Page):
     seek_to(raft, "n4 stands for election")
     expect(raft.locator(".lk-why")).to_contain_text("There is no leader yet")
     size = raft.locator(".lk-words").evaluate("one => parseFloat(getComputedStyle(one).fontSize)")
@@ -75,9 +73,7 @@ def test_a_sentence_says_what_happens_and_one_line_why(raft: Page):
 
 
 def test_play_shows_each_vote_long_enough_and_the_whole_run_in_twenty_seconds(raft: Page):
-    """The test makes the frames itself, fifty to a second, so the speed of the machine doesn't
-    matter.
-    """
+    """The test drives 50 frames per second itself, so the machine's speed does not matter."""
     watch = """async () => {
       const labels = {}, words = [], due = [], play = document.querySelector('.lk-play');
       const last = new Promise(requestAnimationFrame);
@@ -100,7 +96,7 @@ def test_play_shows_each_vote_long_enough_and_the_whole_run_in_twenty_seconds(ra
     }"""
     seen = raft.evaluate(watch)
     votes = [last - first for name, (first, last) in seen["labels"].items() if "yes, n" in name]
-    # and 100 ms on the way into the node, where it is only a sign
+    # A vote is visible for another 100 ms as a plain symbol, while it enters the node.
     assert len(votes) >= 4 and min(votes) > 700, votes
     assert all(last - first > 1100 for _, first, last in seen["words"][:-1]), seen["words"]
     assert seen["whole"] < 20_500
@@ -119,7 +115,7 @@ def test_the_play_button_changes_in_the_next_frame(raft: Page):
     assert raft.evaluate(toggle) == ["Pause", "Play", "Pause", "Play"]
 
 
-def test_a_violation_is_the_caption_though_a_recording_rounds_its_time_down(page: Page, tmp_path):
+def test_a_violation_is_captioned_even_if_its_time_was_rounded_down(page: Page, tmp_path):
     trace = raft_run().trace
     event = next(one for one in trace.select("deliver") if 0.5 < round(one.time, 9) < one.time)
     mark = {
@@ -135,21 +131,21 @@ def test_a_violation_is_the_caption_though_a_recording_rounds_its_time_down(page
     assert "waits" in page.inner_text(".lk-words")
 
 
-def test_votes_stand_around_a_candidate(raft: Page):
+def test_votes_are_drawn_around_a_candidate(raft: Page):
     seek_to(raft, "n4 needs one more vote")
     expect(raft.locator(".lk-node[data-node=n4] .lk-pip-has")).to_have_count(2)
     expect(raft.locator(".lk-node[data-node=n4] .lk-pip-needs")).to_have_count(1)
     expect(raft.locator(".lk-node[data-node=n4]")).to_contain_text("2 of 3 votes")
 
 
-def test_entries_stand_under_their_node_and_are_dashed_until_they_are_committed(raft: Page):
+def test_log_entries_below_a_node_are_dashed_until_committed(raft: Page):
     seek_to(raft, "n4 appends x = 7 to its log")
     expect(raft.locator(".lk-node[data-node=n4] .lk-block-open")).to_have_text("x=7")
     seek_to(raft, "n4, the leader, crashes")
     expect(raft.locator(".lk-node[data-node=n1] .lk-block-sure")).to_have_text("x=7")
 
 
-def test_a_chapter_is_a_click_away(raft: Page):
+def test_clicking_a_chapter_seeks_to_it(raft: Page):
     raft.locator(".lk-chapter", has_text="x = 7 is committed").click()
     expect(raft.locator(".lk-words")).to_contain_text("asks n4 to store x = 7")
     expect(raft.locator(".lk-timeline")).to_have_attribute(
@@ -157,7 +153,7 @@ def test_a_chapter_is_a_click_away(raft: Page):
     )
 
 
-def test_why_now_lights_up_the_causes_in_their_order(raft: Page):
+def test_why_now_highlights_the_causes_in_order(raft: Page):
     seek_to(raft, "n4 becomes leader")
     raft.click("text=Why now?")
     causes = raft.locator(".lk-causes-list li")
@@ -169,7 +165,7 @@ def test_why_now_lights_up_the_causes_in_their_order(raft: Page):
     expect(raft.locator(".lk-cause-number")).to_have_count(0)
 
 
-def test_a_recording_tells_what_came_of_a_message(raft: Page):
+def test_what_if_in_a_recording_lists_the_consequences_of_the_message(raft: Page):
     seek_to(raft, "n4 needs one more vote")
     raft.click("text=What if n5's “yes, n4” is lost?")
     expect(raft.locator(".lk-causes-list")).to_contain_text("A recording cannot be changed")
@@ -183,18 +179,18 @@ def test_what_if_a_message_is_lost_plays_both_runs(page: Page):
     seek_to(page, "n4 needs one more vote")
     page.click("text=What if n5's “yes, n4” is lost?")
     said: list[dict[str, Any]] = page.evaluate(
-        "view.model.said.filter(({ type }) => type === 'fork')"
+        "view.model.sent.filter(({ type }) => type === 'fork')"
     )
     assert said[0]["action"] == "drop" and len(said[0]["args"]) == 1
     expect(page.locator(".lk-twin .lk-picture")).to_have_count(2)
     expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
     page.wait_for_function(
-        "view.model.said.some(({ type, run, to }) => type === 'advance' && run === 0 && to > 0.2)"
+        "view.model.sent.some(({ type, run, to }) => type === 'advance' && run === 0 && to > 0.2)"
     )
 
 
 @pytest.mark.parametrize("size", [(1440, 700), (390, 760)])
-def test_everything_is_in_one_screen_and_nothing_overlaps(page: Page, tmp_path, size):
+def test_the_player_fits_one_screen_without_overlaps(page: Page, tmp_path, size):
     page.set_viewport_size({"width": size[0], "height": size[1]})
     page.goto(Replay(raft_run().trace).save(tmp_path / "raft.html").as_uri())
     page.locator(".lk-timeline").focus()
@@ -207,27 +203,32 @@ def test_everything_is_in_one_screen_and_nothing_overlaps(page: Page, tmp_path, 
 
 
 OVERLAPS = """() => {
-  const all = ['.lk-header', '.lk-when', '.lk-words', '.lk-why', '.lk-asks', '.lk-play', '.lk-timeline', '.lk-doors',
-    '.lk-ring', '.lk-carry', '.lk-label', '.lk-client'].flatMap(kind =>
-      [...document.querySelectorAll(kind)].map(one => [kind, one.textContent, one.getBoundingClientRect()]));
+  const all = ['.lk-header', '.lk-when', '.lk-words', '.lk-why', '.lk-asks', '.lk-play',
+    '.lk-timeline', '.lk-doors', '.lk-ring', '.lk-carry', '.lk-label', '.lk-client'].flatMap(kind =>
+      [...document.querySelectorAll(kind)]
+        .map(element => [kind, element.textContent, element.getBoundingClientRect()]));
   const found = [];
   all.forEach(([kind, text, a], i) => all.slice(i + 1).forEach(([other, words, b]) => {
     if (kind === '.lk-ring' || other === '.lk-ring') {  // a circle has no corners
       const [ring, box] = kind === '.lk-ring' ? [a, b] : [b, a];
       const [x, y, r] = [ring.x + ring.width / 2, ring.y + ring.height / 2, ring.width / 2];
-      const near = [Math.min(Math.max(x, box.left), box.right), Math.min(Math.max(y, box.top), box.bottom)];
+      const near = [
+        Math.min(Math.max(x, box.left), box.right),
+        Math.min(Math.max(y, box.top), box.bottom),
+      ];
       if (kind !== other && Math.hypot(near[0] - x, near[1] - y) >= r - 2) return;
     }
     const across = Math.min(a.right, b.right) - Math.max(a.left, b.left);
     const down = Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top);
-    const flies = (kind === '.lk-carry' && other === '.lk-label');  // a message may pass over what a node carries
+    // A message may fly over the blocks below a node.
+    const flies = (kind === '.lk-carry' && other === '.lk-label');
     if (!flies && Math.min(across, down) > 2) found.push(`${kind} ${text} / ${other} ${words}`);
   }));
   return found;
 }"""
 
 
-def test_what_a_bank_has_promised_is_dashed(page: Page, tmp_path):
+def test_a_banks_undecided_transaction_is_dashed(page: Page, tmp_path):
     cluster = Cluster(
         nodes={
             "coordinator": banks.Coordinator,

@@ -1,6 +1,4 @@
-"""Time in the player: steps by a unit, bookmarks, links to a moment, forks, and two runs side by
-side.
-"""
+"""Moving through time: stepping, bookmarks, links to a moment, forks and comparisons."""
 
 from typing import Any
 
@@ -18,8 +16,8 @@ from tests.view.test_runs import grown_tree
 pytestmark = pytest.mark.slow
 
 
-def said(page: Page, kind: str) -> list[dict]:
-    return page.evaluate("kind => view.model.said.filter(message => message.type === kind)", kind)
+def sent_messages(page: Page, kind: str) -> list[dict]:
+    return page.evaluate("kind => view.model.sent.filter(message => message.type === kind)", kind)
 
 
 def clock(page: Page) -> float:
@@ -27,68 +25,68 @@ def clock(page: Page) -> float:
     return float(page.inner_text(".lk-clock").split()[0])
 
 
-def home(page: Page) -> None:
+def go_to_start(page: Page) -> None:
     page.focus(".lk-timeline")
     page.keyboard.press("Home")
     expect(page.locator(".lk-clock")).to_have_text("0.000 s")
 
 
-def first(kind: str, fits) -> float:
+def first_event_time(kind: str, fits) -> float:
     events = eventful_run()["events"]
     rows = zip(events["time"], events["kind"], events["node"], events["data"], strict=True)
     return next(time for time, what, node, data in rows if what == kind and fits(node, data))
 
 
-def test_the_arrows_step_by_messages_of_one_type(seen: Page):
-    home(seen)
-    seen.click("text=Step through")
-    seen.select_option(".lk-unit", label="RequestVote")
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("ArrowRight")
-    expect(seen.locator(".lk-inspector header b")).to_have_text("RequestVote")
-    sent = first("send", lambda node, data: data["$"] == "RequestVote")
-    assert clock(seen) == pytest.approx(sent, abs=0.001)
-    seen.keyboard.press("ArrowRight")
-    assert clock(seen) > sent
-    seen.keyboard.press("ArrowLeft")
-    assert clock(seen) == pytest.approx(sent, abs=0.001)
+def test_the_arrows_step_by_messages_of_one_type(live_page: Page):
+    go_to_start(live_page)
+    live_page.click("text=Step through")
+    live_page.select_option(".lk-unit", label="RequestVote")
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("ArrowRight")
+    expect(live_page.locator(".lk-inspector header b")).to_have_text("RequestVote")
+    sent = first_event_time("send", lambda node, data: data["$"] == "RequestVote")
+    assert clock(live_page) == pytest.approx(sent, abs=0.001)
+    live_page.keyboard.press("ArrowRight")
+    assert clock(live_page) > sent
+    live_page.keyboard.press("ArrowLeft")
+    assert clock(live_page) == pytest.approx(sent, abs=0.001)
 
 
-def test_the_head_of_a_column_leads_to_the_next_change_of_its_variable(seen: Page):
-    home(seen)
-    seen.click(".lk-table thead .lk-head >> text=term")
-    first_term = first("state", lambda node, data: "term" in data)
-    assert clock(seen) == pytest.approx(first_term, abs=0.001)
-    expect(seen.locator(".lk-unit")).to_have_value('["change",null,null,null,"term",null]')
-    before = clock(seen)
+def test_clicking_a_column_heading_seeks_to_the_next_change_of_its_variable(live_page: Page):
+    go_to_start(live_page)
+    live_page.click(".lk-table thead .lk-head >> text=term")
+    first_term = first_event_time("state", lambda node, data: "term" in data)
+    assert clock(live_page) == pytest.approx(first_term, abs=0.001)
+    expect(live_page.locator(".lk-unit")).to_have_value('["change",null,null,null,"term",null]')
+    before = clock(live_page)
     for _ in range(6):
-        seen.keyboard.press("ArrowRight")
-    assert clock(seen) > before
-    expect(seen.locator(".lk-table td.lk-changed").first).to_be_visible()
+        live_page.keyboard.press("ArrowRight")
+    assert clock(live_page) > before
+    expect(live_page.locator(".lk-table td.lk-changed").first).to_be_visible()
 
 
-def test_a_variable_of_one_node_steps_by_its_own_changes_and_keeps_the_focus(seen: Page):
-    seen.click(".lk-node[data-node=n3] .lk-ring")
-    seen.click("[data-attribute=role]", modifiers=["Shift"])
-    expect(seen.locator(".lk-unit option:checked")).to_have_text("role of n3")
-    expect(seen.locator("[data-attribute=role]")).to_be_focused()
-    expect(seen.locator(".lk-inspector dd.lk-changed").first).to_be_visible()
+def test_a_variable_of_one_node_steps_by_its_own_changes_and_keeps_the_focus(live_page: Page):
+    live_page.click(".lk-node[data-node=n3] .lk-ring")
+    live_page.click("[data-attribute=role]", modifiers=["Shift"])
+    expect(live_page.locator(".lk-unit option:checked")).to_have_text("role of n3")
+    expect(live_page.locator("[data-attribute=role]")).to_be_focused()
+    expect(live_page.locator(".lk-inspector dd.lk-changed").first).to_be_visible()
 
 
-def test_a_step_that_has_not_happened_yet_makes_the_cluster_run_on(widget: Page):
-    widget.evaluate(
-        "() => { view.model.known[0] = 0.01; view.model.tell({ type: 'more', now: 0.01, length: "
+def test_stepping_to_a_future_event_advances_the_cluster(empty_page: Page):
+    empty_page.evaluate(
+        "() => { view.model.known[0] = 0.01; view.model.emit({ type: 'more', now: 0.01, length: "
         "1 }); }"
     )
-    expect(widget.locator(".lk-clock")).to_have_text("0.010 s")
-    widget.click("text=Step through")
-    widget.select_option(".lk-unit", label="messages")
-    widget.focus(".lk-timeline")
-    widget.keyboard.press("ArrowRight")
-    expect(widget.locator(".lk-inspector header b")).to_have_text("RequestVote")
+    expect(empty_page.locator(".lk-clock")).to_have_text("0.010 s")
+    empty_page.click("text=Step through")
+    empty_page.select_option(".lk-unit", label="messages")
+    empty_page.focus(".lk-timeline")
+    empty_page.keyboard.press("ArrowRight")
+    expect(empty_page.locator(".lk-inspector header b")).to_have_text("RequestVote")
 
 
-def test_v_goes_to_the_violation_and_says_where_there_is_none(page: Page, tmp_path):
+def test_key_v_seeks_to_the_next_violation_or_reports_that_there_is_none(page: Page, tmp_path):
     page.goto(Replay(eventful_run(), at=0.0).save(tmp_path / "run.html").as_uri())
     page.focus(".lk-timeline")
     page.keyboard.press("v")
@@ -97,27 +95,27 @@ def test_v_goes_to_the_violation_and_says_where_there_is_none(page: Page, tmp_pa
     expect(page.locator(".lk-aloud")).to_have_text("No later: violations")
 
 
-def test_a_bookmark_has_a_name_a_flag_and_a_place_in_the_recording(seen: Page):
-    home(seen)
-    seen.keyboard.press("n")
-    expect(seen.locator(".lk-clock")).not_to_have_text("0.000 s")
-    at = clock(seen)
-    seen.keyboard.press("b")
-    seen.fill(".lk-popover input", "the first leader")
-    seen.keyboard.press("Enter")
-    expect(seen.locator(".lk-flags i")).to_have_count(1)
-    kept = said(seen, "bookmarks")[-1]["bookmarks"]
+def test_a_bookmark_is_named_flagged_and_sent_to_the_kernel(live_page: Page):
+    go_to_start(live_page)
+    live_page.keyboard.press("n")
+    expect(live_page.locator(".lk-clock")).not_to_have_text("0.000 s")
+    at = clock(live_page)
+    live_page.keyboard.press("b")
+    live_page.fill(".lk-popover input", "the first leader")
+    live_page.keyboard.press("Enter")
+    expect(live_page.locator(".lk-flags i")).to_have_count(1)
+    kept = sent_messages(live_page, "bookmarks")[-1]["bookmarks"]
     assert [one["name"] for one in kept] == ["the first leader"] and kept[0][
         "time"
     ] == pytest.approx(at, abs=0.001)
-    home(seen)
-    seen.keyboard.press("]")
-    assert clock(seen) == at
-    seen.keyboard.press("b")
-    seen.click("[aria-label='Delete the first leader']")
-    expect(seen.locator(".lk-flags i")).to_have_count(0)
-    seen.keyboard.press("Escape")
-    expect(seen.locator(".lk-popover")).to_have_count(0)
+    go_to_start(live_page)
+    live_page.keyboard.press("]")
+    assert clock(live_page) == at
+    live_page.keyboard.press("b")
+    live_page.click("[aria-label='Delete the first leader']")
+    expect(live_page.locator(".lk-flags i")).to_have_count(0)
+    live_page.keyboard.press("Escape")
+    expect(live_page.locator(".lk-popover")).to_have_count(0)
 
 
 def test_the_link_to_a_moment_opens_it_again(page: Page, tmp_path):
@@ -137,26 +135,26 @@ def test_the_link_to_a_moment_opens_it_again(page: Page, tmp_path):
     expect(page.locator(".lk-clock")).to_have_text(at)
 
 
-def test_in_a_live_view_the_link_is_code(seen: Page):
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("b")
-    expect(seen.locator(".lk-code")).to_have_text("cluster.view(at=0.85)")
+def test_in_a_live_view_the_link_is_code(live_page: Page):
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("b")
+    expect(live_page.locator(".lk-code")).to_have_text("cluster.view(at=0.85)")
 
 
-def test_the_question_mark_shows_all_keys_and_escape_closes_them(seen: Page):
-    seen.focus(".lk-timeline")
-    seen.keyboard.press("?")
-    expect(seen.locator(".lk-popover kbd")).to_have_count(20)
-    seen.keyboard.press("Escape")
-    expect(seen.locator(".lk-popover")).to_have_count(0)
-    expect(seen.locator(".lk-timeline")).to_be_focused()
+def test_the_question_mark_shows_all_keys_and_escape_closes_them(live_page: Page):
+    live_page.focus(".lk-timeline")
+    live_page.keyboard.press("?")
+    expect(live_page.locator(".lk-popover kbd")).to_have_count(20)
+    live_page.keyboard.press("Escape")
+    expect(live_page.locator(".lk-popover")).to_have_count(0)
+    expect(live_page.locator(".lk-timeline")).to_be_focused()
 
 
 # --- forks
 
 
 def forked_from(count: int) -> dict[str, Any]:
-    """What the eventful run would have been, had its first leader crashed early."""
+    """Return the eventful run as it would be if its first leader had crashed early."""
     cluster = Cluster(Raft, size=5, seed=7, title="Raft")
     cluster.run(0.9)
     fork = cluster.fork(at=count - 1)
@@ -177,7 +175,7 @@ def forked(page: Page) -> Page:
     while events["time"][count] == events["time"][count - 1]:
         count += 1
     open_widget(page, known=0.85, openAt=0.85, fork=forked_from(count))
-    home(page)
+    go_to_start(page)
     page.keyboard.press("n")
     page.click(".lk-node[data-node=n1] .lk-ring")
     page.click(".lk-inspector .lk-danger")
@@ -185,16 +183,16 @@ def forked(page: Page) -> Page:
     return page
 
 
-def test_a_fork_is_shown_at_its_own_moment_and_shares_what_came_before(forked: Page):
-    asked = said(forked, "fork")[0]
+def test_a_fork_opens_at_its_end_and_shares_the_earlier_events(forked: Page):
+    asked = sent_messages(forked, "fork")[0]
     assert asked["action"] == "crash" and asked["args"] == ["n1"] and asked["run"] == 0
     expect(forked.locator(".lk-run-button[aria-pressed=true]")).to_contain_text("crash n1")
     expect(forked.locator(".lk-node.lk-down[data-node=n1]")).to_have_count(1)
-    pulls = [message for message in said(forked, "pull") if message["run"] == 1]
+    pulls = [message for message in sent_messages(forked, "pull") if message["run"] == 1]
     assert pulls[0]["have"] == asked["count"], "what both share is not sent again"
 
 
-def test_the_tree_of_runs_is_walked_by_clicks_and_by_a_key(forked: Page):
+def test_runs_can_be_switched_by_click_and_by_key(forked: Page):
     forked.click(".lk-run-button >> text=the first run")
     expect(forked.locator(".lk-run-button[aria-pressed=true]")).to_contain_text("the first run")
     expect(forked.locator(".lk-run-button[aria-pressed=true]")).to_be_focused()
@@ -205,10 +203,10 @@ def test_the_tree_of_runs_is_walked_by_clicks_and_by_a_key(forked: Page):
     forked.keyboard.press("End")
     forked.click(".lk-node[data-node=n2] .lk-ring")
     forked.click(".lk-inspector .lk-danger")
-    assert said(forked, "fault")[-1]["run"] == 1, "at its end a fork goes on by itself"
+    assert sent_messages(forked, "fault")[-1]["run"] == 1, "at its end a fork goes on by itself"
 
 
-def test_two_runs_stand_side_by_side_from_their_first_difference(forked: Page):
+def test_comparing_two_runs_shows_their_first_difference(forked: Page):
     forked.click(".lk-run >> text=Compare")
     words = forked.locator(".lk-versus")
     expect(words).to_contain_text("The runs differ from event")
@@ -223,9 +221,7 @@ def test_two_runs_stand_side_by_side_from_their_first_difference(forked: Page):
 
 
 @pytest.mark.parametrize("shown", [0, 2])
-def test_the_runs_of_a_recording_are_walked_and_compared_without_a_kernel(
-    page: Page, tmp_path, shown
-):
+def test_recorded_runs_can_be_switched_and_compared_without_a_kernel(page: Page, tmp_path, shown):
     runs = grown_tree()
     document = runs[shown].cluster.trace.document() | runs.recorded(shown, 10_000)
     page.goto(Replay(document, at=0.7).save(tmp_path / "tree.html").as_uri())
@@ -244,12 +240,12 @@ def test_the_runs_of_a_recording_are_walked_and_compared_without_a_kernel(
     expect(page.locator(".lk-other .lk-node.lk-down")).to_have_count(0)
 
 
-def test_code_that_cannot_be_forked_is_told(seen: Page):
-    home(seen)
-    seen.keyboard.press("n")
-    seen.click(".lk-node[data-node=n1] .lk-ring")
-    seen.click(".lk-inspector .lk-danger")
-    expect(seen.locator(".lk-alert")).to_have_text("this run cannot be forked")
+def test_a_failed_fork_shows_its_error(live_page: Page):
+    go_to_start(live_page)
+    live_page.keyboard.press("n")
+    live_page.click(".lk-node[data-node=n1] .lk-ring")
+    live_page.click(".lk-inspector .lk-danger")
+    expect(live_page.locator(".lk-alert")).to_have_text("this run cannot be forked")
 
 
 # --- faults by hand
@@ -264,29 +260,29 @@ FORMS = [
 
 
 @pytest.mark.parametrize(("fold", "fields", "deed"), FORMS)
-def test_what_can_be_done_to_a_node_has_a_form(
-    seen: Page, fold: str, fields: dict[str, str], deed: tuple
+def test_node_fault_forms_send_their_settings(
+    live_page: Page, fold: str, fields: dict[str, str], deed: tuple
 ):
-    seen.click(".lk-node[data-node=n2] .lk-ring")
-    form = seen.locator(f'[data-fold="{fold}"]')
+    live_page.click(".lk-node[data-node=n2] .lk-ring")
+    form = live_page.locator(f'[data-fold="{fold}"]')
     form.locator("summary").click()
     for name, value in fields.items():
         form.locator(f"[name={name}]").fill(value)
     form.locator("button").click()
-    fault = said(seen, "fault")[0]
+    fault = sent_messages(live_page, "fault")[0]
     assert (fault["action"], fault["args"], fault["options"]) == deed
 
 
-def test_a_link_is_cut_one_way_and_made_lossy(seen: Page):
-    seen.click(".lk-node[data-node=n2] .lk-ring")
-    seen.select_option("[aria-label='A link of n2']", "n2>n4")
-    seen.select_option("[aria-label=Direction]", "there")
-    seen.click(".lk-inspector .lk-danger")
-    seen.click("[data-fold=Link] summary")
-    seen.fill("[data-fold=Link] [name=loss]", "0.5")
-    seen.select_option("[aria-label=Direction]", "both")
-    seen.click("[data-fold=Link] button")
-    cut, loss = said(seen, "fault")[:2]
+def test_a_link_is_cut_one_way_and_made_lossy(live_page: Page):
+    live_page.click(".lk-node[data-node=n2] .lk-ring")
+    live_page.select_option("[aria-label='A link of n2']", "n2>n4")
+    live_page.select_option("[aria-label=Direction]", "there")
+    live_page.click(".lk-inspector .lk-danger")
+    live_page.click("[data-fold=Link] summary")
+    live_page.fill("[data-fold=Link] [name=loss]", "0.5")
+    live_page.select_option("[aria-label=Direction]", "both")
+    live_page.click("[data-fold=Link] button")
+    cut, loss = sent_messages(live_page, "fault")[:2]
     assert (cut["action"], cut["args"], cut["options"]) == (
         "link",
         ["n2", "n4"],
@@ -295,22 +291,23 @@ def test_a_link_is_cut_one_way_and_made_lossy(seen: Page):
     assert (loss["args"], loss["options"]) == (["n2", "n4"], {"loss": 0.5})
 
 
-def test_a_click_on_a_line_chooses_the_link(seen: Page):
-    seen.locator(".lk-link-hit").first.dispatch_event("click")
-    expect(seen.locator(".lk-inspector header b")).to_have_text("n1 – n2")
-    seen.click("[data-name=links]")
-    seen.click(".lk-inspector >> text=Clog")
+def test_clicking_a_link_selects_it(live_page: Page):
+    live_page.locator(".lk-link-hit").first.dispatch_event("click")
+    expect(live_page.locator(".lk-inspector header b")).to_have_text("n1 – n2")
+    live_page.click("[data-name=links]")
+    live_page.click(".lk-inspector >> text=Clog")
     assert (
-        said(seen, "fault")[0]["options"] == {"clog": True} and said(seen, "fault")[0]["args"] == []
+        sent_messages(live_page, "fault")[0]["options"] == {"clog": True}
+        and sent_messages(live_page, "fault")[0]["args"] == []
     )
 
 
-def test_a_message_in_flight_is_dropped_delayed_delivered_or_doubled(seen: Page):
-    click_flight(seen)
+def test_a_message_in_flight_can_be_dropped_delayed_delivered_or_duplicated(live_page: Page):
+    click_flight(live_page)
     events = eventful_run()["events"]
     for text in ("Deliver now", "Drop", "Duplicate", "Delay by"):
-        seen.click(f".lk-inspector >> text={text}")
-    faults = said(seen, "fault")
+        live_page.click(f".lk-inspector >> text={text}")
+    faults = sent_messages(live_page, "fault")
     assert [fault["action"] for fault in faults] == ["deliver", "drop", "duplicate", "delay"]
     assert faults[-1]["options"] == {"seconds": 0.1}
     (id,) = {fault["args"][0] for fault in faults}
@@ -318,9 +315,9 @@ def test_a_message_in_flight_is_dropped_delayed_delivered_or_doubled(seen: Page)
     assert events["kind"][sent] == "send" and events["time"][sent] <= 0.85
 
 
-def test_what_was_done_is_shown_as_python(seen: Page):
-    seen.click("[data-name=copy]")
-    expect(seen.locator(".lk-code")).to_have_text("faults = Faults([])")
+def test_injected_faults_are_shown_as_python(live_page: Page):
+    live_page.click("[data-name=copy]")
+    expect(live_page.locator(".lk-code")).to_have_text("faults = Faults([])")
 
 
 # --- very many nodes
@@ -338,7 +335,7 @@ def crowd(page: Page, tmp_path) -> Page:
     return page
 
 
-def test_very_many_nodes_are_dots_and_the_table_has_rows_only_in_sight(crowd: Page):
+def test_a_large_cluster_is_drawn_as_dots_and_the_table_renders_only_visible_rows(crowd: Page):
     expect(crowd.locator(".lk-node")).to_have_count(0)
     expect(crowd.locator(".lk-crowd-bar")).to_contain_text("× crashed: 1")
     assert crowd.locator(".lk-table tbody tr:not(.lk-spare)").count() == 60

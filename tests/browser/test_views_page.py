@@ -1,6 +1,4 @@
-"""Views are composed on one cursor; the reader adds and removes them, by keys too, and the kernel
-hears of it.
-"""
+"""Several views share one cursor, and the reader can open and close them."""
 
 import re
 
@@ -31,44 +29,46 @@ def test_a_page_shows_the_views_in_the_order_asked_for(page: Page, tmp_path):
     expect(page.locator(".lk-fault-row")).to_be_hidden()
 
 
-def test_the_menu_adds_and_removes_views_by_keys_alone(seen: Page):
-    seen.evaluate(
+def test_the_menu_adds_and_removes_views_by_keys_alone(live_page: Page):
+    live_page.evaluate(
         "() => { window.leaked = []; document.addEventListener('keydown', event => "
         "leaked.push(event.key)); }"
     )
-    seen.focus(".lk-menu-holder > button")
-    seen.keyboard.press("Enter")
-    expect(seen.locator(".lk-menu input").first).to_be_focused()
-    before = seen.inner_text(".lk-clock")
-    seen.keyboard.press("End")
-    seen.keyboard.press("Space")
-    expect(seen.locator("[data-view=table]")).to_have_count(0)
-    assert shown(seen) == ["cluster", "spacetime"]
-    seen.keyboard.press("Space")
-    expect(seen.locator("[data-view=table]")).to_have_count(1)
-    expect(seen.locator("[data-view=table] td").first).to_be_visible()
-    seen.keyboard.press("Escape")
-    expect(seen.locator(".lk-menu")).to_be_hidden()
-    expect(seen.locator(".lk-menu-holder > button")).to_be_focused()
-    assert seen.inner_text(".lk-clock") == before, "the player's keys rest while the menu is open"
-    assert seen.evaluate("leaked") == []
+    live_page.focus(".lk-menu-holder > button")
+    live_page.keyboard.press("Enter")
+    expect(live_page.locator(".lk-menu input").first).to_be_focused()
+    before = live_page.inner_text(".lk-clock")
+    live_page.keyboard.press("End")
+    live_page.keyboard.press("Space")
+    expect(live_page.locator("[data-view=table]")).to_have_count(0)
+    assert shown(live_page) == ["cluster", "spacetime"]
+    live_page.keyboard.press("Space")
+    expect(live_page.locator("[data-view=table]")).to_have_count(1)
+    expect(live_page.locator("[data-view=table] td").first).to_be_visible()
+    live_page.keyboard.press("Escape")
+    expect(live_page.locator(".lk-menu")).to_be_hidden()
+    expect(live_page.locator(".lk-menu-holder > button")).to_be_focused()
+    assert live_page.inner_text(".lk-clock") == before, (
+        "the player's keys rest while the menu is open"
+    )
+    assert live_page.evaluate("leaked") == []
 
 
-def test_the_kernel_hears_which_views_the_reader_chose(seen: Page):
-    seen.click(".lk-menu-holder > button")
-    seen.locator(".lk-menu label", has_text="spacetime").click()
-    assert seen.evaluate("view.model.saved.views") == ["cluster", "table"]
-    assert seen.evaluate("view.model.said.some(message => message.type === 'settled')")
-    seen.locator(".lk-title").click()
-    expect(seen.locator(".lk-menu")).to_be_hidden()
+def test_the_chosen_views_are_sent_to_the_kernel(live_page: Page):
+    live_page.click(".lk-menu-holder > button")
+    live_page.locator(".lk-menu label", has_text="spacetime").click()
+    assert live_page.evaluate("view.model.saved.views") == ["cluster", "table"]
+    assert live_page.evaluate("view.model.sent.some(message => message.type === 'settled')")
+    live_page.locator(".lk-title").click()
+    expect(live_page.locator(".lk-menu")).to_be_hidden()
 
 
-def test_the_menu_lists_every_view_by_the_name_python_knows(widget: Page):
-    widget.click(".lk-menu-holder > button")
-    assert widget.locator(".lk-menu code").all_inner_texts() == list(views.names())
+def test_the_menu_lists_the_same_views_as_python(empty_page: Page):
+    empty_page.click(".lk-menu-holder > button")
+    assert empty_page.locator(".lk-menu code").all_inner_texts() == list(views.names())
 
 
-def test_every_view_is_named_and_tells_what_it_shows(page: Page):
+def test_every_view_has_a_name_and_a_description_for_screen_readers(page: Page):
     open_widget(page, known=0.85, openAt=0.85)
     expect(page.locator("[data-view=cluster]")).to_have_attribute("aria-label", "Cluster")
     expect(page.locator("[data-view=cluster] .lk-said")).to_have_text(

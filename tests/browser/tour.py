@@ -1,5 +1,6 @@
-"""A walk past everything that the view can show: each stop is a state of the page that a test may
-look at.
+"""Walks through the states of the player, for tests that inspect each of them.
+
+A walk is a generator. It brings the page into one state after another, and yields a name for each.
 """
 
 from collections.abc import Iterator
@@ -16,7 +17,7 @@ from tests.view import data_runs, protocol_runs
 from tests.view.runs import eventful_run
 from tests.view.test_runs import grown_tree
 
-# What each view shows best, with the moments to look at.
+# Rows of: a run, the views that it suits, and the keys that lead to the moments to inspect.
 VIEWS = [
     (protocol_runs.divergent_logs, ["table", "spacetime", "logs", "elections"], ("Home", "End")),
     (protocol_runs.rival_ballots, ["ballots"], ("Home", "End")),
@@ -33,19 +34,20 @@ class Idle(Node):
     """Does nothing."""
 
 
-def idle(size: int) -> dict[str, Any]:
+def idle_run(size: int) -> dict[str, Any]:
     cluster = Cluster(Idle, size=size)
     cluster.run(0.1)
     return cluster.trace.document()
 
 
-def judged() -> dict[str, Any]:
+def document_with_verdict() -> dict[str, Any]:
+    """Return the document of a run together with a linearizability verdict."""
     cluster = protocol_runs.copies()
     return Replay(cluster.trace, evidence=linearizable(History.of(cluster), "register")).document
 
 
 def settle(page: Page) -> None:
-    """Waits until what was asked for is drawn: the slower views are drawn ten times a second."""
+    """Wait until the slower views, which are drawn ten times a second, are up to date."""
     page.evaluate(
         """() => new Promise((done) => {
           const from = performance.now();
@@ -63,31 +65,31 @@ def press(page: Page, *keys: str) -> None:
 
 
 def show(page: Page, run: dict[str, Any], **options: Any) -> None:
-    """The whole of a run, from its end on."""
-    open_widget(page, run, known=run["now"], openAt=run["now"], waitFor=".lk-view", **options)
+    """Open a live view with the cursor at the end of a run."""
+    open_widget(page, run, known=run["now"], openAt=run["now"], wait_for=".lk-view", **options)
 
 
 def views(page: Page, **options: Any) -> Iterator[str]:
-    """Every view, with a run that it is made for; none of them with anything to show; and a crowd."""
+    """Visit every view with a run that suits it, then all views empty, then a large cluster."""
     for run, shown, moments in VIEWS:
         show(page, run(), views=shown, **options)
         for key in moments:
             press(page, key)
             yield f"{'+'.join(shown)} at {key}"
-    show(page, judged(), views=["history"], **options)
+    show(page, document_with_verdict(), views=["history"], **options)
     page.get_by_role("button").filter(has_text="‹").click()
     settle(page)
     yield "a verdict"
-    show(page, idle(2), views=list(names()), **options)
+    show(page, idle_run(2), views=list(names()), **options)
     settle(page)
     yield "nothing to show"
-    show(page, idle(130), **options)
+    show(page, idle_run(130), **options)
     settle(page)
     yield "a crowd"
 
 
 def beginnings(page: Page, **options: Any) -> Iterator[str]:
-    """The views of data before anything has happened, and in the middle."""
+    """Visit the start and the middle of the runs that `views` visits only at their end."""
     for run, shown, moments in VIEWS:
         if "Home" not in moments:
             show(page, run(), views=shown, **options)
@@ -99,7 +101,7 @@ def beginnings(page: Page, **options: Any) -> Iterator[str]:
 
 
 def controls(page: Page, **options: Any) -> Iterator[str]:
-    """What can be opened and chosen in a live view."""
+    """Visit everything that can be opened or selected in a live view."""
     open_widget(
         page, eventful_run(), known=1.2, openAt=1.2, fork=eventful_run() | {"now": 2.0}, **options
     )
@@ -154,7 +156,7 @@ def controls(page: Page, **options: Any) -> Iterator[str]:
 
 
 def steps(page: Page, **options: Any) -> Iterator[str]:
-    """What is said of the steps of every unit, back and on, until there are no more."""
+    """Step backward and forward by every unit."""
     open_widget(page, eventful_run(), known=0.1, openAt=0.1, **options)
     page.locator(".lk-doors > .lk-plain").click()
     for unit in range(page.locator(".lk-unit option").count()):

@@ -8,8 +8,8 @@ import { html } from "./dom.js";
 
 /** The milliseconds without a reply after which the learner is told so. */
 const REPLY_TIMEOUT = 4000;
-const NO_REPLY =
-  "The kernel has not replied. If it is busy, please wait. If it was restarted, run this cell again.";
+const NO_REPLY = "The kernel has not replied. If it is busy, please wait. " +
+  "If it was restarted, run this cell again.";
 
 /**
  * @typedef {object} Question
@@ -57,7 +57,8 @@ const NO_REPLY =
 
 /** @typedef {{node: HTMLElement, renderModel: (model: object) => Promise<void>}} Renderer */
 
-/** @typedef {WidgetModel<{content: Content, _css: string}> & {widget_manager?: WidgetManager}} Model */
+/** @typedef {{content: Content, _css: string}} Traits */
+/** @typedef {WidgetModel<Traits> & {widget_manager?: WidgetManager}} Model */
 
 class QuestionPanel {
   /** @type {string[]} The HTML of the cards on the page. */

@@ -178,7 +178,7 @@ export class Bookmarks {
     return Math.abs(difference) > TIME_EPSILON ? difference : 0;
   }
 
-  /** Return what leads back to the cursor: a URL in a standalone page, and otherwise Python code. */
+  /** Return what leads back to the cursor: a URL in a standalone page, or else Python code. */
   _linkToCursor() {
     const { port, trace, count } = this.player;
     const time = shortestEquivalentTime(trace, this.player.time, count);

@@ -210,8 +210,8 @@ export class CaptionPanel {
   }
 
   /**
-   * Return the line above the headline. During a gap it says that nothing new happens, and otherwise
-   * it names the chapter. It never repeats the headline.
+   * Return the line above the headline. During a gap it says that nothing new happens, and
+   * otherwise it names the chapter. It never repeats the headline.
    * @param {Caption | undefined} shownCaption
    */
   _overlineText(shownCaption) {

@@ -226,8 +226,8 @@ export class Controls {
   /** Return the button that shows the injected faults as code, to paste into a cell or a test. */
   _exportButton() {
     const { root, port } = this.player;
-    const usage =
-      "To reproduce this run, pass them to a cluster with the same code and seed: Cluster(…, faults=faults)";
+    const usage = "To reproduce this run, pass them to a cluster with the same code and seed: " +
+      "Cluster(…, faults=faults)";
     return namedButton("copy", {
       icon: "copy",
       text: `${plural(port.faultCount, "fault")} as Python`,

@@ -18,7 +18,7 @@ const TRAIL_LENGTH = 26;
 /** A click selects a message that is closer than this. */
 const CLICK_DISTANCE = 14;
 
-/** The size and the opacity of a message that the story is not about, relative to one that it is. */
+/** The size and opacity of a message outside the story, relative to one in it. */
 const BACKGROUND_SIZE = 0.55;
 const BACKGROUND_OPACITY = 0.55;
 const TRAIL_OPACITY = 0.4;

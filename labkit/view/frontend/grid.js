@@ -104,7 +104,7 @@ export class Grid {
   }
 
   /**
-   * Choose the columns to show: those around the cursor, unless the reader has paged since it moved.
+   * Choose the columns to show: those around the cursor, shifted by any paging since it moved.
    * @param {number} columnCount
    * @param {number} cursorColumn
    * @returns {[number, number]} The first column, and one past the last.

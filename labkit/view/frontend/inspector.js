@@ -334,8 +334,8 @@ export class Inspector {
     if (this.isLive) {
       paragraphs = [
         "Press play to run the cluster.",
-        "Click a node to inspect or crash it. Click a link or a message in flight to inject a fault. " +
-        "Draw a line between nodes to partition the network.",
+        "Click a node to inspect or crash it. Click a link or a message in flight to inject a " +
+        "fault. Draw a line between nodes to partition the network.",
       ];
     }
     const content = paragraphs.map((text) => html("p", {}, text));

@@ -5,7 +5,8 @@ import { closePopover, togglePopover } from "./popover.js";
 /** @import { Player } from "./player.js" */
 
 export const KEY_SUMMARY =
-  "Space plays and pauses, the arrow keys step, N and P jump to the next and previous change, Home and End go to the start and to now. The question mark shows all keys.";
+  "Space plays and pauses, the arrow keys step, N and P jump to the next and previous " +
+  "change, Home and End go to the start and to now. The question mark shows all keys.";
 
 /**
  * @typedef {object} Shortcut

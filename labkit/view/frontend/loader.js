@@ -1,4 +1,4 @@
-/* Starts the player of a saved page, which carries its style sheet and script in compressed form. */
+/* Starts the player of a saved page, whose style sheet and script are compressed. */
 import { unpackElement } from "./unpack.js";
 
 async function loadPlayer() {

@@ -23,7 +23,8 @@ const LETTER_ASPECT = 0.57;
 const MIN_NAME_SIZE = 7.5;
 const MIN_DETAIL_SIZE = 8.4;
 
-// A timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full turn as one arc.
+// The limits of a timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full
+// turn as one arc.
 const MIN_ARC = 0.004;
 const MAX_ARC = 0.9999;
 

@@ -14,7 +14,7 @@ const NODE_TEXTS = { crash: "crashing…", restart: "starting…" };
  */
 
 export class PendingFaults {
-  /** @type {Map<string, FaultRequest>} By action and node, so that a repeated request counts once. */
+  /** @type {Map<string, FaultRequest>} By action and node, so that repeats count once. */
   _requests = new Map();
 
   get size() {

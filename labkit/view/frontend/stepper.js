@@ -1,4 +1,4 @@
-/* The units that the arrow keys step by, such as events or changes of a variable, and their menu. */
+/* The units that the arrow keys step by, such as events or messages, and their menu. */
 import { html, setChildren } from "./dom.js";
 
 /** @import { Trace } from "./trace.js" */

@@ -99,7 +99,7 @@ export class Trace {
   drops = [];
   /** @type {number[]} The seqs at which a node started, crashed or changed its role. */
   roleChanges = [];
-  /** @type {{seq: number, kind: string}[]} Notable events: faults, errors, restarts, new leaders. */
+  /** @type {{seq: number, kind: string}[]} The faults, errors, restarts and new leaders. */
   moments = [];
   /** @type {Map<number, number>} The seq of each message's send, by the message's id. */
   sendOf = new Map();
@@ -109,7 +109,7 @@ export class Trace {
   retimed = new Map();
   /** @type {Set<string>} "from>to" for each direction in which a message was sent. */
   usedLinks = new Set();
-  /** @type {Map<string, number>} How many messages of each type were sent, in order of first use. */
+  /** @type {Map<string, number>} The number of sends of each type, in order of first use. */
   types = new Map();
   /** @type {string[]} The clients, in order of appearance. */
   clients = [];

@@ -103,7 +103,7 @@ export interface Evidence {
   outcome: string;
   /** The checker's explanation. */
   why: string;
-  /** For each object, its operations in an order that explains their results, as far as one exists. */
+  /** For each object, an order of its operations that explains their results, as far as it can. */
   orders: { key: string | null; operations: number[] }[];
   /** The operation that fits no order. */
   wrong: number | null;
@@ -359,7 +359,7 @@ export interface Scene {
   links: Links;
   /** The running nodes that consider themselves leaders. */
   leaders: { id: string; term: number | null }[];
-  /** How many nodes are members, crashed, or outside the largest side, and how many messages fly. */
+  /** The numbers of members, crashed nodes, nodes outside the largest side, and messages. */
   counts: { nodes: number; crashed: number; cutOff: number; flying: number };
   /** The mark on an event of the latest step. */
   mark: Mark | null;
@@ -444,7 +444,7 @@ export interface Point {
 
 /* --- The reader's choices --- */
 
-/** What the inspector shows. A message's id is the seq of its send; a link's is "n1>n2" or "*>*". */
+/** What the inspector shows. A message's id is its send's seq; a link's is "n1>n2" or "*>*". */
 export type Selection =
   | { type: "node"; id: string }
   | { type: "message"; id: number }
@@ -549,7 +549,7 @@ export interface Emphasis {
   marked: { nodes: Set<string>; flights: Set<number> };
   /** The symbol of each message type. */
   glyphs: Map<string, Glyph>;
-  /** For each node with a fault that is requested but not yet visible, a text such as "crashing…". */
+  /** For each node whose requested fault is not visible yet, a text such as "crashing…". */
   pending: Map<string, string>;
   /** The nodes that the reader has picked so far for one side of a new partition. */
   partitionSide: Set<string>;
@@ -580,7 +580,7 @@ export type Attributes =
 /** The content of an element. Lists are flattened; false, null and undefined are skipped. */
 export type Child = Node | string | number | false | null | undefined | Child[];
 
-/** The part of anywidget's model that labkit uses. `State` lists the traits of the Python widget. */
+/** The part of anywidget's model that labkit uses. `State` lists the Python widget's traits. */
 export interface WidgetModel<State, Message = unknown> {
   /** Return the value of a trait. */
   get<Name extends keyof State>(name: Name): State[Name];
