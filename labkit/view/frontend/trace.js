@@ -10,8 +10,6 @@ import { World } from "./world.js";
 
 /** @import { Direction, EventColumns, RoleSpan, TraceHeader, Value } from "./types.d.ts" */
 
-export { upperBound };
-
 /** The fewest events between two checkpoints. See `Trace._checkpointIfDue`. */
 const MIN_CHECKPOINT_INTERVAL = 256;
 
