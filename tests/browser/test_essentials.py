@@ -36,6 +36,6 @@ def test_a_click_on_a_node_can_crash_it(live_page: Page):
     live_page.evaluate("() => { view.model.answering = false; }")
     live_page.click(".lk-danger")
     expect(live_page.locator(".lk-node[data-node=n2]")).to_have_class(re.compile("lk-pending"))
-    assert sent_messages(live_page, "fault")[0]["action"] == "crash" and said(live_page, "fault")[
-        0
-    ]["args"] == ["n2"]
+    request = sent_messages(live_page, "fault")[0]
+    assert request["action"] == "crash"
+    assert request["args"] == ["n2"]
