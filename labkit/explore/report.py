@@ -39,13 +39,34 @@ LEFT_OVER = (
 
 @dataclass
 class Finding:
-    """A counterexample: a run of `experiment` with a `violation` of a property, after shrinking.
+    """A counterexample: a run that violates a property, after shrinking.
 
     `seed`, `faults`, `schedule` and `script` determine the shrunk run. `replay()` reproduces it,
-    `view()` shows it, and `as_test()` exports it. `original` is the plan of the run that the search
-    found, and `number` its index. before: its steps before shrinking. shrunk: the result of
-    shrinking. differs: how two runs of the same plan differed, if they did. exact: whether an
-    exhaustive search found it, so that it needed no shrinking.
+    `view()` shows it, and `as_test()` exports it.
+
+    Attributes:
+        experiment: The cluster, the scenario and the properties that were searched.
+        number: The index of the run that the search found.
+        original: The plan of that run.
+        violation: The violation in the shrunk run.
+        before: The number of steps before shrinking.
+        shrunk: The result of shrinking.
+        differs: How two runs of the same plan differed, if they did.
+        exact: Whether an exhaustive search found it, so that it needed no shrinking.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import explore
+        >>> class Fragile(Node):
+        ...     def start(self):
+        ...         assert self.random.randrange(3) < 2
+        >>> finding = explore(Fragile, size=1, strategy="exhaustive", progress=False).finding
+        >>> print(finding.schedule)
+        Schedule([
+            Choice('start', 'n1', draws=(2,)),
+        ])
+        >>> finding.replay().violation == finding.violation
+        True
     """
 
     experiment: Experiment = field(repr=False)
@@ -210,12 +231,29 @@ class Report:
     It is true if every property held in every run. That is a proof only for the "exhaustive"
     strategy, and only within its bounds.
 
-    `outcome` is "holds", "violated", or "unknown" (no run finished, or an exhaustive search was cut
-    short). properties: their names. strategy, why: the strategy and the reason for it. runs, unit:
-    how many runs, states or schedules were checked. seconds: real time. events, coverage: what the
-    runs contained. ended: how many scenarios ended early, by cause. interrupted, stopped: whether
-    and why the search is incomplete. reached: (goal, steps) pairs. finding: the counterexample, if
-    any.
+    Attributes:
+        outcome: "holds", "violated", or "unknown" if no run finished, a run could not be decided,
+            or an exhaustive search was cut short.
+        properties: The names of the properties.
+        strategy: The name of the strategy.
+        why: A description of the strategy, with the reason for it.
+        runs: How many runs, states or orders were checked.
+        seconds: The real time that the search took.
+        events: The number of events in all runs, or of steps in an exhaustive search.
+        coverage: Which faults, steps and states the runs contained.
+        ended: How many scenarios ended early, by cause.
+        interrupted: Whether the user interrupted the search.
+        finding: The counterexample, if there is one.
+        unit: What `runs` counts: "runs", "states" or "orders".
+        stopped: Why the search is incomplete, if it is.
+        reached: The name of each goal that was reached, with its number of steps.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import explore
+        >>> report = explore(Node, size=3, runs=10, workers=1, progress=False)
+        >>> report.outcome, report.runs, bool(report)
+        ('holds', 10, True)
     """
 
     outcome: str
