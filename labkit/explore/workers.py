@@ -56,7 +56,10 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
     else:
         pool = _start_pool(job, count)
         try:
-            yield count, partial(pool.submit, _work_in_pool)
+            yield (
+                count,
+                lambda start, stop, seconds: pool.submit(_work_in_pool, start, stop, seconds),
+            )
         except BaseException:
             _kill(pool)  # After an interrupt or an endless run, do not wait for the workers.
             raise
