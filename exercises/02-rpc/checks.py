@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.authoring import (
     Adversary,
     Crashes,
     Delays,
     Duplicates,
+    Envelope,
     Exercise,
     MessageLoss,
     NodeLoss,
@@ -27,6 +28,7 @@ from labkit.authoring import (
     key_value,
     scenario,
 )
+from labkit.client import Operation
 
 from .diagnose import SERVER
 from .rules import (
@@ -41,8 +43,21 @@ from .rules import (
 
 USERS = ("ann", "bob", "eve", "joe")
 ROLES = {SERVER: "Server", "client1": "Client", "client2": "Client"}
-LONGEST = PROGRESS + 0.5  # seconds for which a scenario waits for a reply
-LATE = 60.0  # seconds by which a copy of a request is late
+# Seconds for which a scenario waits for a reply. It outlasts the deadline of the progress rule, so
+# that a missing reply is reported.
+REPLY_TIMEOUT = PROGRESS + 0.5
+# Seconds. As the timeout of a user's request, it means that the user never gives up.
+NO_TIMEOUT = 60.0
+# Seconds by which a copy of a request is delayed, to catch a server that forgets idle clients.
+LATE_COPY_DELAY = 60.0
+# Seconds within which the server must reach the write or send at which it is to crash, and the
+# slightly longer time after which it is restarted.
+CRASH_WINDOW = 0.2
+RESTART_DELAY = 0.21
+# Seconds for which all replies to one request are lost, while later requests complete.
+REPLY_BLACKOUT = 1.5
+# Appends show a repeated execution, because their value then appears twice.
+MOSTLY_APPENDS = ("Append", "Append", "Get")
 
 MODEL = SystemModel(
     clusters=(ROLES, ROLES, ROLES | {"client3": "Client"}),
@@ -58,64 +73,78 @@ MODEL = SystemModel(
     leader=lambda s: SERVER,
     assumptions=(
         "Messages between a user and a client are never lost, duplicated or delayed.",
-        f"When the faults end, each request must be answered within {PROGRESS:g} s, unless its "
-        "client has crashed.",
+        (
+            f"When the faults end, each request must be answered within {PROGRESS:g} s, unless its "
+            "client has crashed."
+        ),
         message_rate.statement,
         bounded_state.statement,
     ),
 )
 
-# The requests of the parts that have no Client: client, number, command and key. A client has one
-# pending request at a time, so any design must give the same answers. Only writes are repeated,
-# because a read may be executed again.
+
+class Scripted(NamedTuple):
+    """A request that a scenario sends straight to the server, in the parts without a Client."""
+
+    client: str
+    number: int
+    kind: str
+    key: str
+
+
+# A client has one pending request at a time, so any design must give the same answers. Only writes
+# are repeated, because a read may be executed again.
 SCRIPT = (
-    ("client1", 1, "Get", "x"),
-    ("client1", 2, "Put", "x"),
-    ("client1", 3, "Append", "x"),
-    ("client2", 1, "Append", "x"),
-    ("client1", 3, "Append", "x"),  # a retry
-    ("client2", 2, "Append", "y"),
-    ("client1", 4, "Get", "x"),
-    ("client1", 3, "Append", "x"),  # a late duplicate
-    ("client2", 3, "Get", "x"),
-    ("client2", 4, "Put", "x"),
-    ("client1", 5, "Get", "y"),
+    Scripted("client1", 1, "Get", "x"),
+    Scripted("client1", 2, "Put", "x"),
+    Scripted("client1", 3, "Append", "x"),
+    Scripted("client2", 1, "Append", "x"),
+    Scripted("client1", 3, "Append", "x"),  # a retry
+    Scripted("client2", 2, "Append", "y"),
+    Scripted("client1", 4, "Get", "x"),
+    Scripted("client1", 3, "Append", "x"),  # a late duplicate
+    Scripted("client2", 3, "Get", "x"),
+    Scripted("client2", 4, "Put", "x"),
+    Scripted("client1", 5, "Get", "y"),
 )
 WORDS = {"client1": ("milk", "eggs", "rice", "salt"), "client2": ("tea", "jam", "oil", "ham")}
 
 
-def _send(s: Scenario, client: str, number: int, kind: str, key: str, timeout: float) -> bool:
-    """Send a Request straight to the server. Returns whether the server has sent a Reply."""
-    word = f"{s.rng(client).choice(WORDS[client])}{number} "
+def _send(s: Scenario, request: Scripted, timeout: float) -> bool:
+    """Send a Request straight to the server, and return whether the server has sent a Reply."""
+    client, number, kind, key = request
+    if kind == "Get":
+        command = s.message(kind, key=key)
+    else:
+        word = s.rng(client).choice(WORDS[client])
+        command = s.message(kind, key=key, value=f"{word}{number} ")
+
     replied = s.sends("Reply", lambda reply: reply.receiver == client)
-    command = s.message(kind, key=key, **({} if kind == "Get" else {"value": word}))
-    s.call(
-        client,
-        SERVER,
-        "Request",
-        timeout=timeout,
-        client=client,
-        number=number,
-        command=command,
-        done=number - 1,
-    )
+    fields = {"client": client, "number": number, "command": command, "done": number - 1}
+    s.call(client, SERVER, "Request", timeout=timeout, **fields)
     return bool(replied())
 
 
-def _complete(s: Scenario, client: str, number: int, kind: str, key: str) -> bool:
-    """Retry a request until it has a reply, and return whether it got one.
+def _complete(s: Scenario, request: Scripted) -> bool:
+    """Send a request, retry it once if necessary, and return whether it is complete.
 
-    A late duplicate needs none.
+    A late duplicate is complete without a reply, because its client no longer waits for one.
     """
-    late = any(one.request.number > number for one in s.cluster.client(client).operations)  # type: ignore[attr-defined]
-    return any(_send(s, client, number, kind, key, PROGRESS / 2) or late for _ in range(2))
+    is_late = any(
+        operation.request.number > request.number  # type: ignore[attr-defined]
+        for operation in s.cluster.client(request.client).operations
+    )
+    timeout = PROGRESS / 2
+    if _send(s, request, timeout) or is_late:
+        return True
+    return _send(s, request, timeout)
 
 
 @scenario
 def direct_requests(s: Scenario) -> None:
     """Two clients take turns, on a reliable network. One request is repeated."""
     for request in SCRIPT:
-        if not _complete(s, *request):
+        if not _complete(s, request):
             return
 
 
@@ -126,64 +155,73 @@ def server_crashes(s: Scenario) -> None:
     Then it crashes in the middle of requests, which are retried.
     """
     for request in SCRIPT:
-        if not _complete(s, *request):
+        if not _complete(s, request):
             return
         s.restart(SERVER)
-    for number, (event, count) in enumerate(
-        (("write", 1), ("write", 2), ("write", 3), ("send", 1)), 6
-    ):
-        s.crash_at(SERVER, event, count, within=0.2)
-        _send(s, "client1", number, "Append", "x", timeout=0.2)
-        s.wait(0.21)
+
+    # Crashes at the second and third write catch a server that saves its data and its replies
+    # separately. The request numbers continue those of the script.
+    crash_points = (("write", 1), ("write", 2), ("write", 3), ("send", 1))
+    for number, (event, count) in enumerate(crash_points, start=6):
+        append = Scripted("client1", number, "Append", "x")
+        s.crash_at(SERVER, event, count, within=CRASH_WINDOW)
+        _send(s, append, timeout=CRASH_WINDOW)
+        s.wait(RESTART_DELAY)
         s.restart(SERVER)
-        if not (
-            _complete(s, "client1", number, "Append", "x")
-            and _complete(s, "client2", number - 1, "Get", "x")
-        ):
+
+        read = Scripted("client2", number - 1, "Get", "x")
+        if not (_complete(s, append) and _complete(s, read)):
             return
 
 
 def start_users(
-    s: Scenario, seconds: float, keys: str, number: int = 4, **options: Any
+    s: Scenario, seconds: float, keys: str, count: int = len(USERS), **options: Any
 ) -> list[Process]:
-    """Start users who send requests to any client for so many seconds."""
+    """Start `count` users, who send requests to random clients for `seconds`.
+
+    Each letter of `keys` is a key. The options are those of `key_value.client`.
+    """
     user = partial(key_value.client, s, to=s.nodes("Client"), keys=keys, **options)
-    return s.spawn(
-        *(key_value.reconnecting(s, name, user, s.now + seconds) for name in USERS[:number])
-    )
+    end = s.now + seconds
+    return s.spawn(*(key_value.reconnecting(s, name, user, end) for name in USERS[:count]))
 
 
 def read_back(s: Scenario, users: Sequence[Process], keys: str) -> None:
-    """End the faults, wait for the pending replies, lose a client for good, and read all keys
-    through another.
+    """End the faults, wait for the pending replies, and read all keys.
+
+    Before the reads, one client is lost for good, so a client cannot be the one to keep the store.
     """
     s.repair()
-    if s.join(users, LONGEST):
-        clients = s.running("Client")
-        if not s.lost and len(clients) > 1:
-            s.crash(clients.pop(s.cluster.seed % len(clients)))
-        s.join(
-            s.spawn(*(key_value.read_all(s, "zoe", client, keys) for client in clients[:1])),
-            LONGEST,
-        )
+    if not s.join(users, REPLY_TIMEOUT):
+        return
+
+    clients = s.running("Client")
+    if not s.lost and len(clients) > 1:
+        s.crash(clients.pop(s.cluster.seed % len(clients)))
+    readers = [key_value.read_all(s, "zoe", client, keys) for client in clients[:1]]
+    s.join(s.spawn(*readers), REPLY_TIMEOUT)
 
 
 @scenario
 def losses(s: Scenario) -> None:
-    """One user, whose requests are safe to repeat.
+    """Messages are lost, while one user makes requests that are safe to repeat.
 
-    Messages are lost; later, all are, for several seconds.
+    Later the server is unreachable for several seconds.
     """
-    users = start_users(s, 5.0, "xy", 1, mix=("Put", "Get"))
+    users = start_users(s, seconds=5.0, keys="xy", count=1, mix=("Put", "Get"))
     s.cluster.link(loss=0.3, clients=False)
     s.wait(4.0)
     s.repair()
-    if not s.join(users, LONGEST):
+    if not s.join(users, REPLY_TIMEOUT):
         return
+
+    outage = 4.5  # seconds: a client that retries only a few times gives up meanwhile
     users = s.spawn(key_value.client(s, "bob", s.nodes("Client"), mix=("Put",), requests=1))
     s.isolate(SERVER)
-    s.wait(4.5)
+    s.wait(outage)
     read_back(s, users, "xy")
+
+    # More than a second without requests shows a client that never stops retrying.
     s.wait(1.5)
 
 
@@ -191,124 +229,173 @@ def losses(s: Scenario) -> None:
 def duplicates(s: Scenario) -> None:
     """Messages are lost and duplicated.
 
-    First, a user appends the same value twice, and means it.
+    First, a user deliberately appends the same value twice. This catches a server that recognizes
+    duplicates by their content.
     """
     for _ in range(2):
-        s.call("ann", "client1", "Append", key="x", value="again ", timeout=LONGEST)
-    users = start_users(s, 3.0, "x", 2, mix=("Append", "Append", "Get"))
+        s.call("ann", "client1", "Append", key="x", value="again ", timeout=REPLY_TIMEOUT)
+
+    duration = 3.0
+    users = start_users(s, duration, keys="x", count=2, mix=MOSTLY_APPENDS)
     s.cluster.link(loss=0.25, duplicate=0.4, clients=False)
-    s.wait(3.0)
+    s.wait(duration)
     read_back(s, users, "x")
-    if s.cluster.seed % 4 == 0 and (clients := s.running("Client")):
+
+    clients = s.running("Client")
+    if s.cluster.seed % 4 == 0 and clients:
         _late_copy(s, clients[0])
 
 
 def _late_copy(s: Scenario, client: str) -> None:
-    """A copy of a request arrives after a long silence."""
-    s.invoke("max", client, "Append", key="z", value="late ", timeout=LONGEST)
-    s.wait_until(s.sends(where=lambda one: (one.sender, one.receiver) == (client, SERVER)), LONGEST)
-    for one in in_flight(s.cluster.network):
-        if one[:2] == (client, SERVER):
-            s.cluster.duplicate(*one[:4], seconds=LATE)
-    s.wait(LATE + 0.1)
-    s.call("kim", client, "Get", key="z", timeout=LONGEST)
+    """Deliver a copy of a request after a long silence, and then read its key."""
+
+    def is_request(message: Envelope) -> bool:
+        return message.sender == client and message.receiver == SERVER
+
+    s.invoke("max", client, "Append", key="z", value="late ", timeout=REPLY_TIMEOUT)
+    s.wait_until(s.sends(where=is_request), REPLY_TIMEOUT)
+    for pending in in_flight(s.cluster.network):
+        if pending.sender == client and pending.receiver == SERVER:
+            s.cluster.duplicate(
+                client, SERVER, pending.kind, pending.number, seconds=LATE_COPY_DELAY
+            )
+
+    s.wait(LATE_COPY_DELAY + 0.1)
+    s.call("kim", client, "Get", key="z", timeout=REPLY_TIMEOUT)
 
 
 @scenario
 def reordering(s: Scenario) -> None:
     """Several users wait at one client, and messages overtake each other."""
+    duration = 5.0
     keys = s.random.choice(["x", "xy"])
-    users = start_users(s, 5.0, keys, pause=0.05)
-    _lose_replies(s, 1.5 * (s.cluster.seed % 2))
+    users = start_users(s, duration, keys, pause=0.05)
+    _lose_replies(s, REPLY_BLACKOUT if s.cluster.seed % 2 else 0.0)
     s.cluster.link(latency=(0.005, 0.1), loss=0.1, duplicate=0.3, reorder=0.3, clients=False)
-    s.wait(5.0 - s.now)
+    s.wait(duration - s.now)
     read_back(s, users, keys + "z")
 
 
 def _lose_replies(s: Scenario, seconds: float) -> None:
-    """Lose all replies to one request for a while, so that many later requests of its client finish
-    first.
+    """Append to the key z through client1, and lose the server's replies to that for `seconds`.
+
+    Many later requests of that client complete first.
     """
+
+    def is_reply(message: Envelope) -> bool:
+        return message.sender == SERVER and "slow" in repr(message.message)
+
     end = s.now + seconds
-    s.invoke("max", "client1", "Append", key="z", value="slow ", timeout=60.0)
-    while s.wait_until(
-        s.sends(where=lambda one: one.sender == SERVER and "slow" in repr(one.message)), end - s.now
-    ):
-        for one in reversed(in_flight(s.cluster.network)):
-            if one.sender == SERVER and "slow" in repr(one.envelope.message):
-                s.cluster.drop(*one[:4])
+    s.invoke("max", "client1", "Append", key="z", value="slow ", timeout=NO_TIMEOUT)
+    while s.wait_until(s.sends(where=is_reply), end - s.now):
+        # Dropping a message renumbers the later ones, so start with the last.
+        for pending in reversed(in_flight(s.cluster.network)):
+            if pending.sender == SERVER and "slow" in repr(pending.envelope.message):
+                s.cluster.drop(SERVER, pending.receiver, pending.kind, pending.number)
 
 
 @scenario
 def crashes(s: Scenario) -> None:
     """The server crashes at a write or a reply, again and again. Now and then a client restarts."""
-    users = start_users(s, 3.0, "xy", mix=("Append", "Append", "Get"))
+    duration = 3.0
+    users = start_users(s, duration, keys="xy", mix=MOSTLY_APPENDS)
     s.cluster.link(loss=0.1, duplicate=0.2, clients=False)
-    while s.now < 3.0:
+    while s.now < duration:
         s.wait(0.15, 0.4)
-        s.crash_at(
-            SERVER, s.random.choice(["write", "write", "send"]), s.random.randint(1, 4), within=0.2
-        )
-        s.wait(0.21)
-        s.restart(SERVER, s.random.choice([None, None, *s.nodes("Client")]))
+        event = s.random.choice(["write", "write", "send"])
+        s.crash_at(SERVER, event, count=s.random.randint(1, 4), within=CRASH_WINDOW)
+        s.wait(RESTART_DELAY)
+        client = s.random.choice([None, None, *s.nodes("Client")])
+        s.restart(SERVER, client)
+
     read_back(s, users, "xy")
     if s.cluster.seed % 4 == 1:
         _old_request(s)
 
 
 def _old_request(s: Scenario) -> None:
-    """The server restarts while a request is pending, and many later ones of its client have been
-    answered.
+    """Restart the server while a request is pending and many later ones have been answered.
+
+    This catches a server that saves only the last few replies to each client.
     """
     s.repair()
-    users = s.spawn(
-        *(key_value.client(s, name, ["client1"], "v", pause=0.0) for name in ("kim", "lou", "pam"))
-    )
-    _lose_replies(s, 1.5)
-    s.stop(users)
+    busy_users = [
+        key_value.client(s, name, ["client1"], keys="v", pause=0.0)
+        for name in ("kim", "lou", "pam")
+    ]
+    s.spawn(*busy_users)
+    _lose_replies(s, REPLY_BLACKOUT)
+    s.stop(busy_users)
+
     s.restart(SERVER)
-    if _all_answered(s, s.cluster.client("max").operations):
-        s.call("tom", "client1", "Get", key="z", timeout=LONGEST)
+    if _wait_for_replies(s, s.cluster.client("max").operations):
+        s.call("tom", "client1", "Get", key="z", timeout=REPLY_TIMEOUT)
 
 
-def _all_answered(s: Scenario, asked: Sequence[Any]) -> bool:
-    return bool(s.wait_until(lambda: all(one.outcome != "pending" for one in asked), LONGEST))
+def _wait_for_replies(s: Scenario, operations: Sequence[Operation]) -> bool:
+    """Wait until none of the operations is pending. Return False after a timeout."""
+
+    def all_complete() -> bool:
+        return all(operation.outcome != "pending" for operation in operations)
+
+    return bool(s.wait_until(all_complete, REPLY_TIMEOUT))
+
+
+def _invoke_random(s: Scenario, client: str, keys: str, value: str) -> Operation:
+    """Send `client` a read, or a write of `value`. Most writes are Puts, to keep values short."""
+    if s.random.random() < 0.5:
+        kind = s.random.choice(["Put", "Put", "Append"])
+        fields = {"value": value}
+    else:
+        kind = "Get"
+        fields = {}
+    key = s.random.choice(keys)
+    return s.invoke(s.idle_client(), client, kind, key=key, timeout=NO_TIMEOUT, **fields)
 
 
 @scenario
 def long_run(s: Scenario) -> None:
-    """Hundreds of requests, four at a time.
+    """Users make hundreds of requests, four at a time.
 
     Every node restarts now and then, so memory is no place to hide state.
     """
-    disturb = partial(s.cluster.link, duplicate=0.1, reorder=0.1, clients=False)
-    disturb()
-    for turn in range(150):
-        asked = []
-        for name, client in zip(USERS, 2 * s.nodes("Client"), strict=True):
-            value = {"value": f"{name}{turn} "} if s.random.random() < 0.5 else {}
-            kind = s.random.choice(["Put", "Put", "Append"]) if value else "Get"
-            key = s.random.choice("wxyz")
-            asked.append(s.invoke(s.idle_client(), client, kind, key=key, timeout=60.0, **value))
-        if turn % 15 == 7:
-            s.wait(0.03)
-            s.restart(victim := s.nodes()[turn // 15 % 3])
-            asked = [one for one in asked if one.to != victim]
-        if not _all_answered(s, asked):
+    rounds = 150  # enough to exceed the disk limit with a few bytes for each request
+    rounds_per_restart = 15
+    keys = "wxyz"
+    disturb_links = partial(s.cluster.link, duplicate=0.1, reorder=0.1, clients=False)
+
+    disturb_links()
+    for number in range(rounds):
+        operations = [
+            _invoke_random(s, client, keys, value=f"{user}{number} ")
+            for user, client in zip(USERS, 2 * s.nodes("Client"), strict=True)
+        ]
+
+        restarts, phase = divmod(number, rounds_per_restart)
+        if phase == rounds_per_restart // 2:
+            s.wait(0.03)  # until the requests are under way
+            victim = s.nodes()[restarts % len(ROLES)]
+            s.restart(victim)
+            operations = [operation for operation in operations if operation.to != victim]
+
+        if not _wait_for_replies(s, operations):
+            # The progress rule applies only while the network is stable.
             s.repair()
-            if not _all_answered(s, asked):
+            if not _wait_for_replies(s, operations):
                 return
-            disturb()
-    read_back(s, [], "wxyz")
+            disturb_links()
+
+    read_back(s, [], keys)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
+    """Random faults strike a workload of random length, size and pace."""
     seconds = s.random.choice([1.0, 2.0, 3.0])
     keys = s.random.choice(["x", "xy"])
-    users = start_users(
-        s, seconds, keys, s.random.randint(2, 4), pause=s.random.choice([0.02, 0.15, 0.4])
-    )
+    count = s.random.randint(2, 4)
+    pause = s.random.choice([0.02, 0.15, 0.4])
+    users = start_users(s, seconds, keys, count, pause=pause)
     s.attack(MODEL, seconds)
     read_back(s, users, keys)
 
@@ -316,15 +403,15 @@ def adversary(s: Scenario) -> None:
 RULES = (linearizability, progress)
 
 exercise = Exercise(
-    "A key-value store that executes each request exactly once",
-    ("Server", "Client", "StoreNode"),
-    (
+    title="A key-value store that executes each request exactly once",
+    nodes=("Server", "Client", "StoreNode"),
+    parts=(
         Part(
             "store",
             "The store executes each request once",
-            1,
-            direct_requests,
-            (correct_replies, all_replied),
+            points=1,
+            drive=direct_requests,
+            properties=(correct_replies, all_replied),
             roles={SERVER: "StoreNode"},
             defended=False,
             runs=2,
@@ -332,9 +419,9 @@ exercise = Exercise(
         Part(
             "server",
             "The server's state survives a crash",
-            1,
-            server_crashes,
-            (correct_replies, all_replied),
+            points=1,
+            drive=server_crashes,
+            properties=(correct_replies, all_replied),
             roles={SERVER: "Server"},
             defended=False,
             runs=2,
@@ -342,46 +429,48 @@ exercise = Exercise(
         Part(
             "retries",
             "Every request is answered despite lost messages",
-            1.5,
-            losses,
-            (*RULES, message_rate),
+            points=1.5,
+            drive=losses,
+            properties=(*RULES, message_rate),
             roles=ROLES,
         ),
         Part(
             "once",
             "Every request is executed once despite duplicated messages",
-            1,
-            duplicates,
-            RULES,
+            points=1,
+            drive=duplicates,
+            properties=RULES,
             roles=ROLES,
         ),
         Part(
             "order",
             "Several users share the keys, and messages are reordered",
-            1,
-            reordering,
-            RULES,
+            points=1,
+            drive=reordering,
+            properties=RULES,
             roles=ROLES,
             runs=8,
         ),
         Part(
             "crash",
             "A crash neither loses nor repeats an acknowledged write",
-            1,
-            crashes,
-            RULES,
+            points=1,
+            drive=crashes,
+            properties=RULES,
             roles=ROLES,
             runs=8,
         ),
         Part(
             "memory",
             "The server's state does not grow with the number of requests",
-            1,
-            long_run,
-            (*RULES, bounded_state),
+            points=1,
+            drive=long_run,
+            properties=(*RULES, bounded_state),
             roles=ROLES,
             runs=2,
         ),
-        Adversary(2.5, MODEL, adversary, RULES, runs=750, strict_runs=26),
+        Adversary(
+            points=2.5, model=MODEL, drive=adversary, properties=RULES, runs=750, strict_runs=26
+        ),
     ),
 )

@@ -1,4 +1,4 @@
-"""Customers of a store, when it runs for real: `labkit load-test rpc`."""
+"""The workload for a store that runs on a real network: `labkit load-test rpc`."""
 
 from labkit.authoring import Load
 from labkit.check import KeyValueSpec
@@ -6,26 +6,29 @@ from labkit.check import KeyValueSpec
 from .given import Append, Get, Put
 
 COMMANDS = {"get": Get, "put": Put, "append": Append}
-KEYS = 20
+KEY_COUNT = 20
 
 
 class StoreWorkload(Load):
-    """They read and write a few keys, by way of the client."""
+    """Users who read and write a few keys through the node "client"."""
 
     model = KeyValueSpec()
 
     def choose(self, number):
-        """Each word is written once, so that it is known who wrote it."""
+        """Choose an operation. Values are unique, so a read shows which writes it has seen."""
         f = self.random.choice(["get", "get", "put", "append"])
-        return f, f"k{self.random.randrange(KEYS)}", None if f == "get" else f"{number} "
+        key = f"k{self.random.randrange(KEY_COUNT)}"
+        value = None if f == "get" else f"{number} "
+        return f, key, value
 
     async def ask(self, f, key, value):
         command = Get(key) if f == "get" else COMMANDS[f](key, value)
-        return (await self.call("client", command, timeout=None)).answer
+        reply = await self.call("client", command, timeout=None)
+        return reply.answer
 
 
 class Workload(StoreWorkload):
-    """One server, and one client."""
+    """The workload for one server and one client."""
 
     nodes = {"server": "Server", "client": "Client"}
     servers = ("server",)

@@ -1,8 +1,7 @@
-"""Checks for the failure detector lab: completeness and accuracy (Chandra and Toueg 1996, section
-2.4), and constant load per member, indirect probes and incarnation numbers (Das, Gupta and Motivala
-2002).
+"""Checks for the failure detector lab. A detector may use any messages.
 
-Any messages are allowed.
+They require completeness and accuracy (Chandra and Toueg 1996, section 2.4). Full marks also need a
+constant load per member, indirect probes and incarnation numbers (Das, Gupta and Motivala 2002).
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from labkit.authoring import (
 from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy, suspects
 
 from .rules import (
-    LONGEST,
+    MAX_LATENCY,
     accuracy,
     detected,
     detection_time,
@@ -32,21 +31,34 @@ from .rules import (
     load,
     mistakes,
     shows_suspects,
-    still_suspected,
-    unnoticed,
+    why_still_suspected,
+    why_unnoticed,
     withdrawn,
 )
 
-LATENCY = (0.005, LONGEST)
-SOON = 6.0  # seconds in which every node must suspect a crashed one
-QUICK = 3.0  # the same in the part "slow", before the network stalls
-PATIENT = 25.0  # the same while it keeps stalling
-SLOW = 6.0  # when the stalls begin
-STALLS = 4  # after so many, a detector must have adapted
-ATTACK = 8.0  # seconds for which the adversary injects faults, at most
-# seconds in which a detector must be right after that, however much its timeouts have grown
-EVENTUALLY = 60.0
-WATCH = 4.0  # seconds for which the adversary then watches it
+LATENCY = (0.005, MAX_LATENCY)
+
+# Seconds within which every running node must suspect a crashed one.
+DETECTION_TIME = 6.0
+# The same in the part "slow". The short limit rules out a fixed timeout that outlasts the stalls,
+# and the long one leaves room for a timeout that has grown.
+DETECTION_BEFORE_STALLS = 3.0
+DETECTION_DURING_STALLS = 25.0
+
+STALLS_BEGIN = 6.0  # the time of the first stall
+STALL_LENGTHS = (4.0, 5.0, 6.0)  # seconds; each run uses one of them
+STALLS_TO_ADAPT = 4  # after this many stalls, a detector's mistakes are limited
+
+# Seconds for which a false suspicion may last, without and with stalls.
+MISTAKE_DURATION = 3.0
+MISTAKE_DURATION_DURING_STALLS = 2 * max(STALL_LENGTHS)
+
+MAX_ATTACK = 8.0  # seconds for which the adversary injects faults, at most
+# Seconds within which a detector must be right after that, however much its timeouts have grown.
+CONVERGENCE_TIME = 60.0
+QUIET_TIME = 4.0  # seconds without a change of suspects, after which the adversary's run may end
+# The adversary's other runs have crashes only, because strong accuracy applies only to those.
+ATTACK_PROBABILITY = 0.85
 
 MODEL = SystemModel(
     clusters=(3, 4, 4, 5, 6, 8),
@@ -61,10 +73,14 @@ MODEL = SystemModel(
     epoch=("suspects",),
     assumptions=(
         accuracy.statement,
-        f"The adversary's faults last for at most {ATTACK:g} s. From {EVENTUALLY:g} s after they "
-        "end, every running node must suspect exactly the nodes that are down.",
-        "The other parts use their own cluster sizes and set tighter bounds for the faults that "
-        "they inject.",
+        (
+            f"The adversary's faults last for at most {MAX_ATTACK:g} s. From {CONVERGENCE_TIME:g} "
+            "s after they end, every running node must suspect exactly the nodes that are down."
+        ),
+        (
+            "The other parts use their own cluster sizes and set tighter bounds for the faults "
+            "that they inject."
+        ),
     ),
 )
 
@@ -75,7 +91,7 @@ def dead(s: Scenario) -> None:
     for victim in s.others()[:2]:
         s.wait(2.0, 4.0)
         s.crash(victim)
-    s.wait(SOON + 1)
+    s.wait(DETECTION_TIME + 1)
 
 
 @scenario
@@ -88,13 +104,17 @@ def slow(s: Scenario) -> None:
     first, second = s.others()[:2]
     s.wait(2.0, 2.5)
     s.crash(first)
-    s.wait(SLOW - s.now)
-    stall = s.random.choice([4.0, 5.0, 6.0])
-    for number in range(STALLS + 4 + int(PATIENT // stall)):
-        if number == STALLS + 3:
+    s.wait(STALLS_BEGIN - s.now)
+
+    stall_length = s.random.choice(STALL_LENGTHS)
+    # Three more stalls are enough to exceed the two mistakes that ADAPTS allows.
+    stalls_before_crash = STALLS_TO_ADAPT + 3
+    stalls_after_crash = int(DETECTION_DURING_STALLS // stall_length) + 1
+    for number in range(stalls_before_crash + stalls_after_crash):
+        if number == stalls_before_crash:
             s.crash(second)
         s.cluster.link(clog=True)
-        s.wait(stall)
+        s.wait(stall_length)
         s.cluster.link(clog=False)
         s.wait(0.5)
 
@@ -105,7 +125,7 @@ def few(s: Scenario) -> None:
     s.cluster.link(loss=0.05)
     s.wait(6.0, 8.0)
     s.crash(*s.others()[:2])
-    s.wait(16.0 - s.now)
+    s.wait(16.0 - s.now)  # a fixed length, so that the loads of all runs are comparable
 
 
 @scenario
@@ -114,96 +134,110 @@ def link(s: Scenario) -> None:
 
     Later a member crashes, which may be at one end of that link.
     """
-    one, other, third = s.others()[:3]
+    sender, receiver, bystander = s.others()[:3]
     s.wait(1.0, 3.0)
-    s.cluster.link(one, other, cut=True, one_way=s.random.random() < 0.5)
-    s.wait(12.0 - s.now)
-    s.crash(s.random.choice([one, third]))
-    s.wait(SOON + 1)
+    s.cluster.link(sender, receiver, cut=True, one_way=s.random.random() < 0.5)
+    s.wait(12.0 - s.now)  # time for a detector to repeat its mistake
+    s.crash(s.random.choice([sender, bystander]))
+    s.wait(DETECTION_TIME + 1)
 
 
 @scenario
 def back(s: Scenario) -> None:
     """A member crashes, restarts and crashes again; another restarts at once.
 
-    What is sent on one link while the first is down arrives twelve seconds late.
+    What is sent on one link while the first is down arrives twelve seconds late. These stale
+    reports of its crash arrive between its restart and its second crash.
     """
-    victim, one, other, quick = s.others()[:4]
+    delay = 12.0
+    victim, sender, receiver, rebooted = s.others()[:4]
     s.wait(2.5, 3.5)
-    s.cluster.link(one, other, latency=12.0, one_way=True)
+    s.cluster.link(sender, receiver, latency=delay, one_way=True)
     s.crash(victim)
-    s.wait(12.0 - s.now)
-    s.cluster.link(one, other, latency=None, one_way=True)
+
+    s.wait(delay - s.now)
+    s.cluster.link(sender, receiver, latency=None, one_way=True)
     s.restart(victim)
     s.wait(8.0, 9.0)
-    s.restart(quick)
-    s.wait(24.0 - s.now)
+    s.restart(rebooted)
+
+    s.wait(2 * delay - s.now)
     s.crash(victim)
-    s.wait(SOON + 1)
+    s.wait(DETECTION_TIME + 1)
 
 
 def converge(s: Scenario) -> None:
-    """Run until every node has been right for `WATCH` seconds, or until it should have been."""
-    end = s.now + EVENTUALLY + WATCH
+    """Run until every node has been right for `QUIET_TIME`, or until it should have been."""
 
-    def right() -> bool:
+    def all_are_right() -> bool:
         running = s.running()
-        down = sorted(id for id in s.nodes() if id not in running)
-        return all(suspects(s.state(id)) == down for id in running)
+        down = sorted(node for node in s.nodes() if node not in running)
+        return all(suspects(s.state(node)) == down for node in running)
 
-    while s.now < end and (s.wait_until(s.changes("suspects"), WATCH) or not right()):
-        pass
+    end = s.now + CONVERGENCE_TIME + QUIET_TIME
+    while s.now < end:
+        changed = s.wait_until(s.changes("suspects"), QUIET_TIME)
+        if not changed and all_are_right():
+            return
 
 
 @scenario
 def adversary(s: Scenario) -> None:
-    """An attack, or else only crashes.
+    """Random faults strike, or else one member crashes.
 
     Afterwards a member may crash, to show that all are still being watched.
     """
-    if s.random.random() < 0.85:
-        s.attack(MODEL, s.random.choice([ATTACK / 2, ATTACK]))
+    if s.random.random() < ATTACK_PROBABILITY:
+        s.attack(MODEL, s.random.choice([MAX_ATTACK / 2, MAX_ATTACK]))
     else:
         s.wait(0.0, 3.0)
         s.crash(s.others()[0])
+
     if s.random.random() < 0.5:
         s.wait(0.0, 2.0)
-        s.crash(*s.others(among=s.running())[: len(s.running()) > 2])
+        running = s.others(among=s.running())
+        if len(running) > 2:
+            s.crash(running[0])
     converge(s)
 
 
-CRASHES = (shows_suspects, detected(SOON))
+DETECTS_CRASHES = (shows_suspects, detected(DETECTION_TIME))
 ADAPTS = few_mistakes(
-    2,
-    "The stalls all have the same length. By how much do you increase the timeout after a false "
-    "suspicion?",
-    STALLS,
+    most=2,
+    hint=(
+        "The stalls all have the same length. "
+        "By how much do you increase the timeout after a false suspicion?"
+    ),
+    stalls=STALLS_TO_ADAPT,
 )
 ASKS_OTHERS = few_mistakes(
-    2, "Only one link is cut. Do you ask other members before you suspect one?"
+    most=2, hint="Only one link is cut. Do you ask other members before you suspect one?"
 )
 NEWEST_WINS = few_mistakes(
-    3, "One link delays messages. How does a node tell which of two reports is newer?"
+    most=3, hint="One link delays messages. How does a node tell which of two reports is newer?"
 )
 SLOW_RULES = (
     shows_suspects,
-    detected(QUICK, until=SLOW),
+    detected(DETECTION_BEFORE_STALLS, until=STALLS_BEGIN),
     ADAPTS,
-    withdrawn(12.0),
-    detected(PATIENT),
+    withdrawn(MISTAKE_DURATION_DURING_STALLS),
+    detected(DETECTION_DURING_STALLS),
 )
-EVENTUAL = (completeness(EVENTUALLY, unnoticed), eventual_accuracy(EVENTUALLY, still_suspected))
+EVENTUAL_RULES = (
+    completeness(CONVERGENCE_TIME, why_unnoticed),
+    eventual_accuracy(CONVERGENCE_TIME, why_still_suspected),
+)
 
 exercise = Exercise(
-    "A failure detector",
-    ("Detector",),
-    (
+    title="A failure detector",
+    nodes=("Detector",),
+    parts=(
         Part(
             "dead",
             "Every member soon suspects a crashed member, and no one else",
-            1.5,
-            dead,
-            (*CRASHES, accuracy),
+            points=1.5,
+            drive=dead,
+            properties=(*DETECTS_CRASHES, accuracy),
             size=6,
             latency=LATENCY,
             runs=8,
@@ -214,18 +248,18 @@ exercise = Exercise(
         Part(
             "slow",
             "When the network slows down, false suspicions eventually stop",
-            1.5,
-            slow,
-            SLOW_RULES,
+            points=1.5,
+            drive=slow,
+            properties=SLOW_RULES,
             latency=LATENCY,
             measure=Measure("mistakes", "mistakes", mistakes, reference=12.2, full=4.0, none=12.0),
         ),
         Part(
             "few",
             "Few messages, even in a group of twenty",
-            1.5,
-            few,
-            (*CRASHES, withdrawn(3.0)),
+            points=1.5,
+            drive=few,
+            properties=(*DETECTS_CRASHES, withdrawn(MISTAKE_DURATION)),
             size=20,
             latency=LATENCY,
             measure=Measure(
@@ -240,24 +274,28 @@ exercise = Exercise(
         Part(
             "link",
             "One faulty link causes no false suspicion",
-            1.5,
-            link,
-            (*CRASHES, withdrawn(3.0), ASKS_OTHERS),
+            points=1.5,
+            drive=link,
+            properties=(*DETECTS_CRASHES, withdrawn(MISTAKE_DURATION), ASKS_OTHERS),
             size=6,
             latency=LATENCY,
         ),
         Part(
             "back",
             "A restarted member is trusted again, despite stale messages",
-            1.5,
-            back,
-            # the same size as "slow"
-            (*CRASHES, withdrawn(3.0), NEWEST_WINS),
-            size=5,
+            points=1.5,
+            drive=back,
+            properties=(*DETECTS_CRASHES, withdrawn(MISTAKE_DURATION), NEWEST_WINS),
+            size=5,  # as in "slow", so that a detector cannot recognize that part by its size
             latency=LATENCY,
         ),
         Adversary(
-            2.5, MODEL, adversary, (shows_suspects, accuracy, *EVENTUAL), runs=650, strict_runs=23
+            points=2.5,
+            model=MODEL,
+            drive=adversary,
+            properties=(shows_suspects, accuracy, *EVENTUAL_RULES),
+            runs=650,
+            strict_runs=23,
         ),
     ),
 )

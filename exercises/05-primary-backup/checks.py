@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial, wraps
 from string import ascii_letters
+from typing import Any
 
 from labkit import Cluster
 from labkit.authoring import (
@@ -30,9 +31,9 @@ from labkit.authoring import (
 
 from .diagnose import SERVICE, View, Views
 from .rules import (
-    DISTINCT,
     FAILOVER,
     PROGRESS,
+    VIEW_TRAFFIC_LIMIT,
     failover,
     few_lookups,
     linearizability,
@@ -49,11 +50,29 @@ ROLES = {
     "client1": "Clerk",
     "client2": "Clerk",
 }
-LONGEST = PROGRESS + 0.5  # seconds for which a scenario waits for a reply
+PRIMARY = 0  # positions in `View.members`
+BACKUP = 1
+
+# Seconds for which a scenario waits for a reply, and for a view. Each outlasts the deadline of its
+# rule, so that a violation is reported.
+REPLY_TIMEOUT = PROGRESS + 0.5
+VIEW_TIMEOUT = FAILOVER + 0.1
+# Seconds that a Ping may need to reach the view service. A script sees it when it is sent.
+PING_DELAY = 0.03
+# Seconds of silence after which a typical view service has given up on a server.
+SUSPICION_TIME = 0.6
+
+# The shares of the adversary's runs that begin with a first view that no server hears of, and that
+# end with the loss of the primary. That loss exposes a backup that lacks some of the data.
+UNHEARD_VIEW_PROBABILITY = 0.15
+FINAL_FAILOVER_PROBABILITY = 0.8
 
 
 def _primary(s: Scenario) -> str | None:
-    return next((id for id in s.nodes("Server") if s.state(id)["role"] == "primary"), None)
+    for server in s.nodes("Server"):
+        if s.state(server)["role"] == "primary":
+            return server
+    return None
 
 
 MODEL = SystemModel(
@@ -72,16 +91,24 @@ MODEL = SystemModel(
     epoch=("view", "role"),
     leader=_primary,
     assumptions=(
-        "The view service never crashes. No server in the first view crashes before that view is "
-        "acknowledged.",
-        "The `boot` in a Ping is the number of times its sender has started, as counted by "
-        "`Member`.",
-        "As exceptions to the limit on crashes, both servers of a view may fail at once, and all "
-        "servers but one may fail permanently.",
-        "Progress is required as long as the primary of the latest view has not crashed, or that "
-        f"view is acknowledged and its backup has not crashed. Then, {FAILOVER:g} s after the "
-        "faults end, the view must be complete and acknowledged, and each request must be "
-        f"answered within {PROGRESS:g} s.",
+        (
+            "The view service never crashes. No server in the first view crashes before that view "
+            "is acknowledged."
+        ),
+        (
+            "The `boot` in a Ping is the number of times its sender has started, as counted by "
+            "`Member`."
+        ),
+        (
+            "As exceptions to the limit on crashes, both servers of a view may fail at once, and "
+            "all servers but one may fail permanently."
+        ),
+        (
+            "Progress is required as long as the primary of the latest view has not crashed, or "
+            f"that view is acknowledged and its backup has not crashed. Then, {FAILOVER:g} s after "
+            "the faults end, the view must be complete and acknowledged, and each request must be "
+            f"answered within {PROGRESS:g} s."
+        ),
         no_data_in_views.statement,
         few_lookups.statement,
     ),
@@ -96,24 +123,27 @@ class Stuck(Exception):
 
 
 class Script:
-    """A scenario that follows the views, by the messages and not by what servers show, and times
-    its faults by them.
+    """The steps that scenarios share, timed by the views.
+
+    It learns the views from the messages that are sent, because a faulty server's attributes may
+    not tell the truth.
     """
 
     def __init__(self, s: Scenario):
         self.s = s
         self.views = Views()
         self.users: list[Process] = []
-        self._follow = s.sends(where=self._see)
-        self._over = False
+        # This condition never holds. Each call passes the new messages to `_observe`.
+        self._catch_up = s.sends(where=self._observe)
+        self._stopping = False
 
-    def _see(self, message: Envelope) -> None:
-        if (message.kind, message.receiver) == ("Ping", SERVICE):
+    def _observe(self, message: Envelope) -> None:
+        if message.kind == "Ping" and message.receiver == SERVICE:
             self.views.ping(message, message.time)
         self.views.announce(message)
 
-    def _intact(self, view: View) -> list[str]:
-        """The members of a view that have not crashed."""
+    def _survivors(self, view: View) -> list[str]:
+        """Return the members of a view that have not crashed since they joined it."""
         machines = self.s.cluster.network.machines
         return [
             id
@@ -122,41 +152,46 @@ class Script:
         ]
 
     def is_hopeless(self) -> bool:
-        """Whether all servers that could be the next primary have crashed."""
-        self._follow()
+        """Return whether all servers that could be the next primary have crashed."""
+        self._catch_up()
         view = self.views.current
-        return view is not None and self._intact(view) in (
-            [],
-            [view.backup] * (not view.acknowledged),
-        )
+        if view is None:
+            return False
+        survivors = self._survivors(view)
+        return not survivors or (survivors == [view.backup] and not view.acknowledged)
 
-    def view(self, acknowledged: bool = True, timeout: float = FAILOVER + 0.1) -> View | None:
-        """Wait for a view of two servers that have not crashed, and perhaps until the view service
-        has the acknowledgement.
+    def wait_for_view(
+        self, acknowledged: bool = True, timeout: float = VIEW_TIMEOUT
+    ) -> View | None:
+        """Wait for a view of two servers that have not crashed. Return None after a timeout.
+
+        If `acknowledged`, also wait until the view service has the primary's acknowledgement.
         """
 
-        def complete() -> View | None:
-            self._follow()
+        def complete_view() -> View | None:
+            self._catch_up()
             view = self.views.current
             if view is None or view.backup is None or (acknowledged and not view.acknowledged):
                 return None
-            return view if self._intact(view) == view.members else None
+            return view if self._survivors(view) == view.members else None
 
         end = self.s.now + timeout
-        while view := self.s.wait_until(complete, end - self.s.now):
-            self.s.wait(0.03 * acknowledged)
-            if complete() is view:
+        while view := self.s.wait_until(complete_view, end - self.s.now):
+            self.s.wait(PING_DELAY if acknowledged else 0.0)
+            if complete_view() is view:
                 return view  # type: ignore[no-any-return]
         return None
 
-    def members(self, acknowledged: bool = True) -> list[str]:
-        """The primary and the backup of the next such view.
+    def wait_for_members(self, acknowledged: bool = True) -> list[str]:
+        """Wait for a view as `wait_for_view` does, and return its primary and its backup.
 
-        Raises `Stuck` if there is none even after a repair.
+        Raises:
+            Stuck: There is no such view, even after a repair.
         """
-        if (view := self.view(acknowledged)) is None:
+        view = self.wait_for_view(acknowledged)
+        if view is None:
             self.s.repair()
-            view = self.view(acknowledged)
+            view = self.wait_for_view(acknowledged)
         if view is None:
             raise Stuck
         return view.members
@@ -165,44 +200,52 @@ class Script:
         """Start four users, two at each clerk. The readers send only Get."""
         for name, clerk in USERS.items():
             mix = ("Get",) if name in readers else key_value.MIXED
-            self.users += self.s.spawn(
-                key_value.reconnecting(self.s, name, partial(self._user, clerk, mix, pause))
-            )
+            user = partial(self._user, clerk, mix, pause)
+            self.users += self.s.spawn(key_value.reconnecting(self.s, name, user))
 
     def _user(self, clerk: str, mix: Sequence[str], pause: float, name: str) -> Process:
-        for wish in key_value.client(self.s, name, [clerk], mix=mix, pause=pause):
-            yield wish
-            if self._over:
+        for action in key_value.client(self.s, name, [clerk], mix=mix, pause=pause):
+            yield action
+            if self._stopping:
                 return
 
-    def lose(self, server: str) -> None:
-        """Crash a server for good."""
-        self.s.lost.add(server)
-        self.s.crash(server)
+    def lose(self, node: str) -> None:
+        """Crash a node for good."""
+        self.s.lost.add(node)
+        self.s.crash(node)
 
     def read_back(self, keys: str = "xy") -> None:
-        """Wait for the pending replies, lose a clerk for good, and read all keys through the other."""
-        s = self.s
-        self._over = True
-        if s.join(self.users, LONGEST):
-            if len(clerks := s.running("Clerk")) > 1:
-                self.lose(clerks.pop(s.cluster.seed // 2 % 2))
-            s.join(
-                s.spawn(*(key_value.read_all(s, "zoe", clerk, keys) for clerk in clerks)), LONGEST
-            )
+        """Wait for the pending replies, and read all keys.
 
-    def finish(self) -> None:
-        """Write a value that is too large for the view service.
-
-        Then lose the primary, and either its successor or, before it has the data, the new backup.
+        Before the reads, one clerk is lost for good, so a clerk cannot be the one to keep the data.
         """
         s = self.s
-        early = self.s.cluster.seed % 2 == 0
+        self._stopping = True
+        if not s.join(self.users, REPLY_TIMEOUT):
+            return
+
+        clerks = s.running("Clerk")
+        if len(clerks) > 1:
+            self.lose(clerks.pop(s.cluster.seed // 2 % 2))
+        readers = [key_value.read_all(s, "zoe", clerk, keys) for clerk in clerks]
+        s.join(s.spawn(*readers), REPLY_TIMEOUT)
+
+    def finish(self) -> None:
+        """Write a value that is too large for the view service, lose two servers, and read back.
+
+        The first is the primary. The second is either its successor, or the new backup before it
+        has the data.
+        """
+        s = self.s
         s.repair()
-        value = "".join(s.random.choices(ascii_letters, k=2 * DISTINCT))
-        s.call("zoe", "client1", "Put", key="z", value=value, timeout=LONGEST)
-        self.lose(self.members()[0])
-        self.lose(self.members(acknowledged=not early)[early])
+        value = "".join(s.random.choices(ascii_letters, k=2 * VIEW_TRAFFIC_LIMIT))
+        s.call("zoe", "client1", "Put", key="z", value=value, timeout=REPLY_TIMEOUT)
+
+        self.lose(self.wait_for_members()[PRIMARY])
+        if s.cluster.seed % 2 == 0:
+            self.lose(self.wait_for_members(acknowledged=False)[BACKUP])
+        else:
+            self.lose(self.wait_for_members()[PRIMARY])
         s.wait(0.3)
         self.read_back("wxyz")
 
@@ -224,29 +267,45 @@ def views(s: Scenario, script: Script) -> None:
 
     Old pings arrive after a restart.
     """
-    for server in s.others(among=SERVERS)[: s.cluster.seed % 3]:
+    seed = s.cluster.seed
+    late_servers = s.others(among=SERVERS)[: seed % 3]
+    for server in late_servers:
         s.cluster.link(server, SERVICE, cut=True)
     s.wait(0.3)
     s.repair()
-    for place in s.random.sample([0, 1], 2):
-        server = script.members()[place]
-        if s.wait_until(s.sends("Ping", lambda ping, server=server: ping.sender == server), 0.1):  # type: ignore[misc]
-            s.cluster.duplicate(server, SERVICE, "Ping", seconds=s.random.uniform(0.08, 0.15))
-        s.restart(server)
+
+    for role in s.random.sample([PRIMARY, BACKUP], 2):
+        _restart_before_old_ping(s, script.wait_for_members()[role])
         s.wait(0.3)
-    s.isolate(script.members()[0])
-    s.wait(0.6)
+
+    # The backup must take over from a primary that is cut off.
+    s.isolate(script.wait_for_members()[PRIMARY])
+    s.wait(SUSPICION_TIME)
     s.repair()
-    s.crash(script.members()[1])
-    s.isolate(script.members(acknowledged=False)[0])  # nobody else has the data
-    s.wait(0.6)
+
+    # A new backup must not take over, because it does not have the data yet.
+    s.crash(script.wait_for_members()[BACKUP])
+    s.isolate(script.wait_for_members(acknowledged=False)[PRIMARY])
+    s.wait(SUSPICION_TIME)
     s.repair()
-    script.lose(script.members()[s.cluster.seed // 2 % 2])
-    primary, backup = script.members(acknowledged=s.cluster.seed % 2 == 0)
-    s.restart(primary)  # with odd seeds, nobody has the data any more
+
+    # One server is lost, and the next primary restarts. With an odd seed, it has not acknowledged
+    # its view, so no server has the data any more.
+    script.lose(script.wait_for_members()[seed // 2 % 2])
+    data_survives = seed % 2 == 0
+    primary, backup = script.wait_for_members(acknowledged=data_survives)
+    s.restart(primary)
     s.wait(0.2)
-    s.crash(backup if s.cluster.seed % 2 else None)
-    s.wait(FAILOVER + 0.1)
+    if not data_survives:
+        s.crash(backup)
+    s.wait(VIEW_TIMEOUT)
+
+
+def _restart_before_old_ping(s: Scenario, server: str) -> None:
+    """Restart a server, and deliver a copy of its last Ping after the first of its new boot."""
+    if s.wait_until(s.sends("Ping", lambda ping: ping.sender == server), 0.1):
+        s.cluster.duplicate(server, SERVICE, "Ping", seconds=s.random.uniform(0.08, 0.15))
+    s.restart(server)
 
 
 @scripted
@@ -259,151 +318,186 @@ def primary_dies(s: Scenario, script: Script) -> None:
 
 @scripted
 def restarts(s: Scenario, script: Script) -> None:
-    """One server after another restarts, while messages between servers and clerks are lost and
-    duplicated.
+    """One server after another restarts, while messages are lost and duplicated.
+
+    The links to the view service stay healthy.
     """
     script.start_users()
     for server in SERVERS:
         for other in s.others(server, SERVICE):
             s.cluster.link(server, other, one_way=other in SERVERS, loss=0.08, duplicate=0.1)
-    for place, downtime in s.random.sample([(0, 0.0), (0, 0.0), (1, 0.0), (1, 0.5)], 4):
-        script.members()
+
+    # Without downtime no ping is missed, so only the boot number shows the restart.
+    outages = [(PRIMARY, 0.0), (PRIMARY, 0.0), (BACKUP, 0.0), (BACKUP, 0.5)]
+    for role, downtime in s.random.sample(outages, len(outages)):
+        script.wait_for_members()
         s.wait(0.3, 0.5)
-        s.crash(server := script.members()[place])
+        server = script.wait_for_members()[role]
+        s.crash(server)
         s.wait(downtime)
         s.restart(server)
-    script.members()
+
+    script.wait_for_members()
     s.repair()
     _slow_transfer(s, script)
-    _old_messages(s, script, next_view=s.cluster.seed % 2 == 0)
+    _old_messages(s, script, in_next_view=s.cluster.seed % 2 == 0)
     script.finish()
 
 
 def _slow_transfer(s: Scenario, script: Script) -> None:
-    """The primary cannot reach its new backup for a while, and restarts as soon as it has
-    acknowledged the view.
+    """Keep the primary from its new backup for a while, and restart it once it acknowledges.
+
+    A primary that acknowledges before its backup has the data loses the data here.
     """
-    primary, backup = script.members()
+    primary, backup = script.wait_for_members()
     for other in s.others(primary, among=SERVERS):
         s.cluster.link(primary, other, cut=True)
     s.restart(backup)
-    if not script.view(timeout=0.7):
+    if not script.wait_for_view(timeout=0.7):
         s.cluster.heal()
-    s.restart(script.members()[0])
+    s.restart(script.wait_for_members()[PRIMARY])
     s.cluster.heal()
 
 
-def _old_messages(s: Scenario, script: Script, next_view: bool) -> None:
-    """The first messages of a primary to its new backup arrive again: after many later ones, or
+def _old_messages(s: Scenario, script: Script, in_next_view: bool) -> None:
+    """Deliver late copies of the first messages from a primary to its new backup.
+
+    Either one copy arrives after many later messages or, if `in_next_view`, many copies arrive
     throughout the beginning of the next view of the same two servers.
     """
-    primary, backup = script.members()
-    s.crash(*s.others(primary, backup, among=SERVERS))
+    primary, backup = script.wait_for_members()
+    s.crash(*s.others(primary, backup, among=SERVERS))  # so the backup cannot be replaced
     s.wait(0.3)
     s.restart(backup)
     s.wait_until(s.changes("view", among=[primary]), 1.0)
-    script.users += s.spawn(
-        key_value.client(s, "max", ["client1"], "w", mix=("Append",), requests=12, pause=0.0)
-    )
-    start = s.now
-    for _ in range(10 if next_view else 1):
-        for one in [one for one in in_flight(s.cluster.network) if one[:2] == (primary, backup)][
-            -1:
-        ]:
-            for due in range(60, 90, 4) if next_view else [60]:
-                s.cluster.duplicate(*one[:4], seconds=start + due / 100 - s.now)
-        s.wait_until(
-            s.sends(where=lambda one: (one.sender, one.receiver) == (primary, backup)),
-            start + 0.45 - s.now,
-        )
-    s.wait(max(0.0, start + 0.45 - s.now))
-    s.restart(backup if next_view else None)
-    s.wait(0.6 if next_view else 0.2)
+    writer = key_value.client(s, "max", ["client1"], "w", mix=("Append",), requests=12, pause=0.0)
+    script.users += s.spawn(writer)
+
+    def is_to_backup(message: Any) -> bool:
+        return bool(message.sender == primary and message.receiver == backup)
+
+    # The messages are copied in the first 0.45 s, and the copies arrive from 0.6 s on.
+    copying_ends = s.now + 0.45
+    if in_next_view:
+        messages_to_copy = 10
+        arrival_times = [s.now + hundredths / 100 for hundredths in range(60, 90, 4)]
+    else:
+        messages_to_copy = 1
+        arrival_times = [s.now + 0.6]
+
+    for _ in range(messages_to_copy):
+        pending = [message for message in in_flight(s.cluster.network) if is_to_backup(message)]
+        if pending:
+            newest = pending[-1]
+            for arrival in arrival_times:
+                delay = arrival - s.now
+                s.cluster.duplicate(primary, backup, newest.kind, newest.number, seconds=delay)
+        s.wait_until(s.sends(where=is_to_backup), copying_ends - s.now)
+    s.wait(max(0.0, copying_ends - s.now))
+
+    if in_next_view:
+        s.restart(backup)
+        s.wait(0.6)
+    else:
+        s.wait(0.2)
 
 
 @scripted
 def partitions(s: Scenario, script: Script) -> None:
-    """A server is cut off together with one clerk, but perhaps still reaches the other server of
-    its view.
+    """A server is cut off together with one clerk, but may still reach the other of its view.
 
     In half of the runs nobody writes there, because a write that is stuck can hold up the reads
     that would be stale.
     """
-    script.start_users(("bob", "joe") if s.cluster.seed % 2 else ("joe",))
-    for place, bridged, seconds in s.random.sample(
-        [(0, False, 1.0), (0, True, 1.0), (1, True, 0.5)], 3
-    ):
-        script.members()
+    script.start_users(readers=("bob", "joe") if s.cluster.seed % 2 else ("joe",))
+    # Which server is cut off, whether it still reaches the other, and for how many seconds.
+    cases = [(PRIMARY, False, 1.0), (PRIMARY, True, 1.0), (BACKUP, True, 0.5)]
+    for role, reaches_other, seconds in s.random.sample(cases, len(cases)):
+        script.wait_for_members()
         s.wait(0.3, 0.5)
-        members = script.members()
-        side = [members[place], "client2"]
-        s.cluster.partition(side + [members[1 - place]] * bridged, s.others(*side))
+        members = script.wait_for_members()
+        cut_off = [members[role], "client2"]
+        rest = s.others(*cut_off)
+        if reaches_other:
+            cut_off.append(members[1 - role])  # it is on both sides
+        s.cluster.partition(cut_off, rest)
         s.wait(seconds)
         s.repair()
     script.finish()
 
 
+def _unheard_first_view(s: Scenario) -> None:
+    """Let one server ping before the others, and lose all announcements of the first view."""
+    _, *late_servers = s.others(among=s.nodes("Server"))
+    s.isolate(*late_servers)
+    s.cluster.link(SERVICE, one_way=True, loss=1.0)
+    s.wait(0.15)
+    s.cluster.heal()
+    s.wait(0.2)
+    s.repair()
+
+
 @scripted
 def adversary(s: Scenario, script: Script) -> None:
-    script.start_users(
-        s.random.choice([(), ("joe",), ("bob", "joe")]), s.random.choice([0.05, 0.15, 0.4])
-    )
-    if s.random.random() < 0.15:  # one server pings first, and nobody hears of the first view
-        s.isolate(*s.others(among=s.nodes("Server"))[1:])
-        s.cluster.link(SERVICE, one_way=True, loss=1.0)
-        s.wait(0.15)
-        s.cluster.heal()
-        s.wait(0.2)
-        s.repair()
-    script.members()
+    """Random faults strike once the first view is acknowledged. Then all keys are read."""
+    readers = s.random.choice([(), ("joe",), ("bob", "joe")])
+    pause = s.random.choice([0.05, 0.15, 0.4])
+    script.start_users(readers, pause)
+    if s.random.random() < UNHEARD_VIEW_PROBABILITY:
+        _unheard_first_view(s)
+
+    script.wait_for_members()
     s.attack(MODEL, s.random.choice([1.0, 2.0]))
     if s.wait_until(script.is_hopeless, 0.3):
-        s.wait(0.5)  # nothing is required of it now, except that it gives no wrong reply
+        s.wait(0.5)  # nothing is required of the store now, except that it gives no wrong reply
         return
-    if s.random.random() < 0.8:
-        script.lose(script.members()[0])
+
+    if s.random.random() < FINAL_FAILOVER_PROBABILITY:
+        script.lose(script.wait_for_members()[PRIMARY])
     script.read_back()
 
 
-VIEWS = (view_changes, failover)
-STORE = (no_data_in_views, *VIEWS, linearizability, progress)
+VIEW_RULES = (view_changes, failover)
+STORE_RULES = (no_data_in_views, *VIEW_RULES, linearizability, progress)
 
 exercise = Exercise(
-    "A store that survives its server",
-    ("ViewService", "Server", "Clerk"),
-    (
+    title="A store that survives its server",
+    nodes=("ViewService", "Server", "Clerk"),
+    parts=(
         Part(
             "views",
             "The view service replaces a server that fails",
-            2.5,
-            views,
-            VIEWS,
+            points=2.5,
+            drive=views,
+            properties=VIEW_RULES,
             roles={SERVICE: "ViewService", **dict.fromkeys(SERVERS, "Member")},
         ),
         Part(
             "dies",
             "The primary crashes, and no data is lost",
-            1.5,
-            primary_dies,
-            (*STORE, few_lookups),
+            points=1.5,
+            drive=primary_dies,
+            properties=(*STORE_RULES, few_lookups),
             roles=ROLES,
         ),
         Part(
             "restarts",
             "Servers restart one after another on an unreliable network",
-            2,
-            restarts,
-            STORE,
+            points=2,
+            drive=restarts,
+            properties=STORE_RULES,
             roles=ROLES,
         ),
         Part(
             "apart",
             "An old primary does not know that it has been replaced",
-            2,
-            partitions,
-            STORE,
+            points=2,
+            drive=partitions,
+            properties=STORE_RULES,
             roles=ROLES,
         ),
-        Adversary(3, MODEL, adversary, STORE, runs=300, strict_runs=10),
+        Adversary(
+            points=3, model=MODEL, drive=adversary, properties=STORE_RULES, runs=300, strict_runs=10
+        ),
     ),
 )

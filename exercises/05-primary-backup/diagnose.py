@@ -10,21 +10,27 @@ from labkit.authoring.key_value import Anomaly, describe
 from ..rpc.diagnose import GAVE_UP, Explanation, arrivals, attempts
 
 SERVICE = "views"
-SILENT = 0.12  # seconds without a ping after which a server may be suspected: one ping is missing
-RECENT = 0.5  # seconds for which such a silence justifies a new view
+MAX_PING_GAP = (
+    0.12  # seconds without a ping after which a server may be suspected: one ping is missing
+)
+SUSPICION_LIFETIME = 0.5  # seconds for which such a silence justifies a new view
 
 
 def is_server(node: str) -> bool:
-    """Whether this node is one of n1, n2, ..."""
-    return node[0] == "n"
+    """Return whether this node is one of n1, n2, ..."""
+    return node.startswith("n")
 
 
 @dataclass
 class View:
-    """A view, from the time of its first announcement.
+    """A view that the view service has announced.
 
-    boots: those of its members that have the data. acknowledged: by a ping of the primary;
-    confirmed: by one that the view service had no reason to discard.
+    Attributes:
+        time: When it was first announced.
+        boots: Each member's boot number. A member with a higher one has lost the data.
+        acknowledged: Whether a ping of the primary has acknowledged the view.
+        confirmed: Whether such a ping came from the primary's latest known boot, so that the view
+            service had no reason to discard it.
     """
 
     number: int
@@ -46,20 +52,25 @@ class View:
 class Views:
     """What the view service has heard and announced so far.
 
-    known: the boots at its latest announcement.
+    Attributes:
+        current: The latest view.
+        ever_acknowledged: Whether any view has been acknowledged. Until then there is no data.
+        boots: The highest boot number in each server's pings.
+        boots_at_announcement: What `boots` was when the view service last sent a view.
     """
 
     def __init__(self) -> None:
         self.current: View | None = None
         self.ever_acknowledged = False
         self.boots: dict[str, int] = {}
-        self.known: dict[str, int] = {}
-        self._heard: dict[str, float] = {}
-        self._suspected: dict[str, float] = {}
+        self.boots_at_announcement: dict[str, int] = {}
+        self._last_ping: dict[str, float] = {}
+        # When a ping last ended a silence, or had a different boot number than the one before.
+        self._last_irregular: dict[str, float] = {}
 
     @classmethod
     def of(cls, past: Past) -> Views:
-        """The views of a run so far."""
+        """Replay the view service's steps in a run so far."""
         views = cls()
         for step in past.steps(SERVICE):
             if step.message is not None and step.message.kind == "Ping":
@@ -69,217 +80,236 @@ class Views:
         return views
 
     def ping(self, message: Envelope, now: float) -> None:
-        """Take in a Ping that arrives."""
+        """Record a Ping that reaches the view service at the time `now`."""
         server = message.sender
         boot = message["boot"]
-        view = self.current
         if type(boot) is not int:
             return
-        if boot != self.boots.get(server, boot) or now > self._heard.get(server, now) + SILENT:
-            self._suspected[server] = now
-        if fresh := boot >= self.boots.get(server, 0):
+
+        has_other_boot = boot != self.boots.get(server, boot)
+        was_silent = now > self._last_ping.get(server, now) + MAX_PING_GAP
+        if has_other_boot or was_silent:
+            self._last_irregular[server] = now
+
+        is_fresh = boot >= self.boots.get(server, 0)
+        if is_fresh:
+            # A new dictionary, because `boots_at_announcement` may refer to the old one.
             self.boots = self.boots | {server: boot}
-            self._heard[server] = now
-        if view is not None and (server, message["view"]) == (view.primary, view.number):
-            view.acknowledged = self.ever_acknowledged = True
-            view.confirmed |= fresh
+            self._last_ping[server] = now
+
+        view = self.current
+        if view is not None and server == view.primary and message["view"] == view.number:
+            view.acknowledged = True
+            self.ever_acknowledged = True
+            if is_fresh:
+                view.confirmed = True
 
     def announce(self, message: Envelope) -> View | None:
-        """Take in a message that is sent.
-
-        Returns the view that it announces, if that differs from the current one.
-        """
-        if (message.sender, message.kind) != (SERVICE, "View"):
+        """Record a message that is sent, and return the view that it announces, if that is new."""
+        if message.sender != SERVICE or message.kind != "View":
             return None
         number = message["number"]
         primary = message["primary"]
         backup = message["backup"]
-        old = self.current
-        if not (
-            type(number) is int
-            and number
-            and isinstance(primary, str)
-            and isinstance(backup, str | None)
-        ):
+        if type(number) is not int or number == 0:
             return None
-        self.known = self.boots
+        if not isinstance(primary, str) or not isinstance(backup, str | None):
+            return None
+
+        self.boots_at_announcement = self.boots
+        old = self.current
         if old is not None and (number, primary, backup) == (old.number, old.primary, old.backup):
             return None
+
         boots = {id: self.boots.get(id, 1) for id in (primary, backup) if id is not None}
         if old is not None and primary in old.boots and self.ever_acknowledged:
+            # The primary has the data only in the boot that it had in the previous view.
             boots[primary] = old.boots[primary]
-        self.current = View(number, primary, backup, message.time, boots)
+        self.current = View(number, primary, backup, time=message.time, boots=boots)
         return self.current
 
     def is_suspect(self, server: str, view: View, now: float) -> bool:
-        """Whether the view service has a reason to think that this member of the view is lost."""
-        silent = (
-            now > self._heard.get(server, -1.0) + SILENT
-            or now < self._suspected.get(server, -1.0) + RECENT
-        )
-        return silent or self.boots[server] > view.boots[server]
+        """Return whether the view service has a reason to think that a member of `view` is lost."""
+        is_silent = now > self._last_ping.get(server, -1.0) + MAX_PING_GAP
+        was_irregular = now < self._last_irregular.get(server, -1.0) + SUSPICION_LIFETIME
+        return is_silent or was_irregular or self.boots[server] > view.boots[server]
 
 
 def why_unanswered(past: Past, call: Call) -> Explanation:
-    """Why a request has no reply, although a server has the data and the network is stable."""
+    """Explain why a request has no reply, although a server has the data and no fault occurs."""
     view = Views.of(past).current
-    clerk = call.node
-    recent = [one for one in attempts(past, call) if one.time > past.now - GAVE_UP]
     if view is None or view.primary not in past.nodes:
         return None
-    if not any(is_server(one.receiver) for one in past.sent(clerk, since=past.now - GAVE_UP)):
-        return (
-            "not-retrying",
-            f"{clerk} has sent the servers nothing for {GAVE_UP:g} s. What is it waiting for?",
+
+    clerk = call.node
+    since = past.now - GAVE_UP
+    if not any(is_server(message.receiver) for message in past.sent(clerk, since=since)):
+        hint = f"{clerk} has sent the servers nothing for {GAVE_UP:g} s. What is it waiting for?"
+        return "not-retrying", hint
+
+    down = [id for id in view.members if id not in past.up]
+    if down:
+        hint = f"{down[0]} is down, and the view service has not replaced {view}."
+        if not view.acknowledged:
+            hint += " Is it waiting for an acknowledgement that cannot arrive?"
+        return "not-replaced", hint
+
+    retries = [request for request in attempts(past, call) if request.time > since]
+    if not retries:
+        return None
+    if all(request.receiver != view.primary for request in retries):
+        return "old-primary", (
+            f"{clerk} is still sending requests to {retries[-1].receiver} in {view}. "
+            "When does it look up the view again?"
         )
-    if down := [id for id in view.members if id not in past.up]:
-        waits = (
-            "" if view.acknowledged else " Is it waiting for an acknowledgement that cannot arrive?"
+
+    numbers = [request["number"] for request in retries]
+    if any(reply["number"] in numbers for reply in past.received(clerk, "Reply", since=since)):
+        return "reply-too-late", (
+            f"Replies do reach {clerk}. "
+            "Has its timeout already expired because retries are queuing up?"
         )
-        return (
-            "not-replaced",
-            f"{down[0]} is down, and the view service has not replaced {view}.{waits}",
-        )
-    if recent and all(one.receiver != view.primary for one in recent):
-        return (
-            "old-primary",
-            f"{clerk} is still sending requests to {recent[-1].receiver} in {view}. "
-            "When does it look up the view again?",
-        )
-    numbers = [one["number"] for one in recent]
-    if any(
-        one["number"] in numbers for one in past.received(clerk, "Reply", since=past.now - GAVE_UP)
-    ):
-        return (
-            "reply-too-late",
-            f"Replies do reach {clerk}. Has its timeout already expired because retries are "
-            "queuing up?",
-        )
-    hint = (
-        f"{view.primary} is the primary but does not reply. Is it, or its backup, waiting for a "
-        "message that was lost?"
+    return "primary-silent", (
+        f"{view.primary} is the primary but does not reply. "
+        "Is it, or its backup, waiting for a message that was lost?"
     )
-    return ("primary-silent", hint) if recent else None
 
 
-def _reply(past: Past, call: Call | None) -> Envelope | None:
-    """The reply of a server that a clerk passed on for this call."""
+def _server_reply(past: Past, call: Call | None) -> Envelope | None:
+    """Return the server's Reply that a clerk passed on as the answer to this call."""
     if call is None or call.reply is None:
         return None
-    replies = past.received(call.node, "Reply", since=call.time)
-    return next(
-        (one for one in replies if one.fields == call.reply and is_server(one.sender) and one.step),
-        None,
-    )
+    for reply in past.received(call.node, "Reply", since=call.time):
+        if reply.fields == call.reply and is_server(reply.sender) and reply.step:
+            return reply
+    return None
 
 
 def _confirmations(past: Past, call: Call, reply: Envelope) -> list[Envelope] | None:
-    """What other servers told a server between its receiving a request and its reply.
+    """Return what other servers sent a server between the arrival of a request and its reply.
 
-    None if that is unknown, or if it had no backup.
+    Messages that a third node prompted do not count. Return None if the server had no backup, or
+    if the request's arrival cannot be found.
     """
-    arrived = [
-        step for step in arrivals(past, call, reply.sender) if step.seq <= (reply.step or reply).seq
-    ]
-    if not arrived or reply.step is None or reply.step.after["backup"] is None:
+    assert reply.step is not None
+    server = reply.sender
+    arrived = [step for step in arrivals(past, call, server) if step.seq <= reply.step.seq]
+    if not arrived or reply.step.after["backup"] is None:
         return None
-    steps = [
-        step
-        for step in past.steps(reply.sender, arrived[0].time)
-        if arrived[0].seq < step.seq <= reply.step.seq
+
+    arrival = arrived[0]
+    confirmations = []
+    for step in past.steps(server, arrival.time):
+        message = step.message
+        if message is None or message.seq <= arrival.seq or step.seq > reply.step.seq:
+            continue
+        sender = message.sender
+        is_from_peer = sender != server and sender in past.nodes and is_server(sender)
+        if is_from_peer and (message.cause is None or message.cause.sender == server):
+            confirmations.append(message)
+    return confirmations
+
+
+def _was_promoted_after_restart(past: Past, reply: Envelope) -> bool:
+    """Return whether a reply's sender went straight from a restart to being the primary."""
+    assert reply.step is not None
+    boots = [step for step in past.boots(reply.sender) if step.seq < reply.seq]
+    if len(boots) < 2:
+        return False
+    roles = [
+        step.after["role"]
+        for step in past.steps(reply.sender, boots[-1].time)
+        if boots[-1].seq <= step.seq <= reply.step.seq and "role" in step.changed
     ]
-    heard = [step.message for step in steps if step.message and step.message.seq > arrived[0].seq]
-    return [
-        one
-        for one in heard
-        if one.sender in past.nodes and is_server(one.sender) and one.sender != reply.sender
-    ]
+    return roles[:2] == ["idle", "primary"] and roles.count("primary") == 1
 
 
 def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: bool) -> Explanation:
-    """What was wrong with the position of the server that sent this reply."""
+    """Detect that a server was in no position to send this reply.
+
+    Args:
+        past: The run so far.
+        call: The request.
+        reply: The server's reply to it.
+        must_be_replicated: Whether another server has since needed the request's effect.
+    """
     assert reply.step is not None
     server = reply.sender
-    state = reply.step.after
     fact = f"{server} answered {describe(call)}"
-    heard = _confirmations(past, call, reply)
-    boots = [step for step in past.boots(server) if step.seq < reply.seq]
-    steps = [
-        step
-        for step in past.steps(server, boots[-1].time)
-        if boots[-1].seq <= step.seq <= reply.step.seq
-    ]
-    roles = [step.after["role"] for step in steps if "role" in step.changed]
-    if len(boots) > 1 and roles[:2] == ["idle", "primary"] and roles.count("primary") == 1:
-        return (
-            "restarted-primary",
-            f"{fact}, having become the primary right after a restart. Where did its data come "
-            "from?",
+    if _was_promoted_after_restart(past, reply):
+        return "restarted-primary", (
+            f"{fact}, having become the primary right after a restart. "
+            "Where did its data come from?"
         )
-    heard = heard and [one for one in heard if one.cause is None or one.cause.sender == server]
-    if state["role"] in ("idle", "backup") and not heard:
-        return (
-            "not-primary",
-            f"{fact} while its role was {state['role']}. Check the view before and after every "
-            "wait",
-        )
-    newer = [one for one in past.sent(SERVICE, "View") if one.seq < reply.seq][-1:]
-    deposed = any(one["primary"] != server for one in newer)
-    if heard == [] and (deposed or must_be_replicated):
-        why = (
-            "Only the backup can confirm that it is still the primary"
-            if deposed
-            else "Wait for the backup's acknowledgement"
-        )
+
+    role = reply.step.after["role"]
+    confirmations = _confirmations(past, call, reply)
+    if role in ("idle", "backup") and not confirmations:
+        advice = "Check the view before and after every wait"
+        return "not-primary", f"{fact} while its role was {role}. {advice}"
+    if confirmations is None:
+        return None
+
+    announced = [view for view in past.sent(SERVICE, "View") if view.seq < reply.seq]
+    is_deposed = bool(announced) and announced[-1]["primary"] != server
+    if not confirmations:
         diagnosis = "unconfirmed-read" if call.kind == "Get" else "unconfirmed-write"
-        return diagnosis, f"{fact} without hearing from its backup after the request arrived. {why}"
-    for one in heard[-1:] if heard and deposed else ():
-        if one.step is not None and one.cause is not None and one.step.after["role"] == "primary":
-            hint = (
-                f"{fact} after hearing from {one.sender}, which was already the primary. Does it "
-                "reject an older view?"
-            )
-            return "old-view-confirmed", hint
+        fact += " without hearing from its backup after the request arrived"
+        if is_deposed:
+            return diagnosis, f"{fact}. Only the backup can confirm that it is still the primary"
+        if must_be_replicated:
+            return diagnosis, f"{fact}. Wait for the backup's acknowledgement"
+        return None
+
+    last = confirmations[-1]
+    if is_deposed and last.step and last.cause and last.step.after["role"] == "primary":
+        return "old-view-confirmed", (
+            f"{fact} after hearing from {last.sender}, which was already the primary. "
+            "Does it reject an older view?"
+        )
     return None
 
 
 def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
-    """Why a reply is not linearizable."""
-    call = anomaly.call
-    write = anomaly.write
-    reply = _reply(past, call)
-    first = _reply(past, write)
+    """Explain why a reply is not linearizable."""
+    reply = _server_reply(past, anomaly.call)
     if reply is None:
         return None
     server = reply.sender
     if anomaly.kind == "applied-twice":
-        if not any(
-            step.after["role"] == "backup" for step in past.steps(server) if step.seq < reply.seq
-        ):
+        roles = [step.after["role"] for step in past.steps(server) if step.seq < reply.seq]
+        if "backup" not in roles:
             return None
         hint = f"{server} has been a backup. Did it get the saved replies as well as the data?"
         return "repeated-after-failover", hint
-    if found := _unsafe_reply(past, call, reply, must_be_replicated=False):
-        return found
-    if write is None or first is None or first.step is None:
+
+    if explanation := _unsafe_reply(past, anomaly.call, reply, must_be_replicated=False):
+        return explanation
+    if anomaly.write is None:
         return None
-    if found := _unsafe_reply(past, write, first, must_be_replicated=first.sender != server):
-        return found
-    restarted = any(first.seq < boot.seq < reply.seq for boot in past.boots(server))
-    if first.step.after["backup"] == server and not restarted:
-        fact = f"{server} was the backup when {first.sender} acknowledged that write"
-        return (
-            "backup-diverged",
-            f"{fact}. Does it apply each request once and in order, and ignore a stale copy?",
+    return _why_write_is_missing(past, anomaly.write, reply)
+
+
+def _why_write_is_missing(past: Past, write: Call, reply: Envelope) -> Explanation:
+    """Explain why a server's reply does not reflect an earlier write."""
+    write_reply = _server_reply(past, write)
+    if write_reply is None or write_reply.step is None:
+        return None
+    server = reply.sender
+    writer = write_reply.sender
+    if explanation := _unsafe_reply(past, write, write_reply, must_be_replicated=writer != server):
+        return explanation
+
+    restarted = any(write_reply.seq < boot.seq < reply.seq for boot in past.boots(server))
+    if write_reply.step.after["backup"] == server and not restarted:
+        return "backup-diverged", (
+            f"{server} was the backup when {writer} acknowledged that write. "
+            "Does it apply each request once and in order, and ignore a stale copy?"
         )
-    if first.sender != server or restarted:
-        fact = (
-            f"Since {first.sender} acknowledged that write, {server} has "
-            f"{'restarted' if restarted else 'taken over'}"
-        )
-        return (
-            "lost-in-failover",
-            f"{fact}. Did each backup get an up-to-date copy, and apply all later requests in "
-            "order?",
+    if writer != server or restarted:
+        event = "restarted" if restarted else "taken over"
+        return "lost-in-failover", (
+            f"Since {writer} acknowledged that write, {server} has {event}. "
+            "Did each backup get an up-to-date copy, and apply all later requests in order?"
         )
     return None

@@ -27,7 +27,8 @@ class Member(Node):
     """The part of a server that talks to the view service. Your Server extends it."""
 
     def start(self):
-        self.boot = self.disk["boot"] = self.disk.get("boot", 0) + 1
+        self.boot = self.disk.get("boot", 0) + 1
+        self.disk["boot"] = self.boot
         self.view = 0
         self.role = "idle"
         self.backup = None
@@ -42,7 +43,8 @@ class Member(Node):
         if msg.number > self.view:
             self.view = msg.number
             self.backup = msg.backup
-            self.role = {msg.primary: "primary", msg.backup: "backup"}.get(self.id, "idle")
+            roles = {msg.primary: "primary", msg.backup: "backup"}
+            self.role = roles.get(self.id, "idle")
             return self.begin()
 
     def begin(self):

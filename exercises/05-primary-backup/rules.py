@@ -1,8 +1,8 @@
-"""The guarantees of a primary-backup store and of its view service (after the second lab of MIT
-6.824).
-"""
+"""The guarantees of a primary-backup store and its view service, after lab 2 of MIT 6.824."""
 
 from __future__ import annotations
+
+from typing import NamedTuple
 
 from labkit.authoring import Call, Envelope, Finding, Past, Rule, Step, key_value, requests_answered
 
@@ -10,9 +10,22 @@ from .diagnose import SERVICE, View, Views, is_server, why_unanswered, why_wrong
 
 FAILOVER = 3.0  # seconds of a stable period after which a new view is complete and acknowledged
 PROGRESS = 5.0  # seconds of a stable period within which a request is answered
-# bytes of distinct messages at the view service; the reference answer needs under 1,000
-DISTINCT = 4_000
-LOOKUPS = 0.8  # messages from the clerks to the view service, for each one to a server
+# Bytes of distinct messages to and from the view service. The reference answer needs under 1,000.
+VIEW_TRAFFIC_LIMIT = 4_000
+# Messages from the clerks to the view service, for each one to a server. It is below 1, so that a
+# clerk cannot look up the primary for every request.
+MAX_LOOKUP_RATIO = 0.8
+MIN_CALLS_FOR_RATIO = 20  # with fewer requests, that ratio says little
+NEW_VIEW_AGE = 0.5  # seconds; a younger view may not have had time to be acknowledged
+
+
+class WrongChange(NamedTuple):
+    """Why one view may not follow another."""
+
+    diagnosis: str
+    text: str
+    hint: str
+
 
 view_changes = Rule(
     "View changes",
@@ -23,114 +36,114 @@ view_changes = Rule(
 
 
 @view_changes.on_receive("Ping")
-def _ping(past: Past, step: Step) -> None:
+def _record_ping(past: Past, step: Step) -> None:
     if step.node == SERVICE and step.message is not None:
         past.memory.ping(step.message, step.time)
 
 
 @view_changes.on_send("Ping")
 def _wrong_boot(past: Past, message: Envelope) -> Finding | None:
-    """The liveness rules learn from `boot` who still has the data.
+    """Check the `boot` of a Ping, from which the liveness rules learn who still has the data.
 
     A boot that a crash interrupts need not count.
     """
     server = message.sender
     boot = message["boot"]
-    boots = sum(not step.interrupted for step in past.boots(server))
-    if message.receiver != SERVICE or (
-        type(boot) is int and boots <= boot <= len(past.boots(server))
-    ):
+    boots = past.boots(server)
+    completed = sum(not step.interrupted for step in boots)
+    is_right = type(boot) is int and completed <= boot <= len(boots)
+    if is_right or message.receiver != SERVICE:
         return None
-    text = f"{server} pings with boot={boot!r}, but its boot number is {boots}"
-    return Finding(
-        text,
-        [server],
-        "`Member` counts the boots. Does the server change that count?",
-        "wrong-boot",
-    )
+    text = f"{server} pings with boot={boot!r}, but its boot number is {completed}"
+    hint = "`Member` counts the boots. Does the server change that count?"
+    return Finding(text, [server], hint, "wrong-boot")
 
 
 @view_changes.on_send("View")
-def _announced(past: Past, message: Envelope) -> Finding | None:
+def _wrong_view(past: Past, message: Envelope) -> Finding | None:
     views: Views = past.memory
     old = views.current
-    known = views.known
+    known_boots = views.boots_at_announcement
     new = views.announce(message)
-    if new is None or (wrong := _wrong_change(views, old, new, known)) is None:
+    if new is None:
         return None
-    diagnosis, text, hint = wrong
-    return Finding(
-        text, [SERVICE, *(id for id in new.members if id in past.nodes)], hint, diagnosis
-    )
+    wrong = _wrong_change(views, old, new, known_boots)
+    if wrong is None:
+        return None
+    members = [id for id in new.members if id in past.nodes]
+    return Finding(wrong.text, [SERVICE, *members], wrong.hint, wrong.diagnosis)
 
 
 def _wrong_change(
-    views: Views, old: View | None, new: View, known: dict[str, int]
-) -> tuple[str, str, str] | None:
-    """A diagnosis, a text and a hint if `new` may not follow `old`.
+    views: Views, old: View | None, new: View, known_boots: dict[str, int]
+) -> WrongChange | None:
+    """Return why `new` may not follow `old`, or None if it may.
 
-    known: the boots when `old` was last announced.
+    `known_boots` holds the boot numbers that the view service knew when it last announced `old`.
     """
-    primary = new.primary
-    if primary == new.backup:
-        return (
-            "own-backup",
-            f"{primary} is its own backup in view {new.number}",
-            "Choose two different servers",
-        )
+    if new.primary == new.backup:
+        text = f"{new.primary} is its own backup in view {new.number}"
+        return WrongChange("own-backup", text, "Choose two different servers")
     if old is None:
         return None
     if new.number <= old.number:
-        return (
-            "number",
-            f"{new} follows {old}",
-            "Every change starts a new view with a higher number",
-        )
+        hint = "Every change starts a new view with a higher number"
+        return WrongChange("number", f"{new} follows {old}", hint)
     if not views.ever_acknowledged:
         return None  # there is no data yet
-    text = f"{primary} is the primary of view {new.number}"
+    return _primary_lacks_data(old, new, known_boots) or _needless_change(views, old, new)
+
+
+def _primary_lacks_data(old: View, new: View, known_boots: dict[str, int]) -> WrongChange | None:
+    primary = new.primary
+    fact = f"{primary} is the primary of view {new.number}"
     if primary not in old.members:
-        return (
-            "not-a-member",
-            f"{text}, but was not in {old}",
-            "Only the primary and its backup have the data",
-        )
-    if known.get(primary, 0) > old.boots[primary]:
+        hint = "Only the primary and its backup have the data"
+        return WrongChange("not-a-member", f"{fact}, but was not in {old}", hint)
+    if known_boots.get(primary, 0) > old.boots[primary]:
+        text = f"{fact}, although the view service knows that it restarted"
         hint = "A ping with a higher boot number means that the server has lost its data"
-        return "restarted", f"{text}, although the view service knows that it restarted", hint
+        return WrongChange("restarted", text, hint)
     if primary != old.primary and not old.acknowledged:
+        text = f"{fact}, although {old.primary} has not acknowledged view {old.number}"
         hint = "Until the primary acknowledges a view, its backup may not have all the data"
-        return (
-            "unacknowledged",
-            f"{text}, although {old.primary} has not acknowledged view {old.number}",
-            hint,
-        )
-    moved = [id for id in old.members if id not in new.members or id == old.primary != primary]
-    for id in old.members[1:] if new.members == old.members else moved:
-        if not views.is_suspect(id, old, new.time):
-            text = f"{new} replaces {old}, although {id} has kept pinging and has not restarted"
-            return (
-                "needless",
-                text,
-                "Start a new view only when one of its servers fails or a vacant role can be "
-                "filled",
-            )
+        return WrongChange("unacknowledged", text, hint)
     return None
 
 
+def _needless_change(views: Views, old: View, new: View) -> WrongChange | None:
+    if new.members == old.members:
+        # The only reason to repeat a view is that its backup needs a new copy of the data.
+        replaced = old.members[1:]
+    else:
+        demoted = old.primary if old.primary != new.primary else None
+        replaced = [id for id in old.members if id not in new.members or id == demoted]
+
+    for id in replaced:
+        if not views.is_suspect(id, old, new.time):
+            text = f"{new} replaces {old}, although {id} has kept pinging and has not restarted"
+            hint = (
+                "Start a new view only when one of its servers fails or a vacant role can be filled"
+            )
+            return WrongChange("needless", text, hint)
+    return None
+
+
+def _has_survived(past: Past, server: str, view: View) -> bool:
+    """Return whether a member of a view is running, and has not restarted since it joined."""
+    return server in past.up and len(past.boots(server)) <= view.boots[server]
+
+
 def is_recoverable(past: Past, views: Views) -> bool:
-    """Whether the network is whole, and the view service still knows of a running server that has
-    all the data.
-    """
+    """Return whether the network is whole, and the view names a server that has all the data."""
     if past.period.groups or SERVICE not in past.up:
         return False
-    if (view := views.current) is None:
+    view = views.current
+    if view is None:
         return True
-    heirs = view.members[: 2 if view.confirmed else 1]
-    return (
-        any(id in past.up and len(past.boots(id)) <= view.boots[id] for id in heirs)
-        or {*heirs} - {*past.nodes} != set()
-    )
+    candidates = view.members if view.confirmed else [view.primary]
+    # Naming a server that does not exist is no excuse for making no progress.
+    return any(id not in past.nodes or _has_survived(past, id, view) for id in candidates)
 
 
 failover = Rule(
@@ -142,89 +155,91 @@ failover = Rule(
 
 
 @failover.on_stable(FAILOVER)
-def _incomplete(past: Past) -> Finding | None:
+def _incomplete_view(past: Past) -> Finding | None:
     views = Views.of(past)
     running = [id for id in past.nodes if is_server(id) and id in past.up]
     if len(running) < 2 or not is_recoverable(past, views):
         return None
+
     view = views.current
-    late = f"after {FAILOVER:g} s without a fault"
+    when = f"after {FAILOVER:g} s without a fault"
     if view is None:
-        return Finding(
-            f"there is no view {late}",
-            [SERVICE],
-            "Does the view service reply to every Ping?",
-            "no-view",
-        )
+        hint = "Does the view service reply to every Ping?"
+        return Finding(f"there is no view {when}", [SERVICE], hint, "no-view")
+
     for id in view.members:
-        if id not in running or len(past.boots(id)) > view.boots[id]:
-            hint = "When does the view service give up on a server?"
-            if id == view.backup and not view.acknowledged:
-                hint = (
-                    f"{view.primary} has not acknowledged this view. Does the view service wait "
-                    "for that?"
-                )
-            text = (
-                f"{id} {'has restarted' if id in running else 'is down'}, and is still in {view} "
-                f"{late}"
+        if id in running and _has_survived(past, id, view):
+            continue
+        hint = "When does the view service give up on a server?"
+        if id == view.backup and not view.acknowledged:
+            hint = (
+                f"{view.primary} has not acknowledged this view. "
+                "Does the view service wait for that?"
             )
-            return Finding(text, [SERVICE], hint, "not-replaced")
+        fate = "has restarted" if id in running else "is down"
+        text = f"{id} {fate}, and is still in {view} {when}"
+        return Finding(text, [SERVICE], hint, "not-replaced")
+
     if view.backup is None:
+        text = f"{view.primary} has no backup {when}"
         hint = "Give the primary a backup as soon as a server is free"
-        return Finding(
-            f"{view.primary} has no backup {late}", [SERVICE, view.primary], hint, "no-backup"
-        )
+        return Finding(text, [SERVICE, view.primary], hint, "no-backup")
     if not view.acknowledged:
-        diagnosis = "unacknowledged"
-        hint = "Does it have the data, and does it resend it until the backup acknowledges it?"
-        joined = [
-            step.time for step in past.steps(view.primary) if step.changed.get("role") == "backup"
-        ]
-        senders = (
-            {one.sender for one in past.received(view.primary, since=joined[-1])}
-            if joined
-            else {*running}
-        )
-        if past.calls and not any(is_server(id) for id in senders):
-            fact = f"{view.primary} has not heard from any server since it became the backup"
-            diagnosis = "acknowledged-too-early"
-            hint = f"{fact}. Acknowledge a view only when the backup has the data"
-        if view.time > past.now - 0.5:
-            diagnosis = "views-keep-changing"
-            hint = "That view has only just begun. Why do the views keep changing?"
-        return Finding(
-            f"{view.primary} has not acknowledged {view} {late}", view.members, hint, diagnosis
-        )
+        diagnosis, hint = _why_unacknowledged(past, view)
+        text = f"{view.primary} has not acknowledged {view} {when}"
+        return Finding(text, view.members, hint, diagnosis)
     return None
 
 
-def _able(past: Past, call: Call) -> bool:
+def _why_unacknowledged(past: Past, view: View) -> tuple[str, str]:
+    """Return a diagnosis and a hint for a primary that does not acknowledge its view."""
+    if view.time > past.now - NEW_VIEW_AGE:
+        hint = "That view has only just begun. Why do the views keep changing?"
+        return "views-keep-changing", hint
+
+    steps = past.steps(view.primary)
+    became_backup = [step.time for step in steps if step.changed.get("role") == "backup"]
+    if past.calls and became_backup:
+        received = past.received(view.primary, since=became_backup[-1])
+        if not any(is_server(message.sender) for message in received):
+            return "acknowledged-too-early", (
+                f"{view.primary} has not heard from any server since it became the backup. "
+                "Acknowledge a view only when the backup has the data"
+            )
+    hint = "Does it have the data, and does it resend it until the backup acknowledges it?"
+    return "unacknowledged", hint
+
+
+def _can_be_answered(past: Past, call: Call) -> bool:
     return is_recoverable(past, Views.of(past))
 
 
 linearizability = key_value.linearizability(why_wrong)
-progress = requests_answered(PROGRESS, able=_able, explain=why_unanswered)
+progress = requests_answered(PROGRESS, able=_can_be_answered, explain=why_unanswered)
 
 no_data_in_views = Rule(
     "View service traffic",
-    f"The messages to and from the view service total at most {DISTINCT:,} bytes in a run. "
-    "Identical messages count once.",
+    f"The messages to and from the view service total at most {VIEW_TRAFFIC_LIMIT:,} bytes in a "
+    "run. Identical messages count once.",
     "cost",
 )
 
 
 @no_data_in_views.on_send()
-def _too_much(past: Past, message: Envelope) -> Finding | None:
-    if (
-        SERVICE not in (message.sender, message.receiver)
-        or (content := repr(message.message)) in past.memory
-    ):
+def _too_much_traffic(past: Past, message: Envelope) -> Finding | None:
+    if SERVICE not in (message.sender, message.receiver):
         return None
-    past.memory[content] = message.size
-    if (total := sum(past.memory.values())) <= DISTINCT:
+    sizes = past.memory  # of each distinct message
+    content = repr(message.message)
+    if content in sizes:
         return None
+    sizes[content] = message.size
+    total = sum(sizes.values())
+    if total <= VIEW_TRAFFIC_LIMIT:
+        return None
+
     text = (
-        f"the view service has sent and received {len(past.memory)} distinct messages, {total:,} "
+        f"the view service has sent and received {len(sizes)} distinct messages, {total:,} "
         "bytes in total"
     )
     hint = "The view service only assigns roles. Do requests or data pass through it?"
@@ -233,24 +248,19 @@ def _too_much(past: Past, message: Envelope) -> Finding | None:
 
 few_lookups = Rule(
     "View lookups",
-    f"Clerks send the view service at most {LOOKUPS:g} messages per message to a server.",
+    f"Clerks send the view service at most {MAX_LOOKUP_RATIO:g} messages per message to a server.",
     "cost",
 )
 
 
 @few_lookups.on_end
-def _too_many(past: Past) -> Finding | None:
-    sent = [
-        one.receiver
-        for id in past.nodes
-        if id != SERVICE and not is_server(id)
-        for one in past.sent(id)
-    ]
-    lookups = sent.count(SERVICE)
-    requests = sum(is_server(id) for id in sent if id in past.nodes)
-    if len(past.calls) < 20 or lookups <= LOOKUPS * requests:
+def _too_many_lookups(past: Past) -> Finding | None:
+    clerks = [id for id in past.nodes if id != SERVICE and not is_server(id)]
+    receivers = [message.receiver for clerk in clerks for message in past.sent(clerk)]
+    lookups = receivers.count(SERVICE)
+    requests = sum(is_server(id) for id in receivers if id in past.nodes)
+    if len(past.calls) < MIN_CALLS_FOR_RATIO or lookups <= MAX_LOOKUP_RATIO * requests:
         return None
     text = f"the clerks sent {lookups} messages to the view service, and {requests} to servers"
-    return Finding(
-        text, [SERVICE], "Cache the primary, and look it up only a few times a second", "too-many"
-    )
+    hint = "Cache the primary, and look it up only a few times a second"
+    return Finding(text, [SERVICE], hint, "too-many")

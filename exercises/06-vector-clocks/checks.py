@@ -1,7 +1,8 @@
-"""Checks for the lab on vector clocks (Fidge 1988; Mattern 1989) and causal broadcast (Birman,
-Schiper and Stephenson 1991, section 5.1).
+"""Checks for the lab on vector clocks and causal broadcast.
 
 Each member of the chat has a client that types its texts.
+
+Sources: Fidge 1988; Mattern 1989; Birman, Schiper and Stephenson 1991, section 5.1.
 """
 
 from __future__ import annotations
@@ -25,21 +26,24 @@ from labkit.authoring import (
 )
 
 from .rules import (
-    WITHIN,
+    COMPARISON_TIME,
+    DELIVERY_TIME,
     all_shown,
     causal_order,
     exact_stamps,
+    local_delivery,
     right_comparisons,
-    said_at_once,
     shown_once,
     valid_screen,
 )
 
 LATENCY = (0.005, 0.1)
-TEXTS = 5  # that each client types
-TALK = 2.5  # seconds in which it does
-PAUSE = 1.0  # seconds for which a member may pause
-DRAIN = 1.0  # seconds after a repair in which delayed messages arrive
+TEXTS_PER_MEMBER = 5
+CHAT_DURATION = 2.5  # seconds within which each client types its texts
+MAX_PAUSE = 1.0  # seconds for which a member may pause
+DRAIN_TIME = 1.0  # seconds after a repair in which delayed messages arrive
+SAY_TIMEOUT = 0.01  # seconds; a Say has no reply, so its client soon stops waiting
+RESTART_PROBABILITY = 0.8  # the other interruptions are pauses
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,18 +58,18 @@ class Interruptions(Nemesis):
     def describe(self) -> str:
         return (
             "Between two handlers, a member may restart instantly with its disk intact, or pause "
-            f"for up to {PAUSE:g} s. No message is lost."
+            f"for up to {MAX_PAUSE:g} s. No message is lost."
         )
 
-    def run(self, a: Attack) -> Process:
+    def run(self, attack: Attack) -> Process:
         while True:
-            victim = a.victim((yield from a.moment()))
-            if a.rng.random() < 0.8:
-                a.s.restart(victim)
+            victim = attack.victim((yield from attack.moment()))
+            if attack.rng.random() < RESTART_PROBABILITY:
+                attack.s.restart(victim)
             else:
-                a.s.cluster.pause(victim)
-                yield a.duration(PAUSE)
-                a.s.cluster.resume(victim)
+                attack.s.cluster.pause(victim)
+                yield attack.duration(MAX_PAUSE)
+                attack.s.cluster.resume(victim)
             yield 0.001
 
 
@@ -76,31 +80,35 @@ MODEL = SystemModel(
     epoch=("shown",),
     assumptions=(
         "No two texts are the same. A member shows its own text as soon as it is typed.",
-        f"Once the faults end, every text must be on every screen within {WITHIN:g} s.",
+        f"Once the faults end, every text must be on every screen within {DELIVERY_TIME:g} s.",
     ),
 )
 
 
 def typist(s: Scenario, member: str, texts: int, seconds: float) -> Process:
-    """Type texts within `seconds`: each after a while, or in answer to something new on the screen."""
+    """Type `texts` texts within `seconds`, each after a pause or in answer to a new message."""
     rng = s.rng(member)
-    pace = seconds / texts
+    client = f"c{member[1:]}"
+    slot = seconds / texts  # the three waits for one text add up to at most this
     for number in range(1, texts + 1):
-        yield rng.choice([0.0, rng.uniform(0, 0.4 * pace)])
-        yield Until(s.changes("shown", among=[member]), rng.uniform(0, 0.55 * pace))
+        yield rng.choice([0.0, rng.uniform(0, 0.4 * slot)])
+        yield Until(s.changes("shown", among=[member]), rng.uniform(0, 0.55 * slot))
+        # One text is empty, which catches a program that tests a text for truth.
         text = "" if (member, number) == ("n2", 2) else f"{member}.{number}"
-        # a Say has no reply
-        yield s.invoke(f"c{member[1:]}", member, "Say", text=text, timeout=0.05 * pace)
+        yield s.invoke(client, member, "Say", text=text, timeout=0.05 * slot)
 
 
-def start_typists(s: Scenario, texts: int = TEXTS, seconds: float = TALK) -> list[Process]:
+def start_typists(
+    s: Scenario, texts: int = TEXTS_PER_MEMBER, seconds: float = CHAT_DURATION
+) -> list[Process]:
     return s.spawn(*(typist(s, member, texts, seconds) for member in s.nodes()))
 
 
 def finish(s: Scenario, typists: list[Process]) -> None:
-    s.join(typists, TALK)
+    """Let the typists end, repair the network, and wait until every text must be shown."""
+    s.join(typists, CHAT_DURATION)
     s.repair()
-    s.wait(DRAIN + WITHIN)
+    s.wait(DRAIN_TIME + DELIVERY_TIME)
 
 
 def late_question(s: Scenario) -> None:
@@ -108,34 +116,34 @@ def late_question(s: Scenario) -> None:
     asker, answerer, reader = s.others()[:3]
     s.cluster.link(asker, reader, one_way=True, clog=True)
     for member, text in ((asker, "question"), (answerer, "answer")):
-        s.invoke(s.idle_client(), member, "Say", text=text, timeout=0.01)
-        s.wait(WITHIN + 0.5)
+        s.invoke(s.idle_client(), member, "Say", text=text, timeout=SAY_TIMEOUT)
+        s.wait(DELIVERY_TIME + 0.5)
     finish(s, [])
 
 
-def compare(s: Scenario, questions: int) -> None:
-    """Ask how pairs of stamps relate: equal ones, ordered ones, and any.
+def ask_comparisons(s: Scenario, count: int) -> None:
+    """Ask members to compare pairs of timestamps, which are equal, ordered or unrelated.
 
-    Their entries come in any order.
+    The entries of a timestamp come in random order.
     """
     rng = s.random
-    for _ in range(questions):
-        base = rng.choice([0, 0, 8])
-        one = {id: base + rng.randint(0, 3) for id in s.others()}
-        later = {id: one[id] + rng.choice([0, 0, 1, 2]) for id in s.others()}
-        other = rng.choice(
-            [{id: one[id] for id in later}, later, {id: base + rng.randint(0, 3) for id in later}]
-        )
-        one, other = rng.sample([one, other], 2)
-        s.call(s.idle_client(), s.others()[0], "Compare", one=one, other=other)
-    s.wait(0.6)
+    for _ in range(count):
+        base = rng.choice([0, 0, 8])  # from 8, entries reach two digits
+        stamp = {id: base + rng.randint(0, 3) for id in s.others()}
+        later = {id: stamp[id] + rng.choice([0, 0, 1, 2]) for id in s.others()}
+        equal = {id: stamp[id] for id in later}
+        unrelated = {id: base + rng.randint(0, 3) for id in later}
+        pair = [stamp, rng.choice([equal, later, unrelated])]
+        first, second = rng.sample(pair, 2)
+        s.call(s.idle_client(), s.others()[0], "Compare", one=first, other=second)
+    s.wait(COMPARISON_TIME + 0.1)
 
 
 @scenario
 def chat(s: Scenario) -> None:
     """Each member's client types five texts within 2.5 s. The notebook uses this."""
     start_typists(s)
-    s.wait(TALK)
+    s.wait(CHAT_DURATION)
 
 
 @scenario
@@ -146,7 +154,8 @@ def in_step(s: Scenario) -> None:
 
 @scenario
 def questions(s: Scenario) -> None:
-    compare(s, 16)
+    """Members compare timestamps, without any chat."""
+    ask_comparisons(s, count=16)
 
 
 @scenario
@@ -156,7 +165,8 @@ def overtaking(s: Scenario) -> None:
     Then a question is held back.
     """
     s.cluster.link(latency=(0.005, s.random.choice([0.1, 0.4])), clients=False)
-    s.cluster.link(*s.others()[:2], one_way=True, latency=(0.4, 0.8))
+    sender, receiver = s.others()[:2]
+    s.cluster.link(sender, receiver, one_way=True, latency=(0.4, 0.8))
     finish(s, start_typists(s))
     late_question(s)
 
@@ -165,11 +175,14 @@ def overtaking(s: Scenario) -> None:
 def duplicates(s: Scenario) -> None:
     """Messages are duplicated, one link holds them back for a while, and one member joins late."""
     s.cluster.link(latency=(0.005, 0.3), duplicate=s.random.choice([0.1, 0.4]), clients=False)
-    s.cluster.link(*s.others()[:2], one_way=True, clog=True)
-    s.cluster.pause(late := s.others()[0])
+    sender, receiver = s.others()[:2]
+    s.cluster.link(sender, receiver, one_way=True, clog=True)
+    latecomer = s.others()[0]
+    s.cluster.pause(latecomer)
+
     typists = start_typists(s)
-    s.wait(0.3, PAUSE)
-    s.cluster.resume(late)
+    s.wait(0.3, MAX_PAUSE)
+    s.cluster.resume(latecomer)
     s.wait(0.1, 0.6)
     s.cluster.heal()
     finish(s, typists)
@@ -188,60 +201,80 @@ def restarts(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    """An attack during a chat. Afterwards all members may restart, and each says one more text."""
+    """Random faults strike during a chat.
+
+    Afterwards all members may restart, and each may send one more text.
+    """
     if s.random.random() < 0.5:
-        s.cluster.link(*s.others()[:2], one_way=True, latency=(0.005, 0.8))
-    start_typists(s, s.random.choice([2, 4, 24 // len(s.nodes())]), 1.5)
-    s.attack(MODEL, 1.5)
+        sender, receiver = s.others()[:2]
+        s.cluster.link(sender, receiver, one_way=True, latency=(0.005, 0.8))
+
+    duration = 1.5
+    most_texts = 24 // len(s.nodes())  # a larger cluster sends fewer each, to keep the run short
+    start_typists(s, texts=s.random.choice([2, 4, most_texts]), seconds=duration)
+    s.attack(MODEL, duration)
     s.wait(0.01)
+
     if s.random.random() < 0.3:
         s.restart(*s.nodes())
-    if s.random.random() < 0.5:  # otherwise no later message can release one that is stuck
+    # Further texts test the clocks, but could also release a message that is wrongly stuck. So
+    # only half of the runs have them.
+    if s.random.random() < 0.5:
         for member in s.nodes():
-            s.invoke(s.idle_client(), member, "Say", text=f"{member}.last", timeout=0.01)
-    s.wait(DRAIN + WITHIN)
-    compare(s, 1)
+            s.invoke(s.idle_client(), member, "Say", text=f"{member}.last", timeout=SAY_TIMEOUT)
+    s.wait(DRAIN_TIME + DELIVERY_TIME)
+    ask_comparisons(s, count=1)
 
 
-CHAT = (valid_screen, said_at_once, all_shown)
-CAUSAL = (*CHAT, shown_once, causal_order)
+CHAT_RULES = (valid_screen, local_delivery, all_shown)
+CAUSAL_RULES = (*CHAT_RULES, shown_once, causal_order)
 part = partial(Part, size=4, latency=LATENCY)
 
 exercise = Exercise(
-    "Vector clocks and causal broadcast",
-    ("Member",),
-    (
+    title="Vector clocks and causal broadcast",
+    nodes=("Member",),
+    parts=(
         part(
             "stamps",
             "Every message carries an exact vector timestamp",
-            1.5,
-            in_step,
-            (*CHAT, exact_stamps),
+            points=1.5,
+            drive=in_step,
+            properties=(*CHAT_RULES, exact_stamps),
             latency=0.02,
         ),
         part(
             "compare",
             "Timestamps are compared: before, after or concurrent",
-            1.5,
-            questions,
-            (right_comparisons,),
+            points=1.5,
+            drive=questions,
+            properties=(right_comparisons,),
         ),
         part(
             "causes",
             "No message is shown before its causes",
-            1.5,
-            overtaking,
-            (*CHAT, causal_order),
+            points=1.5,
+            drive=overtaking,
+            properties=(*CHAT_RULES, causal_order),
         ),
-        part("once", "Every message is eventually shown, and only once", 1.5, duplicates, CAUSAL),
         part(
-            "restart", "All of this holds across restarts", 1.5, restarts, (*CAUSAL, exact_stamps)
+            "once",
+            "Every message is eventually shown, and only once",
+            points=1.5,
+            drive=duplicates,
+            properties=CAUSAL_RULES,
+        ),
+        part(
+            "restart",
+            "All of this holds across restarts",
+            points=1.5,
+            drive=restarts,
+            properties=(*CAUSAL_RULES, exact_stamps),
         ),
         Adversary(
-            2.5,
-            MODEL,
-            adversary,
-            (*CAUSAL, exact_stamps, right_comparisons),
+            points=2.5,
+            model=MODEL,
+            drive=adversary,
+            properties=(*CAUSAL_RULES, exact_stamps, right_comparisons),
             runs=800,
             strict_runs=28,
         ),

@@ -9,25 +9,40 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.authoring import Call, Envelope, Fields, Finding, Past, Rule, Step
 
-WITHIN = 3.0  # seconds of a stable period in which a text must be on every screen
-Line = tuple[str, str]  # the author and the text of a message
+DELIVERY_TIME = 3.0  # seconds of a stable period in which a text must be on every screen
+LOCAL_DELIVERY_TIME = 0.001  # seconds in which a member must show its own text
+COMPARISON_TIME = 0.5  # seconds in which a member must answer a Compare
+
+
+class Line(NamedTuple):
+    """A message on a screen."""
+
+    author: str
+    text: str
 
 
 def screen(state: Fields) -> list[Line]:
-    """The messages that a member shows."""
-    return [(message["origin"], message["text"]) for message in state["shown"] or ()]
+    """Return the messages that a member shows."""
+    return [Line(message["origin"], message["text"]) for message in state["shown"] or ()]
+
+
+def _old_length(step: Step) -> int:
+    """Return how many messages a member showed before a step."""
+    return len(step.before["shown"] or ())
 
 
 def _added(step: Step) -> list[Line]:
-    return screen(step.after)[len(step.before["shown"] or ()) :]
+    """Return the messages that a step has added to the screen."""
+    return screen(step.after)[_old_length(step) :]
 
 
 def _causes(past: Past, line: Line) -> list[Line]:
-    lines = screen(past.state[line[0]])
+    """Return the messages above this one on its author's screen."""
+    lines = screen(past.state[line.author])
     return lines[: lines.index(line)] if line in lines else []
 
 
@@ -38,55 +53,59 @@ valid_screen = Rule(
 
 
 @valid_screen.on_request("Say")
-def _typed(past: Past, call: Call) -> None:
-    past.memory[call.node, call.request["text"]] = True
+def _record_text(past: Past, call: Call) -> None:
+    past.memory[Line(call.node, call.request["text"])] = True
+
+
+def _is_chat_message(value: Any) -> bool:
+    if not isinstance(value, dict):
+        return False
+    return isinstance(value.get("origin"), str) and isinstance(value.get("text"), str)
 
 
 @valid_screen.on_boot
 @valid_screen.on_change("shown")
-def _invalid(past: Past, step: Step) -> Finding | None:
-    def is_said(message: Any) -> bool:
-        return isinstance(message, dict) and all(
-            isinstance(message.get(name), str) for name in ("origin", "text")
-        )
-
-    node = step.node
-    shown = step.after["shown"]
+def _invalid_screen(past: Past, step: Step) -> Finding | None:
     if step.interrupted:
         return None
-    if not isinstance(shown, list) or not all(map(is_said, shown)):
+    node = step.node
+    shown = step.after["shown"]
+    if not isinstance(shown, list) or not all(_is_chat_message(value) for value in shown):
         hint = "Call super().start() in start, and pass each Said to self.show"
         return Finding(f"{node}.shown is not a list of Said messages", [node], hint, "wrong-type")
-    if screen(step.after)[: len(before := screen(step.before))] != before:
+
+    before = screen(step.before)
+    if screen(step.after)[: len(before)] != before:
+        text = f"{node} removed or moved a message on its screen"
         hint = "Change the screen only with self.show, which appends to it and saves it to disk"
-        return Finding(
-            f"{node} removed or moved a message on its screen", [node], hint, "rewritten"
-        )
-    for author, text in _added(step):
-        if (author, text) not in past.memory:
+        return Finding(text, [node], hint, "rewritten")
+
+    for line in _added(step):
+        if line not in past.memory:
+            text = f"{node} shows {line.text!r} from {line.author}, who did not send it"
             hint = "A message's origin is the member at which its text was typed"
-            return Finding(
-                f"{node} shows {text!r} from {author}, who did not send it",
-                [node],
-                hint,
-                "invented",
-            )
+            return Finding(text, [node], hint, "invented")
     return None
 
 
-said_at_once = Rule(
+local_delivery = Rule(
     "Local delivery", "A member shows a text on its own screen as soon as it is typed."
 )
 
 
-@said_at_once.on_receive("Say")
-def _not_shown(past: Past, step: Step) -> None:
+@local_delivery.on_receive("Say")
+def _expect_local_delivery(past: Past, step: Step) -> None:
+    assert step.message is not None
     node = step.node
-    text = step.message and step.message["text"]
-    finding = Finding(
-        f"{text!r} was typed at {node}, which did not show it", [node], "Does `say` call self.show?"
-    )
-    past.after(0.001, lambda: None if (node, text) in screen(past.state[node]) else finding)
+    line = Line(node, step.message["text"])
+
+    def not_shown() -> Finding | None:
+        if line in screen(past.state[node]):
+            return None
+        text = f"{line.text!r} was typed at {node}, which did not show it"
+        return Finding(text, [node], "Does `say` call self.show?")
+
+    past.after(LOCAL_DELIVERY_TIME, not_shown)
 
 
 exact_stamps = Rule(
@@ -96,59 +115,58 @@ exact_stamps = Rule(
 
 
 def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Finding | None:
+    """Compare a message's timestamp with the messages on its author's screen."""
     author, text = line
-    counts = Counter(origin for origin, _ in [*_causes(past, line), line])
-    right = {id: counts[id] for id in past.nodes}
-    given = stamp if isinstance(stamp, dict) else {}
-    if not (wrong := [id for id in (author, *past.nodes) if given.get(id, 0) != right[id]]):
+    counts = Counter(message.author for message in [*_causes(past, line), line])
+    expected = {id: counts[id] for id in past.nodes}
+    entries = stamp if isinstance(stamp, dict) else {}
+    # A mistake in the author's own entry is reported first.
+    wrong_ids = [id for id in (author, *past.nodes) if entries.get(id, 0) != expected[id]]
+    if not wrong_ids:
         return None
-    id = wrong[0]
-    entry = given.get(wrong[0], 0)
+
+    id = wrong_ids[0]
+    entry = entries.get(id, 0)
     if not isinstance(entry, int) or not isinstance(stamp, dict):
         diagnosis = "wrong-type"
         hint = "A timestamp maps each member's id to an integer"
     elif past.up[author] > 0:
         diagnosis = "after-restart"
         hint = f"{author} has restarted. Does its clock still count exactly what it shows?"
-    elif id != author and entry < right[id]:
+    elif id != author and entry < expected[id]:
         diagnosis = "entry-too-low"
         hint = "When you show a message, do you take the maximum of each entry?"
     elif id != author:
         diagnosis = "entry-too-high"
         hint = "Does the clock count only what is shown, and not what has merely arrived?"
-    elif entry < right[id]:
+    elif entry < expected[id]:
         diagnosis = "own-too-low"
         hint = (
-            "Do you increment your own entry before you timestamp the message? Can a merge lower "
-            "it?"
+            "Do you increment your own entry before you timestamp the message? "
+            "Can a merge lower it?"
         )
     else:
         diagnosis = "own-too-high"
         hint = (
             "A member's own entry counts only the messages that it sends. What else increments it?"
         )
-    return Finding(
-        f"{author}'s message {text!r} carries {stamp}, but should carry {right}",
-        [author],
-        hint,
-        diagnosis,
-    )
+    fact = f"{author}'s message {text!r} carries {stamp}, but should carry {expected}"
+    return Finding(fact, [author], hint, diagnosis)
 
 
 @exact_stamps.on_send("Said")
-def _sends(past: Past, message: Envelope) -> Finding | None:
-    line = message.sender, message["text"]
+def _wrong_stamp_sent(past: Past, message: Envelope) -> Finding | None:
+    line = Line(message.sender, message["text"])
     if message["origin"] != message.sender or line not in screen(past.state[message.sender]):
         return None
     return _wrong_stamp(past, line, message["vt"])
 
 
 @exact_stamps.on_change("shown")
-def _shows(past: Past, step: Step) -> Finding | None:
-    for message in step.after["shown"][len(step.before["shown"] or ()) :]:
-        if message["origin"] == step.node and (line := (step.node, message["text"])) not in screen(
-            step.before
-        ):
+def _wrong_stamp_shown(past: Past, step: Step) -> Finding | None:
+    for message in step.after["shown"][_old_length(step) :]:
+        line = Line(message["origin"], message["text"])
+        if line.author == step.node and line not in screen(step.before):
             return _wrong_stamp(past, line, message.get("vt"))
     return None
 
@@ -165,30 +183,38 @@ right_comparisons = Rule(
 )
 
 
-def _compared(call: Call) -> Finding | None:
-    one = call.request["one"]
-    other = call.request["other"]
-    smaller = any(one[id] < other[id] for id in one)
-    larger = any(one[id] > other[id] for id in one)
-    right = (
-        "concurrent"
-        if smaller and larger
-        else "before"
-        if smaller
-        else "after"
-        if larger
-        else "equal"
-    )
-    if (said := call.reply and call.reply["relation"]) == right:
+def _relation(first: dict[str, int], second: dict[str, int]) -> str:
+    """Return how two vector timestamps are ordered."""
+    smaller = any(first[id] < second[id] for id in first)
+    larger = any(first[id] > second[id] for id in first)
+    if smaller and larger:
+        return "concurrent"
+    if smaller:
+        return "before"
+    if larger:
+        return "after"
+    return "equal"
+
+
+def _wrong_comparison(call: Call) -> Finding | None:
+    first = call.request["one"]
+    second = call.request["other"]
+    expected = _relation(first, second)
+    answer = call.reply["relation"] if call.reply else None
+    if answer == expected:
         return None
-    text = f"{call.node} compared {one} with {other} and returned {said!r} instead of {right!r}"
-    return Finding(text, [call.node], MEANING[right], right, call)
+    text = (
+        f"{call.node} compared {first} with {second} "
+        f"and returned {answer!r} instead of {expected!r}"
+    )
+    return Finding(text, [call.node], MEANING[expected], diagnosis=expected, at=call)
 
 
 @right_comparisons.on_receive("Compare")
-def _asked(past: Past, step: Step) -> None:
-    call = past.last_call(step.message.sender if step.message else "")
-    past.after(0.5, partial(_compared, call))
+def _expect_comparison(past: Past, step: Step) -> None:
+    assert step.message is not None
+    call = past.last_call(step.message.sender)
+    past.after(COMPARISON_TIME, partial(_wrong_comparison, call))
 
 
 causal_order = Rule(
@@ -197,23 +223,26 @@ causal_order = Rule(
 
 
 @causal_order.on_change("shown")
-def _too_early(past: Past, step: Step) -> Finding | None:
-    node = step.node
+def _shown_too_early(past: Past, step: Step) -> Finding | None:
     lines = screen(step.after)
-    for place in range(len(step.before["shown"] or ()), len(lines)):
-        (author, text), above = lines[place], set(lines[:place])
-        for origin, cause in (line for line in _causes(past, lines[place]) if line not in above):
-            what = f"{node} shows {text!r} before {cause!r}, which {author} had"
-            if origin == author:
-                hint = (
-                    "Do you show only the next message from each author? The timestamp tells you "
-                    "which one that is"
-                )
-                return Finding(f"{what} sent earlier", [node, author], hint, "same-author")
+    for position in range(_old_length(step), len(lines)):
+        line = lines[position]
+        above = set(lines[:position])
+        missing = [cause for cause in _causes(past, line) if cause not in above]
+        if not missing:
+            continue
+
+        cause = missing[0]
+        nodes = [step.node, line.author]
+        fact = f"{step.node} shows {line.text!r} before {cause.text!r}, which {line.author} had"
+        if cause.author == line.author:
             hint = (
-                "Does a message wait until everything that its timestamp counts is on the screen?"
+                "Do you show only the next message from each author? "
+                "The timestamp tells you which one that is"
             )
-            return Finding(f"{what} read before sending it", [node, author], hint, "other-author")
+            return Finding(f"{fact} sent earlier", nodes, hint, "same-author")
+        hint = "Does a message wait until everything that its timestamp counts is on the screen?"
+        return Finding(f"{fact} read before sending it", nodes, hint, "other-author")
     return None
 
 
@@ -221,85 +250,80 @@ shown_once = Rule("No duplication", "A screen shows each message at most once.")
 
 
 @shown_once.on_change("shown")
-def _twice(past: Past, step: Step) -> Finding | None:
+def _shown_twice(past: Past, step: Step) -> Finding | None:
     node = step.node
     lines = screen(step.after)
-    for _, text in (line for line in _added(step) if lines.count(line) > 1):
-        if sum(message["text"] == text for message in past.received(node, "Said")) > 1:
-            hint = (
-                "It arrived more than once. How can you tell that a message is already shown, or "
-                "already waiting?"
-            )
-            return Finding(f"{node} shows {text!r} twice", [node], hint, "duplicate")
-        hint = "Is a message removed from the buffer once it is shown, including on disk?"
-        return Finding(f"{node} shows {text!r} twice", [node], hint, "shown-again")
-    return None
+    repeated = [line.text for line in _added(step) if lines.count(line) > 1]
+    if not repeated:
+        return None
+
+    fact = f"{node} shows {repeated[0]!r} twice"
+    copies = [message for message in past.received(node, "Said") if message["text"] == repeated[0]]
+    if len(copies) > 1:
+        hint = (
+            "It arrived more than once. "
+            "How can you tell that a message is already shown, or already waiting?"
+        )
+        return Finding(fact, [node], hint, "duplicate")
+    hint = "Is a message removed from the buffer once it is shown, including on disk?"
+    return Finding(fact, [node], hint, "shown-again")
 
 
 all_shown = Rule(
     "Delivery",
-    f"Once the network is stable, a text is on every screen within {WITHIN:g} s.",
+    f"Once the network is stable, a text is on every screen within {DELIVERY_TIME:g} s.",
     "liveness",
 )
 
 
 @all_shown.on_receive("Say")
-def _said(past: Past, step: Step) -> None:
-    past.when_stable(
-        WITHIN, partial(_missing, past, (step.node, step.message["text"] if step.message else ""))
-    )
+def _expect_delivery(past: Past, step: Step) -> None:
+    assert step.message is not None
+    line = Line(step.node, step.message["text"])
+    past.when_stable(DELIVERY_TIME, partial(_not_shown_everywhere, past, line))
 
 
-def _missing(past: Past, line: Line) -> Finding | None:
+def _not_shown_everywhere(past: Past, line: Line) -> Finding | None:
     for node in past.nodes:
-        if line not in (lines := screen(past.state[node])):
-            while waits_for := [cause for cause in _causes(past, line) if cause not in lines]:
-                line = waits_for[0]
-            diagnosis, hint = _never_shown(past, node, line)
-            text = (
-                f"{node} has not shown {line[0]}'s message {line[1]!r}, although it shows all of "
-                "its causes"
-            )
-            return Finding(text, [node, line[0]], hint, diagnosis)
+        shown = screen(past.state[node])
+        if line in shown:
+            continue
+        # Blame the earliest missing message, for which the others are right to wait.
+        while missing_causes := [cause for cause in _causes(past, line) if cause not in shown]:
+            line = missing_causes[0]
+        diagnosis, hint = _why_not_shown(past, node, line)
+        text = (
+            f"{node} has not shown {line.author}'s message {line.text!r}, "
+            "although it shows all of its causes"
+        )
+        return Finding(text, [node, line.author], hint, diagnosis)
     return None
 
 
-def _never_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
-    copies = [message for message in past.received(node) if message["text"] == line[1]]
+def _why_not_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
+    """Return a diagnosis and a hint for a member that shows all causes of a message, but not it."""
+    copies = [message for message in past.received(node) if message["text"] == line.text]
     if not copies:
-        return (
-            "not-sent",
-            f"No message with that text has reached {node}. Does `say` send it to all other "
-            "members?",
-        )
-    arrived = copies[-1].delivered or 0.0
-    what = f"It arrived at {arrived:.3f} s"
-    if _wrong_stamp(past, line, copies[-1]["vt"]):
-        return (
-            "wrong-stamp",
-            f"{what}, but its timestamp {copies[-1]['vt']} does not count what {line[0]} had shown",
-        )
-    if past.up[node] > arrived:
-        return (
-            "before-restart",
-            f"{what}, before {node} restarted. Do waiting messages and the clock survive a "
-            "restart?",
-        )
+        question = "Does `say` send it to all other members?"
+        return "not-sent", f"No message with that text has reached {node}. {question}"
+
+    stamp = copies[-1]["vt"]
+    arrival = copies[-1].delivered or 0.0
+    fact = f"It arrived at {arrival:.3f} s"
+    if _wrong_stamp(past, line, stamp):
+        hint = f"{fact}, but its timestamp {stamp} does not count what {line.author} had shown"
+        return "wrong-stamp", hint
+    if past.up[node] > arrival:
+        question = "Do waiting messages and the clock survive a restart?"
+        return "before-restart", f"{fact}, before {node} restarted. {question}"
     if past.up[node] > 0:
-        return (
-            "after-restart",
-            f"{what}, after {node} restarted. Does its clock still count what is on its screen?",
-        )
-    if any(
-        step.time > arrived and set(_added(step)) & set(_causes(past, line))
-        for step in past.steps(node, arrived)
-    ):
-        return (
-            "still-waiting",
-            f"{what}, before one of its causes. Do you recheck all waiting messages each time you "
-            "show one?",
-        )
-    return (
-        "refused",
-        f"{what}, after all of its causes. What is it waiting for? A message is not its own cause",
-    )
+        question = "Does its clock still count what is on its screen?"
+        return "after-restart", f"{fact}, after {node} restarted. {question}"
+
+    causes = set(_causes(past, line))
+    later_steps = [step for step in past.steps(node, arrival) if step.time > arrival]
+    if any(causes.intersection(_added(step)) for step in later_steps):
+        question = "Do you recheck all waiting messages each time you show one?"
+        return "still-waiting", f"{fact}, before one of its causes. {question}"
+    question = "What is it waiting for? A message is not its own cause"
+    return "refused", f"{fact}, after all of its causes. {question}"

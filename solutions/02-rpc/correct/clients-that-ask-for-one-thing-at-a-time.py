@@ -2,9 +2,7 @@ import asyncio
 
 
 class Store:
-    """Clients here ask for one thing at a time, so the last reply to each is all that anybody may
-    ask for again.
-    """
+    """A client sends one request at a time, so only the last reply to each client is saved."""
 
     def __init__(self):
         self.data = {}
@@ -26,7 +24,7 @@ class Store:
 
 
 class Server(Node):
-    """One loop that receives."""
+    """Receives in a loop, without handlers."""
 
     async def start(self):
         self.store = Store()
@@ -48,14 +46,14 @@ class Client(Node):
         return "server"
 
     @on(Get, Put, Append)
-    async def ask(self, command, customer):
+    async def ask(self, command, user):
         async with self.turn:
-            number = self.disk["number"] = self.disk.get("number", 0) + 1
+            number = self.disk.get("number", 0) + 1
+            self.disk["number"] = number
+            request = Request(client=self.id, number=number, command=command, done=number - 1)
             while self.reply is None or self.reply.number != number:
-                self.send(
-                    self.server(),
-                    Request(client=self.id, number=number, command=command, done=number - 1),
-                )
+                self.send(self.server(), request)
+                # Poll for the reply, and retry after 0.2 s.
                 for _ in range(20):
                     await self.sleep(0.01)
                     if self.reply and self.reply.number == number:
@@ -63,7 +61,7 @@ class Client(Node):
             return self.reply
 
     @on(Reply)
-    def heard(self, msg, sender):
+    def replied(self, msg, sender):
         self.reply = msg
 
 

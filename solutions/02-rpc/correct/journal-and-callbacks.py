@@ -1,5 +1,5 @@
-# Checkpoint plus a short journal at the server; a client without coroutines, whose numbers begin
-# anew with each boot.
+# The server keeps a checkpoint and a short journal. The client has no coroutines, and uses a new
+# range of numbers after each boot.
 from copy import deepcopy
 
 
@@ -11,7 +11,9 @@ class Store:
     def apply(self, request):
         session = self.sessions.setdefault(request.client, {"floor": 0, "replies": []})
         session["floor"] = max(session["floor"], request.done)
-        session["replies"] = [pair for pair in session["replies"] if pair[0] > session["floor"]]
+        session["replies"] = [
+            [number, answer] for number, answer in session["replies"] if number > session["floor"]
+        ]
         if request.number <= session["floor"]:
             return None
         for number, answer in session["replies"]:
@@ -31,7 +33,7 @@ class Server(Node):
         self.store = Store()
         vars(self.store).update(deepcopy(self.disk.get("checkpoint", {})))
         self._journal = list(self.disk.get("journal", []))
-        # what the checkpoint has already is a duplicate, and does nothing
+        # A request that the checkpoint already includes is a duplicate, and has no effect.
         for request in self._journal:
             self.store.apply(request)
 
@@ -48,33 +50,33 @@ class Server(Node):
 class Client(Node):
     def start(self):
         self.disk["life"] = self.disk.get("life", -1) + 1
-        self._last = self.disk["life"] * 10**9
-        self._open = {}
+        self._last_number = self.disk["life"] * 10**9
+        self._pending = {}  # number -> the command, and the deferred reply to its user
 
     def server(self):
         return "server"
 
     @on(Get, Put, Append)
     def ask(self, msg, user):
-        self._last += 1
+        self._last_number += 1
         later = self.later()
-        self._open[self._last] = (msg, later)
-        self.transmit(self._last)
+        self._pending[self._last_number] = (msg, later)
+        self.transmit(self._last_number)
         return later
 
     def transmit(self, number):
-        if number in self._open:
-            command = self._open[number][0]
-            done = min(self._open) - 1
-            self.send(
-                self.server(), Request(client=self.id, number=number, command=command, done=done)
-            )
+        if number in self._pending:
+            command, _ = self._pending[number]
+            done = min(self._pending) - 1
+            request = Request(client=self.id, number=number, command=command, done=done)
+            self.send(self.server(), request)
             self.after(0.2, self.transmit, number)
 
     @on(Reply)
     def replied(self, msg, sender):
-        if msg.number in self._open:
-            self.answer(self._open.pop(msg.number)[1], msg)
+        if msg.number in self._pending:
+            _, later = self._pending.pop(msg.number)
+            self.answer(later, msg)
 
 
 class StoreNode(Node):

@@ -3,8 +3,8 @@ class Store:
 
     def __init__(self):
         self.data = {}
-        self.replies = {}
-        self.over = {}
+        self.replies = {}  # "client/number" -> answer
+        self.over = {}  # client -> the highest `done` that it has sent
 
     def apply(self, request):
         self.over[request.client] = max(self.over.get(request.client, 0), request.done)
@@ -15,7 +15,8 @@ class Store:
         name = f"{request.client}/{request.number}"
         if request.number > self.over[request.client]:
             if name not in self.replies:
-                getattr(self, type(request.command).__name__.lower())(request.command)
+                execute = getattr(self, type(request.command).__name__.lower())
+                execute(request.command)
                 self.replies[name] = self.data.get(request.command.key, "")
             return Reply(number=request.number, answer=self.replies[name])
 
@@ -46,9 +47,10 @@ class Client(Node):
     """Plain handlers, and a timer for every request that has no reply yet."""
 
     def start(self):
-        self.boot = self.disk["boots"] = self.disk.get("boots", 0) + 1
+        self.boot = self.disk.get("boots", 0) + 1
+        self.disk["boots"] = self.boot
         self.last = self.boot * 1_000_000  # every boot has numbers of its own
-        self._calls = {}
+        self._calls = {}  # number -> the command, the deferred reply and the retry timer
 
     def server(self):
         return "server"
@@ -57,16 +59,15 @@ class Client(Node):
     def ask(self, msg, user):
         self.last += 1
         later = self.later()
-        self._calls[self.last] = (msg, later, self.every(0.25, self.try_again, self.last))
+        timer = self.every(0.25, self.try_again, self.last)
+        self._calls[self.last] = (msg, later, timer)
         self.try_again(self.last)
         return later
 
     def try_again(self, number):
+        command, _, _ = self._calls[number]
         done = min(self._calls) - 1
-        self.send(
-            self.server(),
-            Request(client=self.id, number=number, command=self._calls[number][0], done=done),
-        )
+        self.send(self.server(), Request(client=self.id, number=number, command=command, done=done))
 
     @on(Reply)
     def reply(self, msg, sender):

@@ -35,11 +35,13 @@ class ViewService(Node):
             seats = up[:1]
         else:
             seats = [seat for seat in self.seats if seat in up]
-            if not seats or (
-                not self.confirmed and (seats[0] != self.seats[0] or self.current.number == 1)
-            ):
+            if not seats:
                 return
-            seats = (seats + [seat for seat in up if seat not in seats])[:2]
+            primary_changes = seats[0] != self.seats[0]
+            if not self.confirmed and (primary_changes or self.current.number == 1):
+                return
+            spares = [seat for seat in up if seat not in seats]
+            seats = (seats + spares)[:2]
         if seats != self.seats:
             self.seats = seats
             self.confirmed = False
@@ -62,8 +64,9 @@ class Server(Member):
     def start(self):
         super().start()
         self.store = None
-        self.version = self.safe = 0
-        self._held = []
+        self.version = 0  # of the store, counted from the start of the view
+        self.safe = 0  # the highest version that the backup has
+        self._held = []  # (version, deferred answer, reply) for each reply that awaits the backup
         self.every(0.05, self.ship)
 
     def begin(self):
@@ -85,13 +88,12 @@ class Server(Member):
             if self.backup is None:
                 self.release(self.version)
             else:
-                self.send(
-                    self.backup,
-                    State(view=self.view, version=self.version, content=deepcopy(vars(self.store))),
-                )
+                content = deepcopy(vars(self.store))
+                self.send(self.backup, State(view=self.view, version=self.version, content=content))
 
     def release(self, version):
-        self.safe, self.acknowledged = max(self.safe, version), self.view
+        self.safe = max(self.safe, version)
+        self.acknowledged = self.view
         while self._held and self._held[0][0] <= self.safe:
             _, later, reply = self._held.pop(0)
             self.answer(later, reply)

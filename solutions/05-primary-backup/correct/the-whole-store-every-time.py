@@ -1,11 +1,11 @@
 class ViewService(Node):
-    """Thinks again whenever it hears something."""
+    """Reconsiders the view after every ping."""
 
     def start(self):
         self.views = [View(number=0, primary=None, backup=None)]
         self.servers = {}  # id -> boot, and when it was last heard
         self.chosen = []  # primary and backup, each with its boot
-        self.safe = True
+        self.safe = True  # whether the primary has acknowledged the view
         self.every(0.05, self.think)
 
     @on(GetView)
@@ -18,9 +18,8 @@ class ViewService(Node):
         if msg.boot < boot:
             return None
         self.servers[sender] = (msg.boot, self.now)
-        self.safe = self.safe or (
-            sender == self.views[-1].primary and msg.view == self.views[-1].number
-        )
+        if sender == self.views[-1].primary and msg.view == self.views[-1].number:
+            self.safe = True
         self.think()
         return self.views[-1]
 
@@ -30,12 +29,19 @@ class ViewService(Node):
             for id, (boot, heard) in sorted(self.servers.items())
             if self.now < heard + 0.3
         ]
-        heirs = self.chosen[: 2 if self.safe else 1]
-        primary = next((one for one in heirs if one in living), None)
-        if self.chosen and (primary is None or (len(self.views) == 2 and not self.safe)):
+        candidates = self.chosen if self.safe else self.chosen[:1]
+        survivors = [server for server in candidates if server in living]
+        awaits_first_acknowledgement = len(self.views) == 2 and not self.safe
+        if self.chosen and (not survivors or awaits_first_acknowledgement):
             return
-        others = [one for one in self.chosen + living if one in living and one != primary]
-        chosen = [primary, *others][:2] if primary else living[:1]
+
+        if survivors:
+            primary = survivors[0]
+            others = [server for server in self.chosen + living if server in living]
+            others = [server for server in others if server != primary]
+            chosen = [primary, *others][:2]
+        else:
+            chosen = living[:1]
         if chosen != self.chosen:
             self.chosen = chosen
             self.safe = False
@@ -54,7 +60,7 @@ class Saved(Message):
 
 
 class Server(Member):
-    """The primary sends its whole store, every time: nothing can come out of order."""
+    """The primary sends its whole store for every request, so reordering does no harm."""
 
     def start(self):
         super().start()
@@ -93,7 +99,7 @@ class Server(Member):
                 return reply
 
     @on(Snapshot)
-    def take(self, msg, sender):
+    def store_snapshot(self, msg, sender):
         if self.role == "backup" and self.view == msg.view:
             if self.store is None:
                 if self.disk.get("backup in", 0) >= msg.view:
@@ -122,6 +128,6 @@ class Clerk(Client):
         return self.view.primary
 
     @on(View)
-    def see(self, msg, sender):
+    def heard_view(self, msg, sender):
         if msg.number > self.view.number:
             self.view = msg

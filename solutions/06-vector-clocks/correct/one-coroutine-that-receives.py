@@ -1,5 +1,5 @@
 class Member(Chatter):
-    """One loop, no handlers; the clock is read off the screen, and what waits is all on disk."""
+    """Receives in a loop. The clock is computed from the screen, and the inbox is on the disk."""
 
     async def start(self):
         super().start()
@@ -10,7 +10,7 @@ class Member(Chatter):
 
     def clock(self):
         everybody = sorted([self.id, *self.peers])
-        return {p: sum(m.origin == p for m in self.shown) for p in everybody}
+        return {p: sum(msg.origin == p for msg in self.shown) for p in everybody}
 
     def say(self, text):
         vt = self.clock()
@@ -19,18 +19,18 @@ class Member(Chatter):
         self.broadcast(self.shown[-1])
 
     def show_all(self):
-        again = True
-        while again:
-            again = False
+        progressed = True
+        while progressed:
+            progressed = False
             for msg in self.disk.get("inbox", []):
                 clock = self.clock()
                 number = clock.pop(msg.origin) + 1
                 if number == msg.vt[msg.origin] and all(clock[p] >= msg.vt[p] for p in clock):
                     self.show(msg)
-                    again = True
+                    progressed = True
         clock = self.clock()
         self.disk["inbox"] = [
-            m for m in self.disk.get("inbox", []) if m.vt[m.origin] > clock[m.origin]
+            msg for msg in self.disk.get("inbox", []) if msg.vt[msg.origin] > clock[msg.origin]
         ]
 
     def compare(self, one, other):
