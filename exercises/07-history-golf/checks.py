@@ -1,10 +1,9 @@
-"""Checks for history golf: find the shortest history that one consistency model allows and another
-forbids.
-"""
+"""Checks for history golf: find a short history that one model allows and another forbids."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
@@ -19,13 +18,19 @@ from labkit.authoring import (
 )
 from labkit.check import MODELS, VIOLATED, History, classify
 
-# at most
-HISTORIES = 12
-OPERATIONS = 12
-CHARACTERS = 2_000  # of one history
-VALID = "Valid history"
-GUARANTEES = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
-ADMITS = {  # why a model admits a history, in a few words
+# Limits on an answer, which bound the time that it takes to check.
+MAX_HISTORIES = 12
+MAX_OPERATIONS = 12  # in one history
+MAX_CHARACTERS = 2_000  # in one history
+
+VALID_HISTORY = "Valid history"  # the title of a rule
+SESSION_GUARANTEES = (
+    "read-your-writes",
+    "monotonic-reads",
+    "monotonic-writes",
+    "writes-follow-reads",
+)
+WHY_ALLOWED = {  # why a model allows a history, in a few words
     "linearizable": "an order that respects real time explains every result",
     "sequential": "a single order of all operations explains every result",
     "causal": "each client has an order that explains its reads and puts causes before effects",
@@ -41,24 +46,27 @@ ADMITS = {  # why a model admits a history, in a few words
 
 
 @cache
-def opinions(text: str) -> tuple[int, dict[str, Any]]:
-    """The number of operations in a history, and each model's verdict.
+def judge_history(text: str) -> tuple[int, dict[str, Any]]:
+    """Return the number of operations in a history, and each model's verdict.
 
-    Raises LabkitError if the history is impossible or ambiguous.
+    Raises:
+        LabkitError: The history is too long, impossible or ambiguous.
     """
     history = History(text)
-    if len(history) > OPERATIONS:
+    if len(history) > MAX_OPERATIONS:
         raise LabkitError(
-            f"it has {len(history)} operations; {OPERATIONS} are enough for every part"
+            f"it has {len(history)} operations; {MAX_OPERATIONS} are enough for every part"
         )
-    writes: dict[Any, Any] = {}
+
+    writes: dict[Any, Any] = {}  # (key, value) -> the operation that wrote it
     for op in history:
         if op.completed is None:
             raise LabkitError(f"{op} has no response; here every operation must complete")
-        if op.f == "write" and (
-            op.value is None or writes.setdefault((op.key, op.value), op) is not op
-        ):
-            raise LabkitError(f"{op} repeats a value; give every write a unique value")
+        if op.f == "write":
+            if op.value is None or (op.key, op.value) in writes:
+                raise LabkitError(f"{op} repeats a value; give every write a unique value")
+            writes[op.key, op.value] = op
+
     for op in history:
         source = writes.get((op.key, op.result)) if op.f == "read" else None
         if source is not None and source.invoked > (op.completed or 0):
@@ -68,123 +76,150 @@ def opinions(text: str) -> tuple[int, dict[str, Any]]:
     return len(history), classify(history)
 
 
-def drawn(answer: Any) -> list[str]:
-    """The histories that a learner submitted.
+def submitted_histories(answer: Any) -> list[str]:
+    """Return the histories in a learner's answer, except blank ones.
 
-    Raises LabkitError if they are not a short list of texts.
+    Raises:
+        LabkitError: The answer is not a short list of short strings.
     """
-    if not isinstance(answer, list | tuple) or not all(isinstance(one, str) for one in answer):
+    if not isinstance(answer, list | tuple) or not all(isinstance(text, str) for text in answer):
         raise LabkitError('`histories` must be a list of strings, such as ["""\\nAnn: W(x)1\\n"""]')
-    if len(answer) > HISTORIES:
-        raise LabkitError(f"There are {len(answer)} histories; keep the best {HISTORIES}")
-    if any(len(text) > CHARACTERS for text in answer):
-        raise LabkitError(f"A history has more than {CHARACTERS:,} characters; shorten it")
+    if len(answer) > MAX_HISTORIES:
+        raise LabkitError(f"There are {len(answer)} histories; keep the best {MAX_HISTORIES}")
+    if any(len(text) > MAX_CHARACTERS for text in answer):
+        raise LabkitError(f"A history has more than {MAX_CHARACTERS:,} characters; shorten it")
     return [text for text in answer if text.strip()]
 
 
-def hole(allowed: tuple[str, ...], forbidden: tuple[str, ...], fewest: int) -> Any:
-    """The judge of one part: some history must satisfy all `allowed` models and violate all
-    `forbidden` ones.
+@dataclass(frozen=True, kw_only=True)
+class Hole:
+    """One part of the lab, which asks for a history that separates some models from others.
 
-    The shortest such history has `fewest` operations.
+    Attributes:
+        allowed_by: The models that must allow the history.
+        forbidden_by: The models that must forbid it.
+        par: The number of operations in the shortest such history.
     """
 
-    def play(build: Build, seeds: Sequence[int]) -> SearchVerdict:
+    name: str
+    title: str
+    allowed_by: tuple[str, ...]
+    forbidden_by: tuple[str, ...]
+    par: int
+
+    def judge(self, build: Build, seeds: Sequence[int]) -> SearchVerdict:
+        """Pass if any history fits. Otherwise report an invalid one, or else the closest miss."""
         try:
-            histories = drawn(initial_state(build, "histories").get("answer"))
+            histories = submitted_histories(initial_state(build, "histories").get("answer"))
         except (LabkitError, WrongAnswer) as error:
-            return SearchVerdict(False, str(error), VALID, diagnosis="not-a-short-list")
-        best: int | None = None
-        closest = len(MODELS) + 1
-        why = SearchVerdict(False, "You have not written a history yet", VALID, diagnosis="empty")
-        for number, text in enumerate(histories, 1):
+            return SearchVerdict(False, str(error), VALID_HISTORY, diagnosis="not-a-short-list")
+
+        lengths = []  # of the histories that fit
+        errors = []
+        misses = []
+        for number, text in enumerate(histories, start=1):
             try:
-                length, said = opinions(text)
+                length, verdicts = judge_history(text)
             except LabkitError as error:
-                if closest:
-                    closest = 0
-                    why = SearchVerdict(
-                        False, f"in history {number}, {error}", VALID, diagnosis="invalid"
-                    )
+                errors.append(f"in history {number}, {error}")
                 continue
-            wrong = [
-                model
-                for model in (*allowed, *forbidden)
-                if (said[model].outcome == VIOLATED) == (model in allowed)
-            ]
-            if not wrong:
-                best = min(length, best or length)
-            elif len(wrong) < closest:
-                closest = len(wrong)
-                why = _objection(number, wrong[0], said[wrong[0]])
-        if best is None:
-            return why
-        par = "which is the minimum" if best <= fewest else f"but it can be done in {fewest}"
-        return SearchVerdict(True, f"{best} operations, {par}")
+            if models := self._unmet(verdicts):
+                misses.append((len(models), number, models[0], verdicts[models[0]]))
+            else:
+                lengths.append(length)
 
-    return play
+        if lengths:
+            best = min(lengths)
+            if best <= self.par:
+                return SearchVerdict(True, f"{best} operations, which is the minimum")
+            return SearchVerdict(True, f"{best} operations, but it can be done in {self.par}")
+        if errors:
+            return SearchVerdict(False, errors[0], VALID_HISTORY, diagnosis="invalid")
+        if misses:
+            _, number, model, verdict = min(misses)
+            return _closest_miss(number, model, verdict)
+        text = "You have not written a history yet"
+        return SearchVerdict(False, text, VALID_HISTORY, diagnosis="empty")
+
+    def _unmet(self, verdicts: dict[str, Any]) -> list[str]:
+        """Return the models whose verdict is not the one that this part asks for."""
+        forbid = [model for model in self.allowed_by if verdicts[model].outcome == VIOLATED]
+        allow = [model for model in self.forbidden_by if verdicts[model].outcome != VIOLATED]
+        return forbid + allow
 
 
-def _objection(number: int, model: str, verdict: Any) -> SearchVerdict:
-    does, why = (
-        ("forbids", verdict.why.removesuffix("."))
-        if verdict.outcome == VIOLATED
-        else ("allows", ADMITS[model])
-    )
-    text = f"history {number} comes closest, but {model} {does} it too: {why}"
-    return SearchVerdict(False, text, "Separating history", diagnosis=f"{model}-{does}")
+def _closest_miss(number: int, model: str, verdict: Any) -> SearchVerdict:
+    if verdict.outcome == VIOLATED:
+        verb = "forbids"
+        reason = verdict.why.removesuffix(".")
+    else:
+        verb = "allows"
+        reason = WHY_ALLOWED[model]
+    text = f"history {number} comes closest, but {model} {verb} it too: {reason}"
+    return SearchVerdict(False, text, "Separating history", diagnosis=f"{model}-{verb}")
 
+
+HOLES = (
+    Hole(
+        name="clock",
+        title="Sequential, but not linearizable",
+        allowed_by=("sequential",),
+        forbidden_by=("linearizable",),
+        par=2,
+    ),
+    Hole(
+        name="own",
+        title="Monotonic reads, but not read your writes",
+        allowed_by=("monotonic-reads",),
+        forbidden_by=("read-your-writes",),
+        par=2,
+    ),
+    Hole(
+        name="back",
+        title="Read your writes, but not monotonic reads",
+        allowed_by=("read-your-writes",),
+        forbidden_by=("monotonic-reads",),
+        par=3,
+    ),
+    Hole(
+        name="order",
+        title="Monotonic reads, but not monotonic writes",
+        allowed_by=("monotonic-reads",),
+        forbidden_by=("monotonic-writes",),
+        par=4,
+    ),
+    Hole(
+        name="views",
+        title="Causal, but not sequential",
+        allowed_by=("causal",),
+        forbidden_by=("sequential",),
+        par=4,
+    ),
+    Hole(
+        name="answer",
+        title="Monotonic writes, but not writes follow reads",
+        allowed_by=("monotonic-writes",),
+        forbidden_by=("writes-follow-reads",),
+        par=5,
+    ),
+    Hole(
+        name="together",
+        title="Each of the four session guarantees, but not causal",
+        allowed_by=SESSION_GUARANTEES,
+        forbidden_by=("causal",),
+        par=4,
+    ),
+    Hole(
+        name="nothing",
+        title="Eventual consistency, and nothing stronger",
+        allowed_by=("eventual",),
+        forbidden_by=tuple(model for model in MODELS if model != "eventual"),
+        par=5,
+    ),
+)
 
 exercise = Exercise(
     title="History golf",
     nodes=("histories",),
-    parts=tuple(
-        ModelCheckedPart(name, title, 1, hole(allowed, forbidden, fewest))
-        for name, title, allowed, forbidden, fewest in (
-            ("clock", "Sequential, but not linearizable", ("sequential",), ("linearizable",), 2),
-            (
-                "own",
-                "Monotonic reads, but not read your writes",
-                ("monotonic-reads",),
-                ("read-your-writes",),
-                2,
-            ),
-            (
-                "back",
-                "Read your writes, but not monotonic reads",
-                ("read-your-writes",),
-                ("monotonic-reads",),
-                3,
-            ),
-            (
-                "order",
-                "Monotonic reads, but not monotonic writes",
-                ("monotonic-reads",),
-                ("monotonic-writes",),
-                4,
-            ),
-            ("views", "Causal, but not sequential", ("causal",), ("sequential",), 4),
-            (
-                "answer",
-                "Monotonic writes, but not writes follow reads",
-                ("monotonic-writes",),
-                ("writes-follow-reads",),
-                5,
-            ),
-            (
-                "together",
-                "Each of the four session guarantees, but not causal",
-                GUARANTEES,
-                ("causal",),
-                4,
-            ),
-            (
-                "nothing",
-                "Eventual consistency, and nothing stronger",
-                ("eventual",),
-                MODELS[:-1],
-                5,
-            ),
-        )
-    ),
+    parts=tuple(ModelCheckedPart(hole.name, hole.title, 1, hole.judge) for hole in HOLES),
 )

@@ -1,64 +1,68 @@
-"""The map of consistency models that a learner's histories draw: what does each allow that another
-forbids?
-"""
+"""A map of the consistency models that a learner's histories tell apart."""
 
 from __future__ import annotations
 
+from itertools import product
 from typing import Any
 
 from labkit import LabkitError
 from labkit.check import MODELS, VIOLATED
-from labkit.display import STYLE, Card
+from labkit.display import STYLE, Card, markup
 
-from .checks import drawn, opinions
+from .checks import judge_history, submitted_histories
 
-# that can be filled: all others ask for a history that a model allows and one that it implies
-# forbids
+# The number of squares that can be filled. In each of the others, the row's model implies the
+# column's, so no history is allowed by the first and forbidden by the second.
 SQUARES = 34
+
+# Repeating [class] makes these selectors more specific than those of the notebook's own tables.
+MAP_STYLE = (
+    ".golf[class][class] :is(th,td)"
+    "{text-align:center;border:1px solid #8886;padding:3px 7px;"
+    "font-weight:400;font-size:12px;background:none}"
+    ".golf[class][class] tr th:first-child{text-align:right}"
+    ".golf[class][class] td:not(:empty){background:#009e7333;font-weight:700}"
+    ".golf[class][class] td.self{background:#8883}"
+)
+MAP = """
+<div class="labkit-result">
+  <style>{{ style|safe }}</style>
+  <p>{{ summary }}.</p>
+  <table class="golf">
+    <tr>
+      <th>allowed by ↓, forbidden by →</th>
+      {% for column in models %}<th>{{ column.replace("-", " ") }}</th>{% endfor %}
+    </tr>
+    {% for row in models %}
+      <tr>
+        <th>{{ row.replace("-", " ") }}</th>
+        {% for column in models %}
+          {% if row == column %}
+            <td class="self"></td>
+          {% else %}
+            <td>{{ shortest.get((row, column), "") }}</td>
+          {% endif %}
+        {% endfor %}
+      </tr>
+    {% endfor %}
+  </table>
+</div>
+"""
 
 
 def show_map(histories: Any) -> Card:
-    """For each two models, the length of the shortest history here that the row allows and the
-    column forbids.
-    """
+    """Tabulate the length of the shortest history that each row allows and each column forbids."""
     shortest: dict[tuple[str, str], int] = {}
-    for text in drawn(histories):
+    for text in submitted_histories(histories):
         try:
-            length, said = opinions(text)
+            length, verdicts = judge_history(text)
         except LabkitError:
             continue  # `check` says what is wrong with it
-        forbidden = [model for model in MODELS if said[model].outcome == VIOLATED]
-        for square in (
-            (allows, forbids)
-            for allows in MODELS
-            for forbids in forbidden
-            if allows not in forbidden
-        ):
+        forbidding = [model for model in MODELS if verdicts[model].outcome == VIOLATED]
+        allowing = [model for model in MODELS if model not in forbidding]
+        for square in product(allowing, forbidding):
             shortest[square] = min(length, shortest.get(square, length))
-    head = "".join(f"<th>{model.replace('-', ' ')}</th>" for model in MODELS)
-    rows = "".join(
-        f"<tr><th>{allows.replace('-', ' ')}</th>"
-        + "".join(
-            '<td class="self"></td>'
-            if allows == forbids
-            else f"<td>{shortest.get((allows, forbids), '')}</td>"
-            for forbids in MODELS
-        )
-        + "</tr>"
-        for allows in MODELS
-    )
-    count = f"{len(shortest)} of {SQUARES} squares filled"
-    look = (
-        ".golf[class][class] :is(th,td){text-align:center;border:1px solid #8886;padding:3px "
-        "7px;font-weight:400;font-size:12px;background:none}.golf[class][class] tr "
-        "th:first-child{text-align:right}.golf[class][class] "
-        "td:not(:empty){background:#009e7333;font-weight:700}.golf[class][class] "
-        "td.self{background:#8883}"
-    )
-    table = (
-        f'<table class="golf"><tr><th>allowed by ↓, forbidden by →</th>{head}</tr>{rows}</table>'
-    )
-    return Card(
-        f'<div class="labkit-result"><style>{STYLE}{look}</style><p>{count}.</p>{table}</div>',
-        count,
-    )
+
+    summary = f"{len(shortest)} of {SQUARES} squares filled"
+    html = markup(MAP, style=STYLE + MAP_STYLE, summary=summary, models=MODELS, shortest=shortest)
+    return Card(str(html), summary)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
+from functools import partial
 
 from labkit.authoring import (
     Adversary,
@@ -32,13 +33,16 @@ from labkit.protocols.raft.invariants import (
     terms_only_grow,
 )
 
-# seconds in which a leader must emerge: ten split votes in a row are too unlikely to matter
-ELECTION = 3.0
-SETTLED = 0.9  # seconds for which a scenario watches a leader
-SILENCE = 1.0  # seconds: several election timeouts
-# how many messages a leader may send to a follower in so many seconds; heartbeats are 10
-MESSAGES = 15
-WINDOW = 0.5
+# Seconds in which a leader must emerge. Ten split votes in a row are too unlikely to matter.
+ELECTION_TIME = 3.0
+# Seconds for which a scenario watches a leader: three of the longest usual election timeouts.
+WATCH_TIME = 0.9
+# Seconds of silence after which a deposed leader must have started an election.
+MAX_SILENCE = 1.0
+# An idle leader may send a follower this many messages in a window of this many seconds. A
+# heartbeat every 50 ms makes 10.
+MAX_HEARTBEATS = 15
+RATE_WINDOW = 0.5
 
 MODEL = SystemModel(
     clusters=(3, 3, 4, 5, 5),
@@ -53,85 +57,90 @@ MODEL = SystemModel(
     asynchronous=True,
     epoch=("term", "role"),
     assumptions=(
-        f"When the faults end, a connected majority must have a leader within {ELECTION:g} s.",
+        f"When the faults end, a connected majority must have a leader within {ELECTION_TIME:g} s.",
     ),
 )
 
 few_heartbeats = Rule(
     "Message rate",
-    f"An idle leader sends a follower at most {MESSAGES} messages in {WINDOW:g} s.",
+    f"An idle leader sends a follower at most {MAX_HEARTBEATS} messages in {RATE_WINDOW:g} s.",
     "cost",
-    memory=lambda: defaultdict(lambda: deque(maxlen=MESSAGES + 1)),
+    # The times of the latest messages from a leader to a follower, in one term and stable period.
+    memory=lambda: defaultdict(lambda: deque(maxlen=MAX_HEARTBEATS + 1)),
 )
 
 
+def _is_from_idle_leader(past: Past, message: Envelope) -> bool:
+    """Return whether a message's sender is a leader that has nothing to replicate or repair."""
+    sender = past.state[message.sender]
+    if sender["role"] != "leader" or not past.stable_for:
+        return False
+    if past.calls and past.now < past.calls[-1].time + RATE_WINDOW:
+        return False
+    return bool(sender["log"] == past.state[message.receiver]["log"])
+
+
 @few_heartbeats.on_send()
-def _too_many(past: Past, message: Envelope) -> Finding | None:
-    leader = past.state[message.sender]
-    busy = past.calls and past.now < past.calls[-1].time + WINDOW
-    if (
-        busy
-        or not past.stable_for
-        or leader["role"] != "leader"
-        or leader["log"] != past.state[message.receiver]["log"]
-    ):
+def _too_many_heartbeats(past: Past, message: Envelope) -> Finding | None:
+    if not _is_from_idle_leader(past, message):
         return None
-    times = past.memory[message.sender, message.receiver, leader["term"], past.period.since]
+    leader = message.sender
+    follower = message.receiver
+    times = past.memory[leader, follower, past.state[leader]["term"], past.period.since]
     times.append(past.now)
-    if len(times) <= MESSAGES or past.now >= times[0] + WINDOW:
+    if len(times) <= MAX_HEARTBEATS or past.now >= times[0] + RATE_WINDOW:
         return None
-    text = (
-        f"{message.sender} sent {message.receiver} {len(times)} messages within "
-        f"{past.now - times[0]:.2f} s"
-    )
+
+    text = f"{leader} sent {follower} {len(times)} messages within {past.now - times[0]:.2f} s"
     if message.cause is not None:
         hint = (
-            f"It sent the last one on receiving {message.cause.kind}. An idle leader waits for "
-            "its timer"
+            f"It sent the last one on receiving {message.cause.kind}. "
+            "An idle leader waits for its timer"
         )
-        return Finding(text, [message.sender, message.receiver], hint, "answers-replies")
+        return Finding(text, [leader, follower], hint, "answers-replies")
     hint = "One heartbeat every 50 ms is enough. Is a timer from an earlier term still running?"
-    return Finding(text, [message.sender, message.receiver], hint, "too-frequent")
+    return Finding(text, [leader, follower], hint, "too-frequent")
 
 
 election_timeout = Rule(
     "Election timeout",
-    f"A deposed leader that hears from no leader starts an election within {SILENCE:g} s.",
+    f"A deposed leader that hears from no leader starts an election within {MAX_SILENCE:g} s.",
     "liveness",
 )
 
 
 @election_timeout.on_change("role")
-def _steps_down(past: Past, step: Step) -> None:
+def _expect_election(past: Past, step: Step) -> None:
     node = step.node
 
-    def passive() -> Finding | None:
-        later = [one for one in past.steps(node, step.time) if one is not step]
-        if node not in past.up or any(
-            one.message or one.sent or one.cause == "boot" for one in later
-        ):
+    def stayed_passive() -> Finding | None:
+        if node not in past.up:
             return None
+        for later in past.steps(node, step.time):
+            if later is not step and (later.message or later.sent or later.cause == "boot"):
+                return None
         text = (
-            f"{node} stepped down at {step.time:.3f} s, has heard nothing since, and has not "
-            "asked for votes"
+            f"{node} stepped down at {step.time:.3f} s, has heard nothing since, "
+            "and has not asked for votes"
         )
         return Finding(text, [node], "Did it restart its election timer?")
 
     if step.before["role"] == "leader" and step.cause != "boot":
-        past.after(SILENCE, passive)
+        past.after(MAX_SILENCE, stayed_passive)
 
 
-def settle(s: Scenario, watch: float = SETTLED) -> None:
-    """Run until the majority has had one leader for `watch` seconds, or until it should have had
-    one.
-    """
-    end = s.now + ELECTION + watch
-    while s.wait_until(s.changes("role", among=_with_the_leader(s)), watch) or not s.leader():
-        if s.now > end:
+def settle(s: Scenario, watch: float = WATCH_TIME) -> None:
+    """Run until the majority has had one leader for `watch` seconds, or should have had one."""
+    end = s.now + ELECTION_TIME + watch
+    while True:
+        role_changed = s.wait_until(s.changes("role", among=_reached_by_leader(s)), watch)
+        is_settled = not role_changed and s.leader()
+        if is_settled or s.now > end:
             return
 
 
-def _with_the_leader(s: Scenario) -> list[str]:
+def _reached_by_leader(s: Scenario) -> list[str]:
+    """Return the servers that the leader can reach, or all of them if there is no leader."""
     leader = s.leader()
     links = s.cluster.network.links
     return [id for id in s.nodes() if leader is None or not links.obstacle(leader, id)]
@@ -139,16 +148,16 @@ def _with_the_leader(s: Scenario) -> list[str]:
 
 @scenario
 def quiet(s: Scenario) -> None:
-    """One of three servers is down; after a restart of all, the former leader is.
+    """One of three servers is down. Then the others restart, and the leader is down instead.
 
-    No server can count on leading.
+    So no fixed server can be the leader throughout.
     """
     s.crash(s.others()[0])
     settle(s)
     leader = s.leader()
     s.restart(*s.others(leader))
     s.crash(leader)
-    settle(s, ELECTION)
+    settle(s, watch=ELECTION_TIME)  # long enough to expose a leader that resigns after a while
 
 
 @scenario
@@ -159,31 +168,32 @@ def successions(s: Scenario) -> None:
         s.crash(s.leader())
     settle(s)
     s.repair()
-    settle(s, ELECTION)
+    settle(s, watch=ELECTION_TIME)
 
 
 @scenario
 def minority(s: Scenario) -> None:
-    """The leader and one follower are cut off and return, so often that some server is elected
-    twice.
-    """
+    """The leader and one follower are cut off and return, again and again."""
     settle(s)
+    # With more rounds than servers, some server is elected twice.
     for _ in range(6):
         leader = s.leader()
         s.isolate(leader, s.others(leader)[0])
-        s.wait_until(lambda leader=leader: s.leader(leader), ELECTION + 0.1)  # type: ignore[misc]
-        s.wait(0.4)
+        s.wait_until(partial(s.leader, leader), ELECTION_TIME + 0.1)
+        s.wait(0.4)  # the follower that is cut off has time to stand for election
         s.repair()
         s.wait(0.7)
-    old = s.leader()
-    s.isolate(old)
-    new = s.wait_until(lambda: s.leader(old), ELECTION)
-    # the old leader learns of the new term from a follower's reply, and is then alone again
-    if old and new:
-        s.cluster.partition(s.others(old), s.others(new))
-        s.wait_until(s.changes("role", among=[old]), 0.3)
-        s.isolate(old)
-        s.wait(SILENCE + 0.1)
+
+    # An old leader learns of the new term from a follower's reply, and is then alone again. It
+    # must restart its election timer without a heartbeat from its successor.
+    old_leader = s.leader()
+    s.isolate(old_leader)
+    new_leader = s.wait_until(lambda: s.leader(old_leader), ELECTION_TIME)
+    if old_leader and new_leader:
+        s.cluster.partition(s.others(old_leader), s.others(new_leader))
+        s.wait_until(s.changes("role", among=[old_leader]), 0.3)
+        s.isolate(old_leader)
+        s.wait(MAX_SILENCE + 0.1)
     s.repair()
     settle(s)
 
@@ -194,17 +204,21 @@ def late_requests(s: Scenario) -> None:
 
     The second wins; its voters restart, and only then hear from the first.
     """
-    # the second is longer than a server could refuse to vote after a restart
-    for delay in (0.3, ELECTION):
+    # The second delay is longer than a server could afford to refuse votes after a restart.
+    for delay in (0.3, ELECTION_TIME):
         settle(s)
         s.crash(s.leader())
+
+        # The first candidate's requests are slow, and the second one's are fast.
         s.cluster.link(latency=delay)
         request = s.wait_until(s.sends("RequestVote"), 0.5)
+        first_candidate = request.sender if request else None
         s.cluster.link(latency=0.001)
         s.wait_until(s.leader, 0.5)
         s.cluster.link(latency=None)
+
         s.wait(0.05, 0.1)
-        s.restart(*s.others(s.leader(), request and request.sender))
+        s.restart(*s.others(s.leader(), first_candidate))
         s.wait(delay)
     s.crash(s.leader())
     settle(s)
@@ -212,14 +226,15 @@ def late_requests(s: Scenario) -> None:
 
 @scenario
 def echoes(s: Scenario) -> None:
-    """Half or fewer of the servers are cut off while every message arrives twice; then votes take
-    several terms.
-    """
+    """Votes arrive twice, and then late."""
+    # Two followers are cut off. They reach a majority only if they count a vote twice.
     settle(s)
     s.isolate(*s.others(s.leader())[:2])
     s.cluster.link(duplicate=1.0)
     s.wait(0.8)
     s.repair()
+
+    # Messages can take longer than an election timeout, so votes arrive in later terms.
     s.crash(s.leader())
     s.cluster.link(latency=(0.005, 0.4))
     s.wait(2.5)
@@ -229,6 +244,7 @@ def echoes(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
+    """Random faults strike, and then a leader must emerge."""
     s.attack(MODEL, s.random.choice([1.5, 3.0]))
     settle(s)
 
@@ -237,39 +253,50 @@ SAFETY = (terms_only_grow, one_vote_per_term, elected_by_majority, election_safe
 RULES = (
     shows_attributes({"role": str, "term": int}),
     *SAFETY,
-    leader_within(ELECTION),
+    leader_within(ELECTION_TIME),
     election_timeout,
     few_heartbeats,
 )
 
 exercise = Exercise(
-    "Leader election with Raft",
-    ("Raft",),
-    (
+    title="Leader election with Raft",
+    nodes=("Raft",),
+    parts=(
         Part(
             "quiet",
             "A fault-free cluster elects one leader and keeps it",
-            1.5,
-            quiet,
-            RULES,
+            points=1.5,
+            drive=quiet,
+            properties=RULES,
             size=3,
         ),
         Part(
             "succession",
             "When the leader crashes, the others elect another",
-            1.5,
-            successions,
-            RULES,
+            points=1.5,
+            drive=successions,
+            properties=RULES,
         ),
         Part(
             "minority",
             "A minority elects no leader, and an old leader steps down",
-            1.5,
-            minority,
-            RULES,
+            points=1.5,
+            drive=minority,
+            properties=RULES,
         ),
-        Part("memory", "A vote survives a crash", 1.5, late_requests, RULES),
-        Part("echoes", "Duplicated and late votes do not count", 1.5, echoes, RULES, runs=8),
-        Adversary(2.5, MODEL, adversary, RULES, runs=1200, strict_runs=40),
+        Part(
+            "memory", "A vote survives a crash", points=1.5, drive=late_requests, properties=RULES
+        ),
+        Part(
+            "echoes",
+            "Duplicated and late votes do not count",
+            points=1.5,
+            drive=echoes,
+            properties=RULES,
+            runs=8,
+        ),
+        Adversary(
+            points=2.5, model=MODEL, drive=adversary, properties=RULES, runs=1200, strict_runs=40
+        ),
     ),
 )

@@ -1,10 +1,12 @@
-"""Checks for the Raft log replication lab (Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and
-Figure 2).
+"""Checks for the Raft log replication lab.
+
+Source: Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and Figure 2.
 """
 
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import count
 from typing import Any
@@ -27,18 +29,24 @@ from labkit.protocols.raft import invariants
 from ..raft_election import checks as election
 from . import rules
 
-ELECTION = election.ELECTION
-SOON = 1.0  # seconds in which a healthy majority applies a command
-CATCH_UP = 3.0  # the same after the adversary's faults, when a follower may lack the whole log
-PATIENCE = 0.4  # seconds after which a client proposes another command
-TRAFFIC = 150_000  # bytes to and from one server in `quiet`: over twice what the reference needs
+ELECTION_TIME = election.ELECTION_TIME
+APPLY_TIME = 1.0  # seconds in which a healthy majority applies a command
+CATCH_UP_TIME = 3.0  # the same after the adversary's faults, when a follower may lack the whole log
+RETRY_TIMEOUT = 0.4  # seconds after which a scenario gives up on a command and proposes another
+# Bytes to and from one server in `quiet`: over twice what the reference answer needs.
+TRAFFIC_LIMIT = 150_000
+# The commands that the adversary draws from. None stands for a new numbered one. One in ten is
+# falsy, which catches a server that mistakes it for a no-op.
+COMMAND_MIX: tuple[Any, ...] = (0, "", False, [], *[None] * 36)
 
 MODEL = replace(
     election.MODEL,
     assumptions=(
         *election.MODEL.assumptions,
-        f"It must then apply an accepted command within {CATCH_UP:g} s, and within {SOON:g} s in "
-        "the scripted parts.",
+        (
+            f"It must then apply an accepted command within {CATCH_UP_TIME:g} s, and within "
+            f"{APPLY_TIME:g} s in the scripted parts."
+        ),
         'A command is any plain data except None, so 0, "" and False are commands.',
     ),
 )
@@ -51,97 +59,106 @@ class Workload:
         self.s = s
         self.numbers = count(1)
 
-    def elected(self, *excluded: str | None) -> str:
-        """Wait until a server other than these leads.
+    def wait_for_leader(self, *excluded: str | None) -> str:
+        """Wait until a server other than these leads, and return it.
 
-        If none does, name any: the rules will report that.
+        If none does, return any of the others. The rules report the missing leader.
         """
         s = self.s
-        return s.wait_until(lambda: s.leader(*excluded), ELECTION + 0.1) or s.others(*excluded)[0]  # type: ignore[no-any-return]
+        leader = s.wait_until(lambda: s.leader(*excluded), ELECTION_TIME + 0.1)
+        return leader or s.others(*excluded)[0]
 
     def propose(self, server: str, command: Any = None) -> Any:
-        """Propose a command, by default a new one."""
-        command = f"x{next(self.numbers)}" if command is None else command
+        """Propose a command, by default a new one, and return it without waiting."""
+        if command is None:
+            command = f"x{next(self.numbers)}"
         self.s.invoke(self.s.idle_client(), server, "Propose", timeout=0.2, command=command)
         return command
 
     def burst(self, server: str, commands: int, pause: float = 0.01) -> None:
+        """Propose several commands, `pause` seconds apart, whether or not they are committed."""
         for _ in range(commands):
             self.propose(server)
             self.s.wait(pause)
 
-    def agree(self, commands: int = 1, *without: str | None) -> None:
-        """Have all running servers except these apply so many commands, one after another, or wait
-        in vain.
-        """
-        s = self.s
-        for _ in range(commands):
-            end = s.now + ELECTION + CATCH_UP
-            while s.now < end and not self._applied(self.propose(self.elected(*without)), without):
-                pass
+    def commit(self, commands: int, without: Sequence[str] = ()) -> None:
+        """Get commands applied, one after another, by all running servers not in `without`.
 
-    def _applied(self, command: str, without: tuple[str | None, ...]) -> bool:
+        For each, keep proposing until it succeeds, or until the rules would have reported that it
+        does not.
+        """
+        for _ in range(commands):
+            end = self.s.now + ELECTION_TIME + CATCH_UP_TIME
+            while self.s.now < end:
+                command = self.propose(self.wait_for_leader(*without))
+                if self._wait_until_applied(command, without):
+                    break
+
+    def _wait_until_applied(self, command: str, without: Sequence[str]) -> bool:
         s = self.s
-        end = self.s.now + PATIENCE
+
+        def has_applied(server: str) -> bool:
+            # This looks for the quoted command, so it works whatever a program puts in `applied`.
+            return command in str(s.state(server)["applied"]).split("'")
+
+        end = s.now + RETRY_TIMEOUT
         while s.wait_until(s.changes("applied"), end - s.now):
-            if all(
-                command in str(s.state(id)["applied"]).split("'")
-                for id in s.running()
-                if id not in without
-            ):
+            if all(has_applied(server) for server in s.running() if server not in without):
                 return True
         return False
 
+    def self_declared_leaders(self) -> list[str]:
+        """Return all servers that claim to lead, including deposed ones."""
+        return [server for server in self.s.nodes() if self.s.state(server)["role"] == "leader"]
+
     def client(self) -> Process:
-        """Propose to every server that claims to lead, at a rate that depends on the seed."""
-        s = self.s
+        """Keep proposing to servers that claim to lead, at a rate that depends on the seed.
+
+        While there is none, propose to any server now and then.
+        """
         rng = self.s.rng("client")
-        pause = rng.choice([0.04, 0.1, 0.3])
+        mean_pause = rng.choice([0.04, 0.1, 0.3])
         while True:
-            yield rng.expovariate(1 / pause)
-            leaders = [id for id in s.nodes() if s.state(id)["role"] == "leader"]
+            yield rng.expovariate(1 / mean_pause)
+            leaders = self.self_declared_leaders()
             if leaders or rng.random() < 0.1:
-                self.propose(
-                    rng.choice(leaders or s.nodes()), rng.choice([0, "", False, [], *[None] * 36])
-                )
+                server = rng.choice(leaders or self.s.nodes())
+                self.propose(server, rng.choice(COMMAND_MIX))
 
 
 @scenario
 def quiet(s: Scenario) -> None:
-    """No faults. Commands arrive one after another, sometimes two at once or at a follower, and
-    then stop.
-    """
+    """Without faults, commands arrive one by one, in pairs, or at a follower. Then they stop."""
     load = Workload(s)
-    load.elected()
+    load.wait_for_leader()
     s.wait(0.1)
     for _ in range(8):
-        load.agree(2)
+        load.commit(2)
         load.propose(s.others(s.leader())[0])
-        load.burst(load.elected(), 2)
-    s.wait(SOON + 0.2)
+        load.burst(load.wait_for_leader(), 2)
+    s.wait(APPLY_TIME + 0.2)
 
 
 def elections(cluster: Cluster) -> None:
-    """The scenarios of the election lab, in turn."""
-    [election.successions, election.minority, election.late_requests, election.echoes][
-        cluster.seed % 4
-    ](cluster)
+    """Run one of the election lab's scenarios, chosen by the seed."""
+    scenarios = [election.successions, election.minority, election.late_requests, election.echoes]
+    scenarios[cluster.seed % len(scenarios)](cluster)
 
 
 @scenario
 def followers(s: Scenario) -> None:
-    """Both followers of three servers crash, so that the leader has no majority; then they restart."""
+    """Both followers crash, so that the leader has no majority. Then they restart."""
     load = Workload(s)
-    load.agree(2)
-    leader = load.elected()
+    load.commit(2)
+    leader = load.wait_for_leader()
     first, second = s.others(leader)
     s.crash(first)
-    load.agree(2)
+    load.commit(2)
     s.crash(second)
-    load.burst(leader, 2, 0.3)
+    load.burst(leader, 2, pause=0.3)
     for follower in (second, first):
         s.restart(follower)
-        load.agree(2)
+        load.commit(2)
 
 
 @scenario
@@ -152,66 +169,80 @@ def leaders(s: Scenario) -> None:
     """
     load = Workload(s)
     for _ in range(2):
-        load.agree(2)
-        leader = load.elected()
-        late = s.others(leader, among=s.running() or None)[:1]
-        s.isolate(*late)
-        load.agree(1, *late)
-        load.burst(leader, s.random.randint(0, 2), s.random.uniform(0, 0.03))
-        s.wait(s.random.choice([0.0, 0.3]))
+        load.commit(2)
+        leader = load.wait_for_leader()
+        lagging = s.others(leader, among=s.running() or None)[:1]
+        s.isolate(*lagging)
+        load.commit(1, without=lagging)
+        load.burst(leader, s.random.randint(0, 2), pause=s.random.uniform(0, 0.03))
+        s.wait(s.random.choice([0.0, 0.3]))  # the last entries may still be in flight
         s.crash(leader)
         s.cluster.heal()
-    load.agree(3)
+    load.commit(3)
 
 
 @scenario
 def comeback(s: Scenario) -> None:
-    """A leader and a follower are cut off, and append more entries than the majority commits
-    meanwhile.
+    """A leader and a follower are cut off, and append more entries than the majority commits.
 
-    Then both return, the follower after some elections of its own.
+    Then both return, the follower usually after some elections of its own.
     """
     load = Workload(s)
     for _ in range(2):
-        load.agree(1)
-        leader = load.elected()
+        load.commit(1)
+        leader = load.wait_for_leader()
         friend = s.others(leader)[0]
         s.isolate(leader, friend)
         load.burst(leader, s.random.randint(3, 6))
-        load.elected(leader, friend)
-        load.agree(s.random.randint(0, 2), leader, friend)
+        load.wait_for_leader(leader, friend)
+        load.commit(s.random.randint(0, 2), without=[leader, friend])
         if s.random.random() < 0.7:
+            # Alone, the follower keeps standing for election. It returns with a high term and a
+            # long log, and must still lose.
             s.cluster.partition({leader}, {friend})
             s.wait(0.4, 0.8)
         s.cluster.heal()
         s.wait(0.1)
-        load.agree(2)
+        load.commit(2)
 
 
 @scenario
 def repair(s: Scenario) -> None:
-    """Two servers hold many entries of a leader that was cut off, where the others have committed
-    as many.
-    """
+    """Two servers hold many entries of a deposed leader, where the others have committed theirs."""
+    divergent_entries = 20  # more than `rules.MAX_REJECTIONS`, so going back one by one fails
     load = Workload(s)
-    load.agree(2)
-    leader = load.elected()
-    # so that a repair may take several messages
-    load.burst(leader, 70 * (s.cluster.seed % 4 == 1), 0.005)
+    load.commit(2)
+    leader = load.wait_for_leader()
+    if s.cluster.seed % 4 == 1:
+        # With a long common prefix, a repair that starts too early takes several messages.
+        load.burst(leader, 70, pause=0.005)
+
     friend = s.others(leader)[0]
     s.wait(0.1)
     s.isolate(leader, friend)
-    load.burst(leader, 20)
-    s.restart(*[leader, friend] * (s.cluster.seed % 2))  # they forget their commit indexes
-    second = load.elected(leader, friend)
-    load.burst(second, 20)
-    s.isolate(second)
-    load.burst(second, 5)
-    # the third leader has only those two
-    s.isolate(load.elected(leader, friend, second), leader, friend)
+    load.burst(leader, divergent_entries)
+    if s.cluster.seed % 2 == 1:
+        s.restart(leader, friend)  # they forget their commit indexes
+
+    second_leader = load.wait_for_leader(leader, friend)
+    load.burst(second_leader, divergent_entries)
+    s.isolate(second_leader)
+    load.burst(second_leader, 5)
+
+    # The third leader reaches only the two servers that it has to repair.
+    third_leader = load.wait_for_leader(leader, friend, second_leader)
+    s.isolate(third_leader, leader, friend)
     s.wait(0.7)
     s.cluster.heal()
-    load.agree(2)
+    load.commit(2)
+
+
+def restart_all(s: Scenario) -> None:
+    """Restart all servers in random order, at once or one after another."""
+    pause = s.random.choice([0.0, 0.0, 0.05])
+    for server in s.others():
+        s.restart(server)
+        s.wait(pause)
 
 
 @scenario
@@ -219,100 +250,112 @@ def restarts(s: Scenario) -> None:
     """All servers restart, at once or one after another, while commands are in flight."""
     load = Workload(s)
     for _ in range(3):
-        load.agree(2)
-        load.burst(load.elected(), s.random.randint(0, 2), s.random.uniform(0, 0.04))
-        pause = s.random.choice([0.0, 0.0, 0.05])
-        for id in s.others():
-            s.restart(id)
-            s.wait(pause)
-    load.agree(2)
+        load.commit(2)
+        leader = load.wait_for_leader()
+        load.burst(leader, s.random.randint(0, 2), pause=s.random.uniform(0, 0.04))
+        restart_all(s)
+    load.commit(2)
 
 
 @scenario
 def figure_8(s: Scenario) -> None:
-    """A leader's entry reaches one follower.
-
-    The leader is elected again and copies it to a majority; then a server returns that has another
-    entry at that index.
-    """
+    """The situation in Figure 8 of the paper, where a majority holds an entry and yet loses it."""
     load = Workload(s)
     for _ in range(2):
-        load.agree(1)
-        first = load.elected()
-        second, *three = s.others(first)
-        s.isolate(first, second)
-        load.burst(first, 1, 0.06)
-        other = load.elected(first, second)
-        s.isolate(other)
-        load.burst(other, 1, 0.03)
-        rest = [id for id in three if id != other]
-        s.isolate(first, second, rest[0])
-        load.elected(other)
+        load.commit(1)
+
+        # The leader's entry reaches one follower.
+        leader = load.wait_for_leader()
+        friend, *majority = s.others(leader)
+        s.isolate(leader, friend)
+        load.burst(leader, 1, pause=0.06)
+
+        # A rival is elected, and appends an entry that reaches nobody.
+        rival = load.wait_for_leader(leader, friend)
+        s.isolate(rival)
+        load.burst(rival, 1, pause=0.03)
+
+        # The first two regain a majority, and have a moment to copy the old entry to it.
+        rest = [server for server in majority if server != rival]
+        s.isolate(leader, friend, rest[0])
+        load.wait_for_leader(rival)
         s.wait(0.02, 0.12)
-        s.isolate(other, *rest)
-        load.elected(first, second)
+
+        # If the rival can win now, it overwrites that entry.
+        s.isolate(rival, *rest)
+        load.wait_for_leader(leader, friend)
         s.wait(0.1)
         s.cluster.heal()
-    load.agree(1)
+    load.commit(1)
 
 
 @scenario
 def late_replies(s: Scenario) -> None:
-    """One follower acknowledges entries that are then overwritten, and their leader is elected
-    again.
+    """A follower acknowledges entries that are then overwritten, and their leader is re-elected.
 
     In half of the runs, the acknowledgements arrive only then.
     """
     load = Workload(s)
-    load.agree(1)
-    leader = load.elected()
-    friend, witness, *rest = s.others(leader)
+    load.commit(1)
+
+    # Only one follower gets the leader's entries.
+    leader = load.wait_for_leader()
+    friend, *majority = s.others(leader)
     s.isolate(leader, friend)
     s.cluster.link(friend, leader, one_way=True, clog=s.cluster.seed % 2 == 0)
     s.cluster.link(leader, friend, one_way=True, latency=0.005)
     load.burst(leader, 12)
+
+    # The majority moves on, and overwrites these entries in the old leader's log.
     s.cluster.partition({leader}, {friend})
-    load.agree(1, leader, friend)
+    load.commit(1, without=[leader, friend])
     s.isolate(friend)
-    load.agree(1, friend)
-    voters = s.others(s.leader(friend), among=[witness, *rest])[:2]
-    # only the old leader reaches a majority
+    load.commit(1, without=[friend])
+
+    # Only the old leader reaches a majority, so it is elected again.
+    voters = s.others(s.leader(friend), among=majority)[:2]
     s.cluster.partition(*({leader, voter} for voter in voters))
-    s.wait_until(lambda: s.leader() == leader, ELECTION)
-    witness = voters[0]
-    s.isolate(leader, witness, friend)
+    s.wait_until(lambda: s.leader() == leader, ELECTION_TIME)
+
+    # The old acknowledgements arrive. If they count, one more follower seems to make a majority.
+    s.isolate(leader, voters[0], friend)
     s.cluster.link(friend, leader, one_way=True, clog=False)
     s.wait(0.001)
-    s.isolate(leader, witness)
-    load.burst(leader, 2, 0.1)
+    s.isolate(leader, voters[0])
+    load.burst(leader, 2, pause=0.1)
     s.repair()
-    load.agree(1)
+    load.commit(1)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
+    """Random faults strike while commands arrive. Then one more command must be applied."""
     load = Workload(s)
     clients = s.spawn(load.client())
     s.attack(MODEL, s.random.choice([2.0, 4.0]))
     s.stop(clients)
-    load.agree(1)
+    load.commit(1)
 
 
 def messages_per_command(trace: Trace) -> float:
-    """The messages that the busiest server sends for each command and follower, until the last
-    command is applied.
+    """Return the messages that the busiest server sends, per command and follower.
+
+    They count from the first proposal until the last command is applied.
     """
     past = Past.of(trace)
-    applied = [step for step in past.steps() if step.changed.get("applied")]
-    if not past.calls or not applied:
+    applying_steps = [step for step in past.steps() if step.changed.get("applied")]
+    if not past.calls or not applying_steps:
         return math.inf
-    sent = [
-        one
-        for one in past.sent(since=past.calls[0].time)
-        if one.time <= applied[-1].time and one.receiver in past.nodes
+
+    senders = [
+        message.sender
+        for message in past.sent(since=past.calls[0].time)
+        if message.time <= applying_steps[-1].time and message.receiver in past.nodes
     ]
-    busiest = max(sum(one.sender == id for one in sent) for id in past.nodes)
-    return busiest / max(len(step.after["applied"]) for step in applied) / (len(past.nodes) - 1)
+    messages = max(senders.count(server) for server in past.nodes)
+    commands = max(len(step.after["applied"]) for step in applying_steps)
+    followers = len(past.nodes) - 1
+    return messages / commands / followers
 
 
 SAFETY = (
@@ -329,73 +372,103 @@ SAFETY = (
     invariants.committed_entries_stay,
     rules.applies_in_order,
     rules.proposals,
-    invariants.leader_within(ELECTION),
+    invariants.leader_within(ELECTION_TIME),
     election.election_timeout,
 )
-RULES = (*SAFETY, rules.applied_within(SOON))
-CHEAP = (
+RULES = (*SAFETY, rules.applied_within(APPLY_TIME))
+COST_RULES = (
     election.few_heartbeats,
-    traffic_limit(TRAFFIC, hint="Does a message carry entries that the follower already has?"),
+    traffic_limit(
+        TRAFFIC_LIMIT, hint="Does a message carry entries that the follower already has?"
+    ),
 )
-COST = Measure("messages per command per follower", "messages", messages_per_command, 2.2, 1.5, 4.0)
+COST = Measure(
+    "messages per command per follower",
+    "messages",
+    messages_per_command,
+    reference=2.2,
+    full=1.5,
+    none=4.0,
+)
 
 exercise = Exercise(
-    "Log replication with Raft",
-    ("Raft",),
-    (
+    title="Log replication with Raft",
+    nodes=("Raft",),
+    parts=(
         Part(
             "quiet",
             "Every server applies every command, with few messages",
-            2,
-            quiet,
-            (*RULES, *CHEAP),
+            points=2,
+            drive=quiet,
+            properties=(*RULES, *COST_RULES),
             measure=COST,
         ),
         Part(
             "elections",
             "Elections work as in the previous lab",
-            1,
-            elections,
-            (*RULES, election.few_heartbeats),
+            points=1,
+            drive=elections,
+            properties=(*RULES, election.few_heartbeats),
             defended=False,
             runs=16,
         ),
         Part(
             "followers",
             "Followers crash and restart; without a majority, nothing is committed",
-            1,
-            followers,
-            RULES,
+            points=1,
+            drive=followers,
+            properties=RULES,
             size=3,
         ),
-        Part("leaders", "Leaders crash, and no committed entry is lost", 2, leaders, RULES),
         Part(
-            "comeback", "A partitioned leader returns with uncommitted entries", 2, comeback, RULES
+            "leaders",
+            "Leaders crash, and no committed entry is lost",
+            points=2,
+            drive=leaders,
+            properties=RULES,
+        ),
+        Part(
+            "comeback",
+            "A partitioned leader returns with uncommitted entries",
+            points=2,
+            drive=comeback,
+            properties=RULES,
         ),
         Part(
             "repair",
             "A badly diverged log is repaired in a few round trips",
-            2,
-            repair,
-            (*RULES, rules.fast_repair),
+            points=2,
+            drive=repair,
+            properties=(*RULES, rules.fast_repair),
         ),
-        Part("restarts", "All servers restart, and nothing is lost", 2, restarts, RULES),
+        Part(
+            "restarts",
+            "All servers restart, and nothing is lost",
+            points=2,
+            drive=restarts,
+            properties=RULES,
+        ),
         Part(
             "figure 8",
             "An entry from an earlier term is not committed by counting replicas",
-            2,
-            figure_8,
-            RULES,
+            points=2,
+            drive=figure_8,
+            properties=RULES,
         ),
         Part(
             "late replies",
             "Acknowledgements from an earlier term do not count",
-            1,
-            late_replies,
-            RULES,
+            points=1,
+            drive=late_replies,
+            properties=RULES,
         ),
         Adversary(
-            5, MODEL, adversary, (*SAFETY, rules.applied_within(CATCH_UP)), runs=500, strict_runs=25
+            points=5,
+            model=MODEL,
+            drive=adversary,
+            properties=(*SAFETY, rules.applied_within(CATCH_UP_TIME)),
+            runs=500,
+            strict_runs=25,
         ),
     ),
 )

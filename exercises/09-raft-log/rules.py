@@ -1,33 +1,49 @@
-"""The rules of Raft's log replication (Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and Figure
-2), besides the invariants of Figure 3.
+"""The rules of Raft's log replication, besides the invariants in Figure 3 of the paper.
 
 Each one detects its mistake long before two servers apply different commands.
+
+Source: Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and Figure 2.
 """
 
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.authoring import Envelope, Finding, Past, Rule, Step, brief, show
 
 from . import diagnose
-from .diagnose import whole_log
+from .diagnose import log_of, whole_log
 
-ANSWER = 0.1  # seconds in which a leader answers Propose
-# without a change of the log, while a leader searches for the point where two logs diverge
-REFUSALS = 12
+REPLY_TIME = 0.1  # seconds in which a leader answers Propose
+# How often a follower may reject entries while the leader searches for the point where their logs
+# diverge. The count restarts only when the follower's log changes.
+MAX_REJECTIONS = 12
+MAX_QUOTED = 24  # characters of a command that a message quotes
 
 
-def named(log: list[Any], index: int) -> str:
-    """An entry, as "“milk” (index 3)"."""
+def describe_entry(log: list[Any], index: int) -> str:
+    """Describe an entry, as in "“milk” (index 3)"."""
     command = log[index - 1]["command"] if 0 < index <= len(log) else None
-    return f"index {index}" if command is None else f"{brief(show(command), 24)} (index {index})"
+    if command is None:
+        return f"index {index}"
+    return f"{brief(show(command), MAX_QUOTED)} (index {index})"
 
 
-def last(log: list[Any]) -> tuple[int, int]:
-    """The term and the index of a log's last entry."""
-    return log[-1]["term"] if log else 0, len(log)
+def last_term(log: list[Any]) -> int:
+    """Return the term of a log's last entry, or 0 if it is empty."""
+    return log[-1]["term"] if log else 0
+
+
+def entry_at(log: list[Any], index: int) -> Any:
+    """Return the entry at an index, counted from 1, or None if there is none."""
+    return log[index - 1] if 0 < index <= len(log) else None
+
+
+def _holds_command(log: list[Any], index: int, command: Any) -> bool:
+    """Return whether a log has this command at this index. Unlike `==`, it tells 0 from False."""
+    return 0 < index <= len(log) and repr(log[index - 1]["command"]) == repr(command)
 
 
 well_formed = Rule(
@@ -35,25 +51,22 @@ well_formed = Rule(
 )
 
 
+def _is_entry(value: Any) -> bool:
+    return type(value) is dict and type(value.get("term")) is int and "command" in value
+
+
+def _is_applied_pair(value: Any) -> bool:
+    return type(value) is list and len(value) == 2 and type(value[0]) is int
+
+
 @well_formed.on_change("log", "applied")
 def _malformed(past: Past, step: Step) -> Finding | None:
-    if not all(
-        type(one) is dict and type(one.get("term")) is int and "command" in one
-        for one in step.changed.get("log", ())
-    ):
-        return Finding(
-            f"{step.node}'s log holds something that is not an Entry", [step.node], "", "log"
-        )
-    if not all(
-        type(one) is list and len(one) == 2 and type(one[0]) is int
-        for one in step.changed.get("applied", ())
-    ):
-        return Finding(
-            f"{step.node}'s applied holds something that is not a pair (index, command)",
-            [step.node],
-            "",
-            "applied",
-        )
+    if not all(map(_is_entry, step.changed.get("log", ()))):
+        text = f"{step.node}'s log holds something that is not an Entry"
+        return Finding(text, [step.node], diagnosis="log")
+    if not all(map(_is_applied_pair, step.changed.get("applied", ()))):
+        text = f"{step.node}'s applied holds something that is not a pair (index, command)"
+        return Finding(text, [step.node], diagnosis="applied")
     return None
 
 
@@ -63,128 +76,155 @@ rejects_stale_leaders = Rule(
 
 
 @rejects_stale_leaders.on_receive("AppendEntries")
-def _obeys(past: Past, step: Step) -> Finding | None:
-    message = step.message
-    assert message is not None
-    if message["term"] < step.before["term"] and (
-        "log" in step.changed or any(one["success"] for one in step.sent)
-    ):
-        text = f"{step.node} is in term {step.before['term']}, and accepted"
-        text += f" {message.sender}'s AppendEntries from term {message['term']}"
-        return Finding(
-            text,
-            [step.node, message.sender],
-            "A deposed leader's entries may conflict with committed ones",
-        )
-    return None
+def _obeys_stale_leader(past: Past, step: Step) -> Finding | None:
+    request = step.message
+    assert request is not None
+    term = step.before["term"]
+    if request["term"] >= term:
+        return None
+    if "log" not in step.changed and not any(reply["success"] for reply in step.sent):
+        return None
+    text = (
+        f"{step.node} is in term {term}, and accepted "
+        f"{request.sender}'s AppendEntries from term {request['term']}"
+    )
+    hint = "A deposed leader's entries may conflict with committed ones"
+    return Finding(text, [step.node, request.sender], hint)
 
 
 election_restriction = Rule(
     "Election restriction",
     "A server votes only for a candidate whose log is at least as up to date as its own.",
+    memory=set,  # (voter, term) for each vote so far
 )
 
 
 @election_restriction.on_receive("RequestVote")
-def _votes_for_less(past: Past, step: Step) -> Finding | None:
+def _votes_for_outdated_log(past: Past, step: Step) -> Finding | None:
     request = step.message
     assert request is not None
-    granted = any(one.kind == "Vote" and one["granted"] for one in step.sent)
-    if (
-        not granted or past.memory.setdefault((step.node, request["term"]), step) is not step
-    ):  # a repeated vote is no new one
+    if not any(reply.kind == "Vote" and reply["granted"] for reply in step.sent):
         return None
-    mine = last(whole_log(past, step.before))
-    theirs = (request["last_term"], request["last_index"])
-    if theirs < mine:
-        text = (
-            f"{step.node} voted for {request.sender}, whose log ends at index {theirs[1]} in term "
-            f"{theirs[0]}. Its own log ends at index {mine[1]} in term {mine[0]}"
-        )
+    vote = (step.node, request["term"])
+    if vote in past.memory:
+        return None  # it only repeats a vote, and its log may have grown since
+    past.memory.add(vote)
+
+    log = whole_log(past, step.before)
+    if (request["last_term"], request["last_index"]) >= (last_term(log), len(log)):
+        return None
+
+    text = (
+        f"{step.node} voted for {request.sender}, whose log ends at index {request['last_index']} "
+        f"in term {request['last_term']}. "
+        f"Its own log ends at index {len(log)} in term {last_term(log)}"
+    )
+    if step.before["discarded"]:
         hint = (
-            "Compare the terms of the last entries first. If they are equal, the longer log is "
-            "more up to date"
+            "Does the comparison include the discarded entries, "
+            "both their count and their last term?"
         )
-        if step.before["discarded"]:
-            hint = (
-                "Does the comparison include the discarded entries, both their count and their "
-                "last term?"
-            )
-        return Finding(
-            text,
-            [step.node, request.sender],
-            hint,
-            "older-term" if theirs[0] < mine[0] else "shorter",
+    else:
+        hint = (
+            "Compare the terms of the last entries first. "
+            "If they are equal, the longer log is more up to date"
         )
-    return None
+    diagnosis = "older-term" if request["last_term"] < last_term(log) else "shorter"
+    return Finding(text, [step.node, request.sender], hint, diagnosis)
+
+
+@dataclass
+class Acknowledged:
+    """The memory of the rule on acknowledgements.
+
+    Attributes:
+        leader_logs: For each term, the log of its leader.
+        by_follower: For each follower, the term and the entries of its highest acknowledgement.
+    """
+
+    leader_logs: dict[int, list[Any]] = field(default_factory=dict)
+    by_follower: dict[str, tuple[int, list[Any]]] = field(default_factory=dict)
 
 
 acknowledgements = Rule(
     "Acknowledgements",
     "Entries acknowledged by a successful Appended are in the log and stay there, even across a "
     "crash, until a later leader replaces them.",
+    memory=Acknowledged,
 )
+
+
+def _first_difference(log: list[Any], other: list[Any], limit: int) -> int:
+    """Return the first index below `limit` at which two logs differ, or else `limit`."""
+    for index in range(1, limit):
+        if entry_at(log, index) != entry_at(other, index):
+            return index
+    return limit
 
 
 @acknowledgements.on_change("log", "role")
 def _acknowledged_entry_lost(past: Past, step: Step) -> Finding | None:
+    memory: Acknowledged = past.memory
     node = step.node
     log = whole_log(past, step.after)
     if step.after["role"] == "leader":
-        past.memory[step.after["term"]] = log
-    term, promised = past.memory.get(node, (0, []))
-    if log[: len(promised)] == promised:
+        memory.leader_logs[step.after["term"]] = log
+    term, entries = memory.by_follower.get(node, (0, []))
+    if log[: len(entries)] == entries:
         return None
-    index = next(
-        index for index, entry in enumerate(promised, 1) if log[index - 1 : index] != [entry]
-    )
-    text = f"{node} acknowledged {named(promised, index)} in term {term}"
+
+    index = _first_difference(log, entries, limit=len(entries))
+    fact = f"{node} acknowledged {describe_entry(entries, index)} in term {term}"
     if step.cause == "boot":
         hint = "Entries must be on disk before they are acknowledged"
         if step.after["discarded"]:
             hint = (
-                "Which snapshot and which log did it find on its disk, and how much of them did "
-                "it keep?"
+                "Which snapshot and which log did it find on its disk, "
+                "and how much of them did it keep?"
             )
-        return Finding(f"{text}, but lost it in a restart", [node], hint, "not-durable")
+        return Finding(f"{fact}, but lost it in a restart", [node], hint, "not-durable")
     if step.after["term"] == term:
         hint = (
             "A message may be stale or carry only some entries. Delete an entry only if the "
             "message has a conflicting one at its index"
         )
-        return Finding(f"{text}, but deleted it in the same term", [node], hint, "truncates")
-    past.memory[node] = term, promised[: index - 1]
+        return Finding(f"{fact}, but deleted it in the same term", [node], hint, "truncates")
+
+    # A later leader has replaced the entries from this index on, which it may do.
+    memory.by_follower[node] = (term, entries[: index - 1])
     return None
 
 
 @acknowledgements.on_send("Appended")
-def _false_acknowledgement(past: Past, answer: Envelope) -> Finding | None:
-    node = answer.sender
-    index = answer["index"]
-    term = answer["term"]
-    step = answer.step
-    if not answer["success"] or step is None:
+def _false_acknowledgement(past: Past, reply: Envelope) -> Finding | None:
+    step = reply.step
+    if not reply["success"] or step is None:
         return None
-    theirs = past.memory.get(term, [])[:index]
-    # a crash hides the new log
-    mine = theirs if step.interrupted else whole_log(past, step.after)[:index]
-    if not step.interrupted and (
-        len(mine) != index
-        or (mine[: len(theirs)] != theirs)
-        or (
-            len(theirs) < index
-            and answer.receiver in past.up
-            and diagnose.leads(past, answer.receiver, term)
-        )
-    ):
-        text = (
-            f"{node} told {answer.receiver} that their logs match up to index {index}, but they "
-            "do not"
-        )
-        diagnosis, hint = diagnose.false_acknowledgement(past, answer)
-        return Finding(text, [node, answer.receiver], hint, diagnosis)
-    if (term, index) > ((known := past.memory.get(node, (0, [])))[0], len(known[1])):
-        past.memory[node] = term, mine
+    memory: Acknowledged = past.memory
+    follower = reply.sender
+    leader = reply.receiver
+    index = reply["index"]
+    term = reply["term"]
+    leader_entries = memory.leader_logs.get(term, [])[:index]
+
+    if step.interrupted:
+        entries = leader_entries  # the crash hides the follower's new log, so assume the best
+    else:
+        entries = whole_log(past, step.after)[:index]
+        differs = len(entries) != index or entries[: len(leader_entries)] != leader_entries
+        # A leader that has crashed may have sent entries that it never showed.
+        exceeds_leader = len(leader_entries) < index and diagnose.leads(past, leader, term)
+        if differs or exceeds_leader:
+            text = (
+                f"{follower} told {leader} that their logs match up to index {index}, "
+                "but they do not"
+            )
+            diagnosis, hint = diagnose.false_acknowledgement(past, reply)
+            return Finding(text, [follower, leader], hint, diagnosis)
+
+    highest_term, highest_entries = memory.by_follower.get(follower, (0, []))
+    if (term, index) > (highest_term, len(highest_entries)):
+        memory.by_follower[follower] = (term, entries)
     return None
 
 
@@ -192,64 +232,84 @@ commit_rule = Rule(
     "Commit rule",
     "A leader commits only up to an entry of its own term that a majority holds. Committed "
     "entries stay committed.",
-    memory=list,
+    memory=list,  # the entries that are committed so far
 )
 
 
 @commit_rule.on_change("commit_index")
-def _commits_too_much(past: Past, step: Step) -> Finding | None:
+def _wrong_commit_index(past: Past, step: Step) -> Finding | None:
     node = step.node
-    log = whole_log(past, step.after)
     index = step.after["commit_index"]
-    committed = past.memory
-    if step.cause != "boot" and index < (old := step.before["commit_index"]):
+    old_index = step.before["commit_index"]
+    if step.cause != "boot" and index < old_index:
+        text = f"{node}'s commit index decreased from {old_index} to {index}"
         hint = "Committed entries stay committed, regardless of late messages or new terms"
-        return Finding(
-            f"{node}'s commit index decreased from {old} to {index}", [node], hint, "decreases"
-        )
-    known = min(index, len(committed))
-    # unless a leader crashed as it committed
-    if hearsay := index > known and step.after["role"] != "leader":
-        unfinished = [one.before for one in past.steps() if one.interrupted]
-        hearsay = not any(
-            one["role"] == "leader" and whole_log(past, one)[:index] == log[:index]
-            for one in unfinished
-        )
-    if index > len(log) or log[:known] != committed[:known] or hearsay:
-        wrong = next((i for i in range(1, index) if log[i - 1 : i] != committed[i - 1 : i]), index)
-        text = (
-            f"{node} treats {named(log, wrong)} as committed, but no leader has committed that "
-            "entry"
-        )
+        return Finding(text, [node], hint, "decreases")
+
+    log = whole_log(past, step.after)
+    committed = past.memory
+    overlap = min(index, len(committed))
+    contradicts = index > len(log) or log[:overlap] != committed[:overlap]
+    commits_more = index > len(committed)
+    if contradicts or (commits_more and not _may_be_first_to_commit(past, step, log[:index])):
+        entry = describe_entry(log, _first_difference(log, committed, limit=index))
+        text = f"{node} treats {entry} as committed, but no leader has committed that entry"
         diagnosis, hint = diagnose.false_commit(step)
         return Finding(text, [node], hint, diagnosis)
-    if index <= known:
-        return None
-    holders = [id for id in past.nodes if whole_log(past, past.state[id])[:index] == log[:index]]
-    unseen = [
-        id
-        for id in past.nodes
-        if id not in holders and id not in past.up and diagnose.crashed_in_a_step(past, id)
+
+    if commits_more:
+        if finding := _premature_commit(past, step, log):
+            return finding
+        committed[:] = log[:index]
+    return None
+
+
+def _may_be_first_to_commit(past: Past, step: Step, entries: list[Any]) -> bool:
+    """Return whether a server may be the first to show these entries as committed.
+
+    A follower may only if a leader that held them crashed in mid-step, perhaps as it committed.
+    """
+    if step.after["role"] == "leader":
+        return True
+    states = [earlier.before for earlier in past.steps() if earlier.interrupted]
+    return any(
+        state["role"] == "leader" and whole_log(past, state)[: len(entries)] == entries
+        for state in states
+    )
+
+
+def _premature_commit(past: Past, step: Step, log: list[Any]) -> Finding | None:
+    """Check that a newly committed entry can no longer be overwritten."""
+    node = step.node
+    index = step.after["commit_index"]
+    holders = [server for server in past.nodes if log_of(past, server)[:index] == log[:index]]
+    possible_holders = [
+        server
+        for server in past.nodes
+        if server in holders or (server not in past.up and diagnose.crashed_in_a_step(past, server))
     ]
-    if 2 * len(holders + unseen) <= len(past.nodes):
+    if 2 * len(possible_holders) <= len(past.nodes):
         text = (
-            f"{node} committed {named(log, index)}, which only {len(holders)} of "
-            f"{len(past.nodes)} servers hold"
+            f"{node} committed {describe_entry(log, index)}, "
+            f"which only {len(holders)} of {len(past.nodes)} servers hold"
         )
         diagnosis, hint = diagnose.minority_commit(past, step, holders)
         return Finding(text, [node], hint, diagnosis)
-    old_term = (term := log[index - 1]["term"]) != step.after["term"] and step.after[
-        "role"
-    ] == "leader"
-    if old_term and len(holders + unseen) < len(past.nodes):
-        text = f"{node}, the leader of term {step.after['term']}, committed {named(log, index)}"
-        text += f" of term {term} by counting replicas"
+
+    # An entry from an earlier term is safe only if all servers hold it.
+    term = step.after["term"]
+    entry_term = log[index - 1]["term"]
+    is_old_entry = step.after["role"] == "leader" and entry_term != term
+    if is_old_entry and len(possible_holders) < len(past.nodes):
+        text = (
+            f"{node}, the leader of term {term}, committed {describe_entry(log, index)} "
+            f"of term {entry_term} by counting replicas"
+        )
         hint = (
-            "A later leader may still overwrite it (Figure 8). Count replicas only for entries "
-            "of the current term"
+            "A later leader may still overwrite it (Figure 8). "
+            "Count replicas only for entries of the current term"
         )
         return Finding(text, [node], hint, "old-term")
-    committed[:] = log[:index]
     return None
 
 
@@ -260,50 +320,50 @@ applies_in_order = Rule(
 
 @applies_in_order.on_change("applied")
 def _misapplied(past: Past, step: Step) -> Finding | None:
-    node = step.node
-    log = whole_log(past, step.after)
-    new = step.after["applied"]
-    old = [] if step.cause == "boot" else step.before["applied"]
-    previous = old[-1][0] if old else 0
-    if new[: len(old)] != old:
-        return Finding(
-            f"{node} changed commands in applied",
-            [node],
-            "Only apply may append to it",
-            "rewritten",
-        )
-    for index, command in new[len(old) :]:
-        text = f"{node} applied {show(command)} as index {index}"
-        if command is None:
-            return Finding(
-                f"{node} applied index {index}, which holds no command",
-                [node],
-                "Skip no-op entries",
-                "no-op",
-            )
-        if index <= previous:
-            return Finding(
-                f"{text} after index {previous}",
-                [node],
-                "Keep track of the last applied index",
-                "twice",
-            )
-        if index > (commit := step.after["commit_index"]):
-            hint = "An entry that is not committed may still be overwritten"
-            return Finding(f"{text}, but its commit index is {commit}", [node], hint, "uncommitted")
-        if index > len(log) or repr(log[index - 1]["command"]) != repr(command):
-            return Finding(
-                f"{text}, but its log has a different entry there",
-                [node],
-                "Is your first index 1?",
-                "wrong-index",
-            )
-        if skipped := [
-            place for place in range(previous + 1, index) if log[place - 1]["command"] is not None
-        ]:
-            diagnosis, hint = diagnose.not_applied(past, node, skipped[0])
-            return Finding(f"{text}, but not {named(log, skipped[0])}", [node], hint, diagnosis)
+    applied = step.after["applied"]
+    before = [] if step.cause == "boot" else step.before["applied"]
+    if applied[: len(before)] != before:
+        text = f"{step.node} changed commands in applied"
+        return Finding(text, [step.node], "Only apply may append to it", "rewritten")
+
+    previous = before[-1][0] if before else 0
+    for index, command in applied[len(before) :]:
+        if finding := _wrong_application(past, step, index, command, previous):
+            return finding
         previous = index
+    return None
+
+
+def _wrong_application(
+    past: Past, step: Step, index: int, command: Any, previous: int
+) -> Finding | None:
+    """Check one command that a step has applied, after the one at the index `previous`."""
+    node = step.node
+    if command is None:
+        text = f"{node} applied index {index}, which holds no command"
+        return Finding(text, [node], "Skip no-op entries", "no-op")
+
+    fact = f"{node} applied {show(command)} as index {index}"
+    if index <= previous:
+        hint = "Keep track of the last applied index"
+        return Finding(f"{fact} after index {previous}", [node], hint, "twice")
+
+    commit_index = step.after["commit_index"]
+    if index > commit_index:
+        text = f"{fact}, but its commit index is {commit_index}"
+        hint = "An entry that is not committed may still be overwritten"
+        return Finding(text, [node], hint, "uncommitted")
+
+    log = whole_log(past, step.after)
+    if not _holds_command(log, index, command):
+        text = f"{fact}, but its log has a different entry there"
+        return Finding(text, [node], "Is your first index 1?", "wrong-index")
+
+    for skipped in range(previous + 1, index):
+        if log[skipped - 1]["command"] is not None:
+            text = f"{fact}, but not {describe_entry(log, skipped)}"
+            diagnosis, hint = diagnose.not_applied(past, node, skipped)
+            return Finding(text, [node], hint, diagnosis)
     return None
 
 
@@ -315,77 +375,62 @@ proposals = Rule(
 
 
 @proposals.on_reply("Propose")
-def _false_promise(past: Past, call: Any) -> Finding | None:
+def _wrong_index_in_reply(past: Past, call: Any) -> Finding | None:
     index = call.reply["index"]
     step = call.answer.step
     command = call.request["command"]
     if index is None or step.interrupted:
         return None
-    text = f"{step.node} replied that {brief(show(command), 24)} has index {index}"
-    log = whole_log(past, step.after)
+
+    fact = f"{step.node} replied that {brief(show(command), MAX_QUOTED)} has index {index}"
     if step.after["role"] != "leader":
         hint = "Only a leader accepts commands. Other servers return None"
-        return Finding(f"{text}, but it is a {step.after['role']}", [step.node], hint, "not-leader")
-    if not (
-        type(index) is int
-        and 0 < index <= len(log)
-        and repr(log[index - 1]["command"]) == repr(command)
-    ):
-        hint = (
-            "Do the discarded entries count?"
-            if step.after["discarded"]
-            else "Is your first index 1?"
-        )
-        return Finding(
-            f"{text}, but its log has a different entry there", [step.node], hint, "wrong-index"
-        )
-    return None
+        return Finding(f"{fact}, but it is a {step.after['role']}", [step.node], hint, "not-leader")
+    if type(index) is int and _holds_command(whole_log(past, step.after), index, command):
+        return None
+
+    text = f"{fact}, but its log has a different entry there"
+    hint = "Is your first index 1?"
+    if step.after["discarded"]:
+        hint = "Do the discarded entries count?"
+    return Finding(text, [step.node], hint, "wrong-index")
 
 
 @proposals.on_receive("Propose")
-def _proposed(past: Past, step: Step) -> None:
+def _expect_acceptance(past: Past, step: Step) -> None:
+    if step.before["role"] == "leader":
+        past.after(REPLY_TIME, lambda: _not_accepted(past, step))
+
+
+def _not_accepted(past: Past, step: Step) -> Finding | None:
+    """Check that a leader has accepted the Propose that it received in this step."""
     request = step.message
     assert request is not None
     node = step.node
+    replies = past.sent(node, "Proposed", to=request.sender, since=step.time)
+    if any(reply["index"] is not None for reply in replies):
+        return None
+    has_crashed = past.crashed.get(node, -1) >= step.time
+    was_deposed_first = not replies and past.state[node]["term"] != step.before["term"]
+    if has_crashed or was_deposed_first:
+        return None
+
     command = request["command"]
+    new_entries = log_of(past, node)[len(whole_log(past, step.before)) :]
+    if any(repr(entry["command"]) == repr(command) for entry in new_entries):
+        text = f"{node} appended {show(command)}, but has not replied with its index"
+        hint = "Reply immediately. The index is provisional: the command may never be committed"
+        return Finding(text, [node], hint, "late")
 
-    def unanswered() -> Finding | None:
-        answers = past.sent(node, "Proposed", request.sender, step.time)
-        if (
-            any(one["index"] is not None for one in answers)
-            or past.crashed.get(node, -1) >= step.time
-        ):
-            return None
-        if past.state[node]["term"] != step.before["term"] and not answers:
-            return None
-        if any(
-            repr(entry["command"]) == repr(command)
-            for entry in whole_log(past, past.state[node])[len(whole_log(past, step.before)) :]
-        ):
-            hint = "Reply immediately. The index is provisional: the command may never be committed"
-            return Finding(
-                f"{node} appended {show(command)}, but has not replied with its index",
-                [node],
-                hint,
-                "late",
-            )
-        hint = (
-            "A leader appends every command. Only None means that there is no command"
-            if not command
-            else ""
-        )
-        return Finding(
-            f"{node} is the leader, but did not accept {show(command)}", [node], hint, "refused"
-        )
-
-    if step.before["role"] == "leader":
-        past.after(ANSWER, unanswered)
+    text = f"{node} is the leader, but did not accept {show(command)}"
+    hint = ""
+    if not command:
+        hint = "A leader appends every command. Only None means that there is no command"
+    return Finding(text, [node], hint, "refused")
 
 
 def applied_within(seconds: float) -> Rule:
-    """The rule that a command that a leader has accepted is applied by the whole connected
-    majority.
-    """
+    """Make the rule that the whole connected majority applies an accepted command in time."""
     rule = Rule(
         "Progress",
         f"Without faults, a majority applies an accepted command within {seconds:g} s.",
@@ -393,59 +438,62 @@ def applied_within(seconds: float) -> Rule:
     )
 
     @rule.on_send("Proposed")
-    def _accepted(past: Past, answer: Envelope) -> None:
-        leader = answer.sender
-        index = answer["index"]
-        term = past.state[answer.sender]["term"]
-
-        def behind() -> Finding | None:
-            majority = past.majority()
-            for node in sorted(majority, key=lambda id: id != leader) if leader in majority else ():
-                if diagnose.leads(past, leader, term) and all(
-                    place < index for place, _ in past.state[node]["applied"]
-                ):
-                    entry = named(whole_log(past, past.state[leader]), index)
-                    text = (
-                        f"{leader} accepted {entry} at {answer.time:.2f} s, but {node} has not "
-                        "applied it"
-                    )
-                    diagnosis, hint = diagnose.stalled(past, leader, node, index)
-                    return Finding(text, [node, leader], hint, diagnosis)
-            return None
-
-        if index is not None:
-            past.when_stable(seconds, behind)
+    def _expect_application(past: Past, reply: Envelope) -> None:
+        if reply["index"] is not None:
+            term = past.state[reply.sender]["term"]
+            past.when_stable(seconds, lambda: _not_applied_by_majority(past, reply, term))
 
     return rule
 
 
+def _not_applied_by_majority(past: Past, reply: Envelope, term: int) -> Finding | None:
+    """Check the command that a leader accepted with this reply, if it still leads that term."""
+    leader = reply.sender
+    index = reply["index"]
+    majority = past.majority()
+    if leader not in majority or not diagnose.leads(past, leader, term):
+        return None
+
+    # The leader comes first, because the followers cannot apply what it has not committed.
+    followers = [server for server in majority if server != leader]
+    for node in [leader, *followers]:
+        if not diagnose.has_applied(past, node, index):
+            entry = describe_entry(log_of(past, leader), index)
+            text = f"{leader} accepted {entry} at {reply.time:.2f} s, but {node} has not applied it"
+            diagnosis, hint = diagnose.stalled(past, leader, node, index)
+            return Finding(text, [node, leader], hint, diagnosis)
+    return None
+
+
 fast_repair = Rule(
     "Fast repair",
-    f"A follower rejects a leader's entries at most {REFUSALS} times before its log changes.",
+    f"A follower rejects a leader's entries at most {MAX_REJECTIONS} times before its log changes.",
     "cost",
-    Counter,
+    memory=Counter,  # the rejections for each (leader, follower)
 )
 
 
 @fast_repair.on_change("log")
-def _repaired(past: Past, step: Step) -> None:
+def _reset_rejections(past: Past, step: Step) -> None:
     for leader in past.nodes:
         past.memory[leader, step.node] = 0
 
 
 @fast_repair.on_send("Appended")
-def _refuses_again(past: Past, answer: Envelope) -> Finding | None:
-    pair = answer.receiver, answer.sender
-    past.memory[pair] += not answer["success"]
-    if past.memory[pair] <= REFUSALS:
+def _too_many_rejections(past: Past, reply: Envelope) -> Finding | None:
+    leader = reply.receiver
+    follower = reply.sender
+    if not reply["success"]:
+        past.memory[leader, follower] += 1
+    rejections = past.memory[leader, follower]
+    if rejections <= MAX_REJECTIONS:
         return None
+
+    text = (
+        f"{follower} has rejected {leader}'s entries {rejections} times, and its log is unchanged"
+    )
     hint = (
         "Can a rejection tell the leader where to resume: "
         "at the end of a short log, or before all entries of a conflicting term?"
     )
-    return Finding(
-        f"{answer.sender} has rejected {answer.receiver}'s entries {past.memory[pair]} times, and "
-        "its log is unchanged",
-        pair,
-        hint,
-    )
+    return Finding(text, [leader, follower], hint)

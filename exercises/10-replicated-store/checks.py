@@ -34,15 +34,21 @@ from labkit.authoring import (
     requests_answered,
     scenario,
 )
+from labkit.client import Operation
 
-from .diagnose import SERVERS, no_answer, wrong_answer
+from .diagnose import SERVERS, why_unanswered, why_wrong
 
 CLERKS = ("client1", "client2")
-SPARE = "client3"
+SPARE = "client3"  # the clerk that stays down until the final reads
 ROLES = dict.fromkeys(SERVERS, "Server") | dict.fromkeys((*CLERKS, SPARE), "Clerk")
 KEYS = ("x", "y")
-PATIENCE = 6.0  # seconds: an election, and then a clerk that tries servers at random
-WARM_UP = 5  # requests that do not count in the cost
+# Seconds of a stable period within which a request is answered. They allow for an election, and
+# then for a clerk that tries servers at random.
+PROGRESS = 6.0
+REPLY_TIMEOUT = PROGRESS + 0.1  # outlasts that deadline, so that a missing reply is reported
+NO_TIMEOUT = 60  # seconds; as the timeout of a request, it means that the user never gives up
+POLL_INTERVAL = 0.05  # seconds between two looks at the users' requests
+WARM_UP = 5  # the first requests, which do not count in the cost because they wait for an election
 
 MODEL = SystemModel(
     clusters=(ROLES,),
@@ -59,8 +65,10 @@ MODEL = SystemModel(
     epoch=("raft.term", "raft.role"),
     assumptions=(
         "Any Clerk node may be lost permanently, and a new one must then be able to read all data.",
-        "When the faults end, a clerk that reaches a connected majority must reply within "
-        f"{PATIENCE:g} s.",
+        (
+            "When the faults end, a clerk that reaches a connected majority must reply within "
+            f"{PROGRESS:g} s."
+        ),
     ),
 )
 
@@ -74,89 +82,88 @@ class Users:
     def __init__(self, s: Scenario):
         self.s = s
         self.clients: list[Process] = []
-        self.names: dict[str, str] = {}  # client: its clerk
+        self.clerk_of: dict[str, str] = {}  # for each active user
         s.lost.add(SPARE)
         s.crash(SPARE)
 
     def start(self, pause: float = 0.15, keys: Sequence[str] = KEYS) -> None:
         """Let all four make requests until `finish`."""
         for clerk, names in zip(CLERKS, (("ann", "eve"), ("bob", "joe")), strict=True):
-            self.clients += self.s.spawn(self._use(clerk, names, pause, keys))
+            self.clients += self.s.spawn(self._keep_busy(clerk, names, pause, keys))
 
-    def _use(self, clerk: str, names: Sequence[str], pause: float, keys: Sequence[str]) -> Process:
-        """A clerk that crashes never answers its clients, so others take their places."""
-        s = self.s
-        for suffix in ("", *(f"-{letter}" for letter in ascii_lowercase)):
-            mixes = {
-                name + suffix: ("Get",) if name == "joe" else key_value.MIXED for name in names
-            }
-            self.names |= dict.fromkeys(mixes, clerk)
-            clients = [
-                key_value.client(s, name, [clerk], keys, mix=mix, pause=pause)
-                for name, mix in mixes.items()
-            ]
-            self.clients += s.spawn(*clients)
-            yield Until(lambda: not s.cluster.up(clerk), math.inf)
-            s.stop(clients)
-            self.names = {name: its for name, its in self.names.items() if its != clerk}
-            yield Until(lambda: s.cluster.up(clerk), math.inf)
+    def _keep_busy(
+        self, clerk: str, names: Sequence[str], pause: float, keys: Sequence[str]
+    ) -> Process:
+        """Run the users of one clerk.
 
-    def served(self, *clerks: str) -> None:
-        """Wait for the answer to a new request, at one of these clerks or at any.
-
-        No program can sit a fault out.
+        A clerk that crashes never answers its users, so new ones ("ann-a", ...) take their places.
         """
         s = self.s
-        since = self.s.now
-        for _ in range(int(PATIENCE / 0.05) + 10):
-            s.wait(0.05)
-            asked = [
-                s.cluster.client(name)
-                for name, clerk in self.names.items()
-                if clerk in (clerks or CLERKS)
-            ]
-            if any(
-                one.invoked > since and one.outcome == "ok"
-                for client in asked
-                for one in client.operations[-2:]
-            ):
+        for suffix in ("", *(f"-{letter}" for letter in ascii_lowercase)):
+            clients = []
+            for name in names:
+                mix = ("Get",) if name == "joe" else key_value.MIXED
+                user = name + suffix
+                self.clerk_of[user] = clerk
+                clients.append(key_value.client(s, user, [clerk], keys, mix=mix, pause=pause))
+            self.clients += s.spawn(*clients)
+
+            yield Until(lambda: not s.cluster.up(clerk), math.inf)
+            s.stop(clients)
+            for name in names:
+                del self.clerk_of[name + suffix]
+            yield Until(lambda: s.cluster.up(clerk), math.inf)
+
+    def wait_for_reply(self, clerks: Sequence[str] = CLERKS) -> None:
+        """Wait until one of these clerks answers a new request, or until it should have.
+
+        Scenarios call this before they end a fault, so that no program can simply wait it out.
+        """
+        s = self.s
+        start = s.now
+        for _ in range(int(PROGRESS / POLL_INTERVAL) + 10):
+            s.wait(POLL_INTERVAL)
+            users = [user for user, clerk in self.clerk_of.items() if clerk in clerks]
+            # A user's last request may be pending, so look at the one before it too.
+            recent = [op for user in users for op in s.cluster.client(user).operations[-2:]]
+            if any(op.invoked > start and op.outcome == "ok" for op in recent):
                 return
 
     def finish(self) -> None:
-        """Wait for the pending requests.
-
-        Then lose the clerks, and read all keys through a new one.
-        """
+        """Wait for the pending requests, lose the clerks, and read all keys through a new one."""
         s = self.s
         s.stop(self.clients)
-        last = [one for name in self.names for one in s.cluster.client(name).operations[-1:]]
-        s.wait_until(lambda: all(one.outcome != "pending" for one in last), PATIENCE + 0.1)
+        latest = [op for user in self.clerk_of for op in s.cluster.client(user).operations[-1:]]
+        s.wait_until(lambda: all(op.outcome != "pending" for op in latest), REPLY_TIMEOUT)
+
         s.crash(*CLERKS)
         s.restart(SPARE)
-        s.join(
-            s.spawn(*(key_value.read_all(s, f"reader-{key}", SPARE, [key]) for key in KEYS)),
-            PATIENCE + 0.1,
-        )
+        readers = [key_value.read_all(s, f"reader-{key}", SPARE, [key]) for key in KEYS]
+        s.join(s.spawn(*readers), REPLY_TIMEOUT)
 
 
-def serving(s: Scenario) -> str:
-    """The leader; if there is none, the running server that last sent something to a clerk."""
+def find_leader(s: Scenario) -> str:
+    """Return the leader, or else the running server that last sent something to a clerk."""
     if leader := s.leader(among=SERVERS):
         return leader
     running = s.running("Server") or SERVERS
-    senders = (
-        one.sender for one in reversed(Past.of(s.cluster.trace).sent()) if one.receiver in CLERKS
-    )
-    return next((id for id in senders if id in running), running[0])
+    for message in reversed(Past.of(s.cluster.trace).sent()):
+        if message.receiver in CLERKS and message.sender in running:
+            return message.sender
+    return running[0]
+
+
+def _start_append(s: Scenario, clerk: str, value: str) -> Operation:
+    return s.invoke(s.idle_client(), clerk, "Append", timeout=NO_TIMEOUT, key="x", value=value)
 
 
 @scenario
 def quiet(s: Scenario) -> None:
-    """Two servers are down from the start, other ones for each seed."""
+    """Two servers are down from the start. The seed decides which."""
     users = Users(s)
-    s.crash(*(SERVERS[(s.cluster.seed + place) % len(SERVERS)] for place in (0, 2)))
+    s.crash(*(SERVERS[(s.cluster.seed + offset) % len(SERVERS)] for offset in (0, 2)))
     users.start()
-    users.served()
+    users.wait_for_reply()
     s.wait(1.5)
     users.finish()
 
@@ -169,52 +176,59 @@ def crashes(s: Scenario) -> None:
     already executed.
     """
     users = Users(s)
-    users.start(0.05, ["x"])
+    users.start(pause=0.05, keys=["x"])
     for _ in range(2):
-        users.served()
+        users.wait_for_reply()
         s.wait(0.1, 0.3)
-        for server, clerk in product(SERVERS, s.random.sample(CLERKS, s.random.choice([1, 2]))):
+        deaf_clerks = s.random.sample(CLERKS, s.random.choice([1, 2]))
+        for server, clerk in product(SERVERS, deaf_clerks):
             s.cluster.link(server, clerk, one_way=True, cut=True)
         s.wait(0.3)
-        s.crash(serving(s))
+        s.crash(find_leader(s))
         s.cluster.heal()
-    users.served()
+    users.wait_for_reply()
     users.finish()
 
 
 @scenario
 def apart(s: Scenario) -> None:
-    """The leader is cut off with Joe's clerk, and perhaps one follower, while the majority serves
-    the other clerk.
+    """The leader is cut off with Joe's clerk, while the majority serves the other clerk.
 
-    The clerks may reach both sides. This happens twice, and then the leader is lost.
+    One follower may be cut off too, and the clerks may reach both sides. This happens twice, and
+    then the leader is lost.
     """
+    majority_clerk, minority_clerk = CLERKS
     users = Users(s)
-    users.start(0.1)
+    users.start(pause=0.1)
     for _ in range(2):
-        users.served(CLERKS[1])
+        users.wait_for_reply([minority_clerk])
         s.wait(0.1, 0.3)
-        leader = serving(s)
-        few = {leader, *s.others(leader, among=SERVERS)[: s.random.randint(0, 1)], CLERKS[1]}
-        bridges = s.random.choice([(), CLERKS[1:], CLERKS])
-        s.cluster.partition({*few, *bridges}, {*s.others(*few), *bridges})
-        users.served(CLERKS[0])
-        if bridges:
-            users.served(CLERKS[1])
+
+        leader = find_leader(s)
+        followers = s.others(leader, among=SERVERS)[: s.random.randint(0, 1)]
+        minority = {leader, *followers, minority_clerk}
+        on_both_sides = s.random.choice([(), (minority_clerk,), CLERKS])
+        s.cluster.partition({*minority, *on_both_sides}, {*s.others(*minority), *on_both_sides})
+
+        users.wait_for_reply([majority_clerk])
+        if on_both_sides:
+            users.wait_for_reply([minority_clerk])
         s.wait(0.2, 0.4)
         s.cluster.heal()
-    users.served()
-    s.crash(serving(s))
+    users.wait_for_reply()
+    s.crash(find_leader(s))
     users.finish()
 
 
 def _drop_acknowledgements(s: Scenario) -> Process:
+    """Drop every Appended as soon as it is sent, so that no leader can commit."""
     while True:
         yield Until(s.sends("raft.Appended"), math.inf)
         s.cluster.advance(s.now)
-        for message in reversed(in_flight(s.cluster.network)):
-            if message[2] == "raft.Appended":
-                s.cluster.drop(*message[:4])
+        # Dropping a message renumbers the later ones, so start with the last.
+        for pending in reversed(in_flight(s.cluster.network)):
+            if pending.kind == "raft.Appended":
+                s.cluster.drop(pending.sender, pending.receiver, pending.kind, pending.number)
 
 
 @scenario
@@ -226,27 +240,30 @@ def successor(s: Scenario) -> None:
     """
     users = Users(s)
     for number in range(3):
-        s.call(s.idle_client(), CLERKS[0], "Get", timeout=PATIENCE + 0.1, key="x")
-        leader = serving(s)
-        write = s.invoke(
-            s.idle_client(), CLERKS[0], "Append", timeout=60, key="x", value=f"w{number} "
-        )
-        s.wait_until(s.changes("raft.commit_index", among=[leader]), 1.0)
-        s.cluster.partition({leader, *CLERKS}, s.others(leader))
-        s.wait_until(lambda write=write: write.outcome != "pending", 0.1)  # type: ignore[misc]
-        s.crash(leader)
-        dropping = s.spawn(_drop_acknowledgements(s))
-        readers = s.spawn(
-            *(
-                key_value.read_all(s, f"{name}{number}", CLERKS[1], "x")
-                for name in ("joe", "kim", "lou")
-            )
-        )
-        s.join(readers, 1.0)
-        s.stop(dropping)
-        s.repair()
-        s.join(readers, PATIENCE + 0.1)
+        _read_from_successor(s, number)
     users.finish()
+
+
+def _read_from_successor(s: Scenario, number: int) -> None:
+    """Play one round of `successor`. Its `number` makes values and user names unique."""
+    write_clerk, read_clerk = CLERKS
+    s.call(s.idle_client(), write_clerk, "Get", timeout=REPLY_TIMEOUT, key="x")
+    leader = find_leader(s)
+
+    # The leader can still answer the write, but cannot tell its followers that it is committed.
+    write = _start_append(s, write_clerk, f"w{number} ")
+    s.wait_until(s.changes("raft.commit_index", among=[leader]), 1.0)
+    s.cluster.partition({leader, *CLERKS}, s.others(leader))
+    s.wait_until(lambda: write.outcome != "pending", 0.1)
+    s.crash(leader)
+
+    dropping = s.spawn(_drop_acknowledgements(s))
+    names = [f"{name}{number}" for name in ("joe", "kim", "lou")]
+    readers = s.spawn(*(key_value.read_all(s, name, read_clerk, "x") for name in names))
+    s.join(readers, 1.0)
+    s.stop(dropping)
+    s.repair()
+    s.join(readers, REPLY_TIMEOUT)
 
 
 @scenario
@@ -255,39 +272,42 @@ def usurper(s: Scenario) -> None:
 
     Within milliseconds it commits a write, and the old leader is asked for the value. Many clients
     ask at once, so that one reaches the right server. In half of the runs, the old leader's own
-    links to the servers are not fast.
+    links to the servers are slower, which catches a lease that is used only on slow links.
     """
     users = Users(s)
     for number in range(3):
         if s.cluster.seed % 2:
-            s.call(s.idle_client(), CLERKS[1], "Get", timeout=PATIENCE + 0.1, key="x")
-            for other in s.others(slow := serving(s), among=SERVERS):
-                s.cluster.link(slow, other, latency=0.01)
-        s.call(
-            s.idle_client(), CLERKS[1], "Put", timeout=PATIENCE + 0.1, key="x", value=f"v{number} "
-        )
-        s.wait(0.06)
-        leader = serving(s)
-        rival = s.others(leader, among=SERVERS)[0]
-        s.cluster.link(leader, rival, cut=True)
-        s.wait_until(s.changes("raft.term", among=[rival]), 0.3)
-        s.isolate(leader, CLERKS[1])
-        s.wait_until(lambda leader=leader: s.leader(leader), 1.0)  # type: ignore[misc]
-        s.restart(CLERKS[0])
-        calls = [
-            s.invoke(
-                s.idle_client(), CLERKS[0], "Append", timeout=60, key="x", value=f"w{number}{k} "
-            )
-            for k in "abc"
-        ]
-        s.wait_until(lambda calls=calls: any(one.outcome == "ok" for one in calls), 1.0)  # type: ignore[misc]
-        calls += [
-            s.invoke(s.idle_client(), CLERKS[1], "Get", timeout=60, key="x") for _ in range(4)
-        ]
-        s.wait(0.1)
-        s.repair()
-        s.wait_until(lambda calls=calls: all(one.outcome == "ok" for one in calls), PATIENCE + 0.1)  # type: ignore[misc]
+            s.call(s.idle_client(), CLERKS[1], "Get", timeout=REPLY_TIMEOUT, key="x")
+            leader = find_leader(s)
+            for other in s.others(leader, among=SERVERS):
+                s.cluster.link(leader, other, latency=0.01)
+        _read_from_deposed_leader(s, number)
     users.finish()
+
+
+def _read_from_deposed_leader(s: Scenario, number: int) -> None:
+    """Play one round of `usurper`. Its `number` makes values unique."""
+    write_clerk, read_clerk = CLERKS
+    s.call(s.idle_client(), read_clerk, "Put", timeout=REPLY_TIMEOUT, key="x", value=f"v{number} ")
+    s.wait(0.06)
+
+    # The leader hears from a majority until the instant at which its rival stands for election.
+    leader = find_leader(s)
+    rival = s.others(leader, among=SERVERS)[0]
+    s.cluster.link(leader, rival, cut=True)
+    s.wait_until(s.changes("raft.term", among=[rival]), 0.3)
+    s.isolate(leader, read_clerk)
+    s.wait_until(lambda: s.leader(leader), 1.0)
+
+    s.restart(write_clerk)  # so that it forgets the old leader
+    writes = [_start_append(s, write_clerk, f"w{number}{letter} ") for letter in "abc"]
+    s.wait_until(lambda: any(write.outcome == "ok" for write in writes), 1.0)
+    reads = [
+        s.invoke(s.idle_client(), read_clerk, "Get", timeout=NO_TIMEOUT, key="x") for _ in range(4)
+    ]
+    s.wait(0.1)
+    s.repair()
+    s.wait_until(lambda: all(op.outcome == "ok" for op in writes + reads), REPLY_TIMEOUT)
 
 
 @scenario
@@ -296,18 +316,23 @@ def comeback(s: Scenario) -> None:
 
     It is elected again before their clerk reaches any other server.
     """
+    majority_clerk, minority_clerk = CLERKS
     users = Users(s)
     users.start()
-    users.served(CLERKS[1])
-    leader = serving(s)
-    s.isolate(leader, CLERKS[1])
-    users.served(CLERKS[0])
+    users.wait_for_reply([minority_clerk])
+
+    leader = find_leader(s)
+    s.isolate(leader, minority_clerk)
+    users.wait_for_reply([majority_clerk])
     s.wait(0.6)
-    s.isolate(CLERKS[1])
-    users.served(CLERKS[0])
-    for _ in range(15):  # a server that keeps restarting starts no election
+    s.isolate(minority_clerk)
+    users.wait_for_reply([majority_clerk])
+
+    # The others keep restarting before their election timeouts expire, so the old leader wins.
+    restart_interval = 0.14
+    for _ in range(15):
         s.restart(*s.others(leader, among=SERVERS))
-        if s.wait_until(lambda: s.leader() == leader, 0.14):
+        if s.wait_until(lambda: s.leader() == leader, restart_interval):
             break
     s.cluster.heal()
     users.finish()
@@ -318,106 +343,128 @@ def restarts(s: Scenario) -> None:
     """The power fails, and all servers and clerks restart. Then the leader is lost."""
     users = Users(s)
     users.start()
-    users.served()
+    users.wait_for_reply()
     s.wait(0.3, 0.6)
     s.crash(*SERVERS, *CLERKS)
     s.wait(0.01)
     for node in s.others(SPARE):
         s.restart(node)
         s.wait(s.random.choice([0.0, 0.0, 0.05]))
-    users.served()
+    users.wait_for_reply()
     s.wait(0.0, 0.3)
-    s.crash(serving(s))
+    s.crash(find_leader(s))
     users.finish()
 
 
 @scenario
 def adversary(s: Scenario) -> None:
+    """Random faults strike a workload of random pace, on one key or two."""
     users = Users(s)
-    users.start(s.random.choice([0.03, 0.1, 0.3]), KEYS[: s.random.randint(1, 2)])
-    s.wait(0.4)
+    users.start(pause=s.random.choice([0.03, 0.1, 0.3]), keys=KEYS[: s.random.randint(1, 2)])
+    s.wait(0.4)  # for the first election
     s.attack(MODEL, s.random.choice([1.5, 3.0]))
     users.finish()
 
 
 def messages_per_request(trace: Trace) -> float:
-    """The messages between nodes, Raft's included, for each request that is answered after the
-    first few.
-    """
+    """Return the messages between nodes, Raft's included, per request in the steady state."""
     past = Past.of(trace)
     calls = [call for call in past.calls if call.node != SPARE]
-    ends = sorted(call.ended for call in calls if call.reply and call.ended)
-    if len(ends) > 2 * WARM_UP:  # the last requests no longer share the heartbeats with others
-        start = ends[WARM_UP - 1]
-        ends = [time for time in ends[WARM_UP:] if time <= calls[-1].time] or ends
-    else:
-        start = 0.0
-    sent = [one for one in past.sent(since=start) if one.receiver in ROLES]
-    return sum(one.time <= ends[-1] for one in sent) / len(ends) if ends else math.inf
+    reply_times = sorted(call.ended for call in calls if call.reply and call.ended)
+    if not reply_times:
+        return math.inf
+
+    start = 0.0
+    if len(reply_times) > 2 * WARM_UP:
+        # Also omit the last requests, which no longer share the cost of heartbeats with others.
+        start = reply_times[WARM_UP - 1]
+        steady = [time for time in reply_times[WARM_UP:] if time <= calls[-1].time]
+        reply_times = steady or reply_times
+
+    messages = sum(
+        message.receiver in ROLES and message.time <= reply_times[-1]
+        for message in past.sent(since=start)
+    )
+    return messages / len(reply_times)
 
 
 def reaches_a_majority(past: Past, call: Call) -> bool:
-    """Whether the clerk of this request reaches a connected majority of the servers."""
-    return bool(majority := past.majority(SERVERS)) and past.connected(call.node, *majority)
+    """Return whether the clerk of this request reaches a connected majority of the servers."""
+    majority = past.majority(SERVERS)
+    return bool(majority) and past.connected(call.node, *majority)
 
 
 RULES = (
-    key_value.linearizability(wrong_answer),
-    requests_answered(PATIENCE, able=reaches_a_majority, explain=no_answer),
+    key_value.linearizability(why_wrong),
+    requests_answered(PROGRESS, able=reaches_a_majority, explain=why_unanswered),
 )
 COST = Measure("messages per request", "messages", messages_per_request, reference=17.0, full=1.75)
 
 exercise = Exercise(
-    "Your store on Raft",
-    ("Server", "Clerk"),
-    (
+    title="Your store on Raft",
+    nodes=("Server", "Clerk"),
+    parts=(
         Part(
             "quiet",
             "Two servers are down, and three serve many clients",
-            2,
-            quiet,
-            RULES,
+            points=2,
+            drive=quiet,
+            properties=RULES,
             roles=ROLES,
             measure=COST,
         ),
         Part(
-            "crashes", "The leader fails, and so does its successor", 2, crashes, RULES, roles=ROLES
+            "crashes",
+            "The leader fails, and so does its successor",
+            points=2,
+            drive=crashes,
+            properties=RULES,
+            roles=ROLES,
         ),
         Part(
             "apart",
             "A leader is partitioned and deposed without knowing it",
-            1,
-            apart,
-            RULES,
+            points=1,
+            drive=apart,
+            properties=RULES,
             roles=ROLES,
             runs=8,
         ),
         Part(
             "successor",
             "A new leader gets a request before it knows what is committed",
-            1,
-            successor,
-            RULES,
+            points=1,
+            drive=successor,
+            properties=RULES,
             roles=ROLES,
         ),
         Part(
             "usurper",
             "A leader is deposed within milliseconds",
-            1,
-            usurper,
-            RULES,
+            points=1,
+            drive=usurper,
+            properties=RULES,
             roles=ROLES,
             latency=(0.001, 0.002),
         ),
         Part(
             "comeback",
             "A leader loses its entries, and is elected again",
-            1,
-            comeback,
-            RULES,
+            points=1,
+            drive=comeback,
+            properties=RULES,
             roles=ROLES,
         ),
-        Part("restarts", "The power fails, and all nodes restart", 1, restarts, RULES, roles=ROLES),
-        Adversary(3, MODEL, adversary, RULES, runs=150, strict_runs=5),
+        Part(
+            "restarts",
+            "The power fails, and all nodes restart",
+            points=1,
+            drive=restarts,
+            properties=RULES,
+            roles=ROLES,
+        ),
+        Adversary(
+            points=3, model=MODEL, drive=adversary, properties=RULES, runs=150, strict_runs=5
+        ),
     ),
 )

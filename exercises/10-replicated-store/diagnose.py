@@ -1,6 +1,6 @@
 """Finds the causes of wrong and missing answers in the replicated store.
 
-Each function returns a diagnosis and a hint, or None if the trace does not show the cause.
+Each diagnosis returns an identifier and a hint, or None if the trace does not show the cause.
 """
 
 from __future__ import annotations
@@ -13,108 +13,118 @@ from labkit.authoring import Call, Envelope, Explanation, Fields, Past
 from labkit.authoring.key_value import Anomaly
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
-LATELY = 2.0  # seconds before a deadline in which to look for the reason
+RECENT = 2.0  # seconds before a missed deadline in which to look for its reason
 
 
-def _entries(state: Fields) -> list[dict[str, Any]]:
-    """The entries that a server's Raft knows to be committed."""
+def _committed_entries(state: Fields) -> list[dict[str, Any]]:
+    """Return the entries that a server's Raft knows to be committed."""
     log = state["raft.log"]
     index = state["raft.commit_index"]
-    return (
-        [one for one in log[:index] if type(one) is dict]
-        if type(log) is list and type(index) is int
-        else []
-    )
+    if type(log) is not list or type(index) is not int:
+        return []
+    return [entry for entry in log[:index] if type(entry) is dict]
 
 
-def _times(state: Fields, request: Envelope) -> int:
-    """How often a request is among the entries that a server knows to be committed."""
-    commands = (entry.get("command") for entry in _entries(state))
-    name = (request["client"], request["number"])
-    return sum(
-        type(one) is dict and (one.get("client"), one.get("number")) == name for one in commands
-    )
-
-
-def _tries(past: Past, call: Call) -> list[Envelope]:
-    """The Requests that a clerk has sent for this call."""
-    steps = (
-        step
-        for step in past.steps(call.node, call.time)
-        if step.message and step.message.sender == call.client
-    )
-    first = next((step for step in steps if step.seq > call.seq), None)
-    numbers = [one["number"] for one in first.sent if one.kind == "Request"] if first else []
-    return [
-        one for one in past.sent(call.node, "Request", since=call.time) if one["number"] in numbers
+def _times_committed(state: Fields, request: Envelope) -> int:
+    """Return how often a request is among the entries that a server knows to be committed."""
+    commands = [entry.get("command") for entry in _committed_entries(state)]
+    ids = [
+        (command.get("client"), command.get("number"))
+        for command in commands
+        if type(command) is dict
     ]
+    return ids.count((request["client"], request["number"]))
 
 
-def _source(call: Call) -> Envelope | None:
-    """The server's message that the clerk passed on as the reply to this call."""
+def _attempts(past: Past, call: Call) -> list[Envelope]:
+    """Return the Requests that a clerk has sent for this call.
+
+    They have the number that the clerk used in the step in which it received the call.
+    """
+    for step in past.steps(call.node, call.time):
+        if step.seq > call.seq and step.message and step.message.sender == call.client:
+            numbers = [message["number"] for message in step.sent if message.kind == "Request"]
+            requests = past.sent(call.node, "Request", since=call.time)
+            return [request for request in requests if request["number"] in numbers]
+    return []
+
+
+def _server_reply(call: Call) -> Envelope | None:
+    """Return the server's message that the clerk passed on as the reply to this call."""
     message = call.answer.cause if call.answer else None
     return message if message and message.sender in SERVERS and message.step else None
 
 
-def wrong_answer(past: Past, anomaly: Anomaly) -> Explanation:
-    """Why a reply is not linearizable."""
+def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
+    """Explain why a reply is not linearizable."""
     call = anomaly.call
-    reply = _source(anomaly.call)
-    tries = _tries(past, anomaly.call)
-    if reply is None or reply.step is None or not tries:
+    reply = _server_reply(call)
+    attempts = _attempts(past, call)
+    if reply is None or reply.step is None or not attempts:
         return None
+    request = attempts[0]
     server = reply.sender
     state = reply.step.after
+
     if reply.kind != "Reply":
         return "not-a-reply", (
             f"{server} replied with {reply.kind}, and the clerk passed that on. A server that "
             "cannot serve a request returns nothing; `self.send(sender, ...)` notifies a clerk "
             "without replying to it"
         )
-    if reply["number"] != tries[0]["number"]:
+    if reply["number"] != request["number"]:
         return "another-request", (
-            f"{server} answered request {tries[0]['number']} with the reply to a request numbered "
+            f"{server} answered request {request['number']} with the reply to a request numbered "
             f"{reply['number']}. A request is identified by its client and number together, not "
             "by its log index"
         )
-    writes = _tries(past, anomaly.write) if anomaly.write else []
-    if anomaly.kind == "applied-twice" and writes and _times(state, writes[0]) > 1:
+
+    writes = _attempts(past, anomaly.write) if anomaly.write else []
+    if anomaly.kind == "applied-twice" and writes and _times_committed(state, writes[0]) > 1:
         return "twice-in-the-log", (
-            "The clerk retried, so that request is in the log twice. How does each Store "
-            "recognize the second copy?"
+            "The clerk retried, so that request is in the log twice. "
+            "How does each Store recognize the second copy?"
         )
-    if anomaly.kind in ("stale", "lost") and anomaly.write and writes:
-        return _uncommitted(past, call) or _missed(past, anomaly, reply, tries[0], writes[0])
+    if anomaly.kind in ("stale", "lost") and writes:
+        return _uncommitted_write(past, call) or _missed_write(past, call, reply, writes[0])
     if anomaly.kind == "reordered":
-        return _uncommitted(past, call)
-    if anomaly.kind == "wrong-reply" and _times(state, tries[0]) > 1:
-        return (
-            "retry",
-            "This request is in the log twice. Does a retry get the result of the first execution?",
+        return _uncommitted_write(past, call)
+    if anomaly.kind == "wrong-reply" and _times_committed(state, request) > 1:
+        return "retry", (
+            "This request is in the log twice. Does a retry get the result of the first execution?"
         )
     return None
 
 
-def _uncommitted(past: Past, last: Call) -> Explanation:
-    """Whether an answer for the same key, up to this one, contained a write that no server had
-    committed.
-    """
-    # for each written word, the event at which it was first committed
-    committed: dict[str, int] = {}
-    length = 0
+def _first_commits(past: Past) -> dict[str, int]:
+    """Return, for each word in a command, the number of the event that first committed it."""
+    first_commits: dict[str, int] = {}
+    entries_seen = 0
     for step in past.steps():
-        for entry in _entries(step.after)[length:] if "raft.commit_index" in step.changed else ():
-            length += 1
+        if "raft.commit_index" not in step.changed:
+            continue
+        for entry in _committed_entries(step.after)[entries_seen:]:
+            entries_seen += 1
             for word in re.findall(r"[\w-]+", str(entry.get("command"))):
-                committed.setdefault(word, step.seq)
-    for call in past.calls if committed else ():
-        reply = (
-            _source(call)
-            if call.request["key"] == last.request["key"] and call.seq < (last.end_seq or 0)
-            else None
-        )
-        for word in str(reply["answer"] or "").split() if reply else ():
-            if reply and reply.step and reply.step.seq < committed.get(word, math.inf):
+                first_commits.setdefault(word, step.seq)
+    return first_commits
+
+
+def _uncommitted_write(past: Past, wrong_call: Call) -> Explanation:
+    """Detect that this reply, or an earlier one for its key, showed a write before its commit."""
+    first_commits = _first_commits(past)
+    if not first_commits:
+        return None  # the program shows no log
+    for call in past.calls:
+        if call.request["key"] != wrong_call.request["key"] or call.seq >= (
+            wrong_call.end_seq or 0
+        ):
+            continue
+        reply = _server_reply(call)
+        if reply is None or reply.step is None:
+            continue
+        for word in str(reply["answer"] or "").split():
+            if reply.step.seq < first_commits.get(word, math.inf):
                 return "not-committed", (
                     f"{reply.sender}'s reply at {reply.time:.3f} s contained {word!r}, which was "
                     "not committed. An entry may be lost until Raft calls `apply`: execute it "
@@ -123,96 +133,93 @@ def _uncommitted(past: Past, last: Call) -> Explanation:
     return None
 
 
-def _missed(
-    past: Past, anomaly: Anomaly, reply: Envelope, request: Envelope, write: Envelope
-) -> Explanation:
-    """Why a server's answer lacks an earlier write."""
+def _missed_write(past: Past, call: Call, reply: Envelope, write: Envelope) -> Explanation:
+    """Explain why a server's reply to a call lacks the effect of the earlier Request `write`."""
     assert reply.step is not None
     server = reply.sender
     state = reply.step.after
-    if anomaly.call.kind == "Get" and not _times(state, request):
-        asked = [
-            one
-            for one in _tries(past, anomaly.call)
-            if one.receiver == server and one.delivered is not None
-        ]
-        steps = [
-            step
-            for step in past.steps(server)
-            if step.message in asked and step.seq <= reply.step.seq
-        ]
-        if reply.step in steps and not _times(state, write):
-            return "local-read", (
-                f"{server} served the read from its own store without contacting any other "
-                "server. On its own, it cannot know whether it is stale or has been deposed. The "
-                "simplest remedy is to put Gets in the log too"
-            )
-        then = steps[-1].after if steps else Fields()
-        own = any(entry.get("term") == then["raft.term"] for entry in _entries(then))
-        if then["raft.role"] == "leader" and not own and not _times(then, write):
-            return "read-before-commit", (
-                f"When the Get arrived, {server} had not yet committed an entry of its own term. "
-                "Until then, a new leader does not know which entries are committed"
-            )
-    elif _times(state, write) and _times(state, request):
-        fact = f"{server} has committed both requests, in that order"
-        if len([step for step in past.boots(server) if step.seq < reply.seq]) > 1:
-            return (
-                "after-restart",
-                f"{fact}, and has restarted. Is the whole log replayed into its Store?",
-            )
-        return (
-            "not-applied",
-            f"{fact}. Does its Store execute each committed request, whether or not it is the "
-            "leader?",
+    if not _times_committed(state, _attempts(past, call)[0]):
+        return _read_outside_log(past, call, reply, write) if call.kind == "Get" else None
+    if not _times_committed(state, write):
+        return None
+
+    fact = f"{server} has committed both requests, in that order"
+    boots = [step for step in past.boots(server) if step.seq < reply.seq]
+    if len(boots) > 1:
+        hint = f"{fact}, and has restarted. Is the whole log replayed into its Store?"
+        return "after-restart", hint
+    question = "Does its Store execute each committed request, whether or not it is the leader?"
+    return "not-applied", f"{fact}. {question}"
+
+
+def _read_outside_log(past: Past, call: Call, reply: Envelope, write: Envelope) -> Explanation:
+    """Explain why a Get that did not go through the log missed the Request `write`."""
+    assert reply.step is not None
+    server = reply.sender
+    attempts = _attempts(past, call)
+    arrivals = [
+        step
+        for step in past.steps(server)
+        if step.message in attempts and step.seq <= reply.step.seq
+    ]
+    if not arrivals:
+        return None
+
+    replied_at_once = reply.step in arrivals
+    if replied_at_once and not _times_committed(reply.step.after, write):
+        return "local-read", (
+            f"{server} served the read from its own store without contacting any other "
+            "server. On its own, it cannot know whether it is stale or has been deposed. The "
+            "simplest remedy is to put Gets in the log too"
+        )
+
+    state = arrivals[-1].after
+    committed_terms = [entry.get("term") for entry in _committed_entries(state)]
+    is_new_leader = state["raft.role"] == "leader" and state["raft.term"] not in committed_terms
+    if is_new_leader and not _times_committed(state, write):
+        return "read-before-commit", (
+            f"When the Get arrived, {server} had not yet committed an entry of its own term. "
+            "Until then, a new leader does not know which entries are committed"
         )
     return None
 
 
-def no_answer(past: Past, call: Call) -> Explanation:
-    """Where a request is stuck."""
+def why_unanswered(past: Past, call: Call) -> Explanation:
+    """Explain where a request is stuck."""
     clerk = call.node
-    tries = _tries(past, call)
-    if not tries:
+    attempts = _attempts(past, call)
+    if not attempts:
         return None
-    asked = sorted(
-        {one.receiver for one in past.sent(clerk, since=past.now - LATELY)} - {call.client}
-    )
-    recent = [one for one in tries if one.time > past.now - LATELY]
-    if (
-        not recent
-        and not past.sent(clerk, to=tries[-1].receiver, since=past.now - LATELY)
-        and len(tries) == 1
-    ):
-        hint = (
-            f"{clerk} sent this request once, to {tries[0].receiver}. A clerk must retry until it "
-            "gets a reply"
+    first = attempts[0]
+    since = past.now - RECENT
+    # Whom the clerk has recently sent anything, and whom it has sent this request.
+    contacted = {message.receiver for message in past.sent(clerk, since=since)}
+    asked = sorted({request.receiver for request in attempts if request.time > since})
+
+    if len(attempts) == 1 and first.receiver not in contacted:
+        return "no-retry", (
+            f"{clerk} sent this request once, to {first.receiver}. "
+            "A clerk must retry until it gets a reply"
         )
-        return "no-retry", hint
-    whom = sorted({one.receiver for one in recent})
-    if whom and not any(past.connected(clerk, id) for id in asked if id in SERVERS):
-        hint = (
-            f"{clerk} keeps trying {' and '.join(whom)}, which it cannot reach. After a timeout, "
-            "try another server"
+    if asked and not any(past.connected(clerk, id) for id in contacted if id in SERVERS):
+        return "asks-the-dead", (
+            f"{clerk} keeps trying {' and '.join(asked)}, which it cannot reach. "
+            "After a timeout, try another server"
         )
-        return "asks-the-dead", hint
-    leader = next(
-        (id for id in past.majority(SERVERS) if past.state[id]["raft.role"] == "leader"), None
-    )
-    if leader is None:
-        return (
-            "no-leader",
-            "No server in the majority is the leader. Does every Server start its Raft part?",
-        )
-    if _times(past.state[leader], tries[0]):
+
+    leaders = [id for id in past.majority(SERVERS) if past.state[id]["raft.role"] == "leader"]
+    if not leaders:
+        hint = "No server in the majority is the leader. Does every Server start its Raft part?"
+        return "no-leader", hint
+    leader = leaders[0]
+    if _times_committed(past.state[leader], first):
         return "committed", (
-            f"The request is committed, and {leader} is the leader. Who replies when it is "
-            "applied, even if it is a duplicate?"
+            f"The request is committed, and {leader} is the leader. "
+            "Who replies when it is applied, even if it is a duplicate?"
         )
-    if whom and leader not in whom:
-        hint = (
-            f"{leader} is the leader, but {clerk} sends its request to {' and '.join(whom)}. "
+    if asked and leader not in asked:
+        return "leader-not-asked", (
+            f"{leader} is the leader, but {clerk} sends its request to {' and '.join(asked)}. "
             "How does the request reach the leader?"
         )
-        return "leader-not-asked", hint
     return None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import combinations
 from string import ascii_letters, digits
@@ -27,12 +28,17 @@ from ..raft_election import checks as election
 from ..raft_log import checks as log
 from ..raft_log import rules as log_rules
 from . import rules
-from .rules import MOST, SHOWN
+from .rules import CHAT_LENGTH, LOG_LIMIT
 
-# characters in a long command. They are random, so that a hidden log cannot be compressed
-LENGTH = 200
-DISK = 3 * MOST * (LENGTH + 40)  # bytes: the applied entries, as many new ones, and snapshots
-MANY = 240  # long commands, which do not fit on a disk
+# Characters in a long command. They are random, so that a hidden log cannot be compressed.
+COMMAND_LENGTH = 200
+ENTRY_OVERHEAD = 40  # bytes that an entry may need besides its command
+# Bytes for the applied entries, for as many new ones, and for snapshots.
+DISK_LIMIT = 3 * LOG_LIMIT * (COMMAND_LENGTH + ENTRY_OVERHEAD)
+ENOUGH_TO_FILL_DISK = 240  # a number of long commands that do not fit on a disk
+ENOUGH_TO_COMPACT = LOG_LIMIT + 5  # after this many commands, every server has compacted its log
+# Seconds after which copies of a snapshot arrive. By then, the follower has moved past it.
+SNAPSHOT_ECHO_DELAYS = (0.25, 0.35, 0.45, 0.8)
 
 MODEL = replace(
     log.MODEL,
@@ -40,61 +46,72 @@ MODEL = replace(
     epoch=("term", "role", "discarded"),
     assumptions=(
         *log.MODEL.assumptions,
-        f"A server keeps at most {MOST} applied entries in its log.",
-        f"In the parts `small` and `behind`, commands have {LENGTH} characters, and a disk holds "
-        f"{DISK:,} bytes.",
+        f"A server keeps at most {LOG_LIMIT} applied entries in its log.",
+        (
+            f"In the parts `small` and `behind`, commands have {COMMAND_LENGTH} characters, and a "
+            f"disk holds {DISK_LIMIT:,} bytes."
+        ),
     ),
 )
 
 
 class Chat(log.Workload):
-    """Proposes many commands in a row."""
+    """A workload that proposes many commands in a row."""
 
-    padding = ""  # of each short command
+    padding = ""  # appended to each short command
 
-    def write(self, commands: int, *without: str, pause: float = 0.01, long: bool = False) -> None:
-        """Propose so many commands to the leader among the other servers."""
+    def write(
+        self, commands: int, without: Sequence[str] = (), pause: float = 0.01, long: bool = False
+    ) -> None:
+        """Propose commands, `pause` seconds apart, to the leader among those not in `without`."""
         s = self.s
         for _ in range(commands):
-            leader = s.wait_until(lambda: s.leader(*without), log.ELECTION + 0.1)
+            leader = s.wait_until(lambda: s.leader(*without), log.ELECTION_TIME + 0.1)
             name = f"x{next(self.numbers)}"
             if leader is None:
                 return
-            text = "".join(s.random.choices(ascii_letters + digits, k=LENGTH * long))
-            self.propose(leader, f"{name}-{text}"[:LENGTH] if long else name + self.padding)
+            if long:
+                text = "".join(s.random.choices(ascii_letters + digits, k=COMMAND_LENGTH))
+                command = f"{name}-{text}"[:COMMAND_LENGTH]
+            else:
+                command = name + self.padding
+            self.propose(leader, command)
             s.wait(pause)
 
     def crash_in_compaction(self, server: str) -> None:
-        """Crash a server at one of its writes, when its log is as long as it ever was."""
+        """Crash a server at one of its writes, when it is about to compact its log.
+
+        It is assumed to compact whenever its log gets as long as it has ever been.
+        """
         s = self.s
-        shown = (event.data.get("log") for event in s.cluster.trace.select("state", node=server))
-        full = max((len(entries) for entries in shown if isinstance(entries, list)), default=0)
-        for _ in range(MOST):
-            if not isinstance(entries := s.state(server)["log"], list) or len(entries) >= full - 1:
+        logs = [event.data.get("log") for event in s.cluster.trace.select("state", node=server)]
+        longest = max((len(entries) for entries in logs if isinstance(entries, list)), default=0)
+        for _ in range(LOG_LIMIT):
+            entries = s.state(server)["log"]
+            if not isinstance(entries, list) or len(entries) >= longest - 1:
                 break
             self.write(1)
-        s.crash_at(server, s.random.choice(["write", "disk"]), s.random.randint(1, 4), within=0.05)
+
+        event = s.random.choice(["write", "disk"])
+        s.crash_at(server, event, count=s.random.randint(1, 4), within=0.05)
         self.write(6)
 
     def talk(self) -> Process:
-        """Propose quickly to every server that claims to lead, so that logs are compacted during
-        the faults.
-        """
-        s = self.s
+        """Keep proposing to servers that claim to lead, fast enough that they keep compacting."""
         rng = self.s.rng("talk")
-        pause = rng.choice([0.012, 0.025])
+        mean_pause = rng.choice([0.012, 0.025])
         while True:
-            yield rng.expovariate(1 / pause)
-            if leaders := [id for id in s.nodes() if s.state(id)["role"] == "leader"]:
-                self.propose(rng.choice(leaders), rng.choice([0, "", False, [], *[None] * 36]))
+            yield rng.expovariate(1 / mean_pause)
+            if leaders := self.self_declared_leaders():
+                self.propose(rng.choice(leaders), rng.choice(log.COMMAND_MIX))
 
 
 @scenario
 def small(s: Scenario) -> None:
     """No faults, and more commands than fit on a disk."""
     chat = Chat(s)
-    chat.write(MANY, long=True)
-    chat.agree(2)
+    chat.write(ENOUGH_TO_FILL_DISK, long=True)
+    chat.commit(2)
 
 
 @scenario
@@ -105,40 +122,41 @@ def restarts(s: Scenario) -> None:
     is full must do so too.
     """
     chat = Chat(s)
-    chat.padding = "-" * (DISK // 20) * (s.cluster.seed % 3 == 0)
-    chat.write(MOST + 5)
+    if s.cluster.seed % 3 == 0:
+        chat.padding = "-" * (DISK_LIMIT // 20)
+    chat.write(ENOUGH_TO_COMPACT)
     for _ in range(3):
         chat.crash_in_compaction(s.others()[0])
-        pause = s.random.choice([0.0, 0.0, 0.05])
-        for id in s.others():
-            s.restart(id)
-            s.wait(pause)
-        chat.agree(1)
+        log.restart_all(s)
+        chat.commit(1)
 
 
 @scenario
 def behind(s: Scenario) -> None:
-    """A server misses more commands than fit on a disk, and the others restart, so that only a
-    snapshot can help it.
+    """A server misses more commands than fit on a disk, so that only a snapshot can help it.
 
-    Soon after its return, another server is lost.
+    The others restart meanwhile, and so lose any entries that they kept in memory. Soon after its
+    return, another server is lost.
     """
     chat = Chat(s)
     chat.write(s.random.randint(5, 25), long=True)
-    away = s.others(s.leader())[0]
-    s.random.choice([s.crash, s.isolate])(away)
-    chat.write(MANY, away, pause=0.005, long=True)
+    absent = s.others(s.leader())[0]
+    take_away = s.random.choice([s.crash, s.isolate])
+    take_away(absent)
+
+    chat.write(ENOUGH_TO_FILL_DISK, without=[absent], pause=0.005, long=True)
     s.wait(0.1)
-    s.restart(*s.others(away))
-    chat.agree(1, away)
+    s.restart(*s.others(absent))
+    chat.commit(1, without=[absent])
+
     s.repair()
     chat.write(10, long=True)
-    chat.agree(1)
-    s.crash(s.others(away)[0])
-    chat.agree(2)
+    chat.commit(1)
+    s.crash(s.others(absent)[0])
+    chat.commit(2)
 
 
-ROUGH: list[dict[str, Any]] = [
+BAD_LINKS: list[dict[str, Any]] = [
     {"loss": 0.1, "reorder": 0.3},
     {"loss": 0.1, "duplicate": 0.5},
     {"latency": (0.005, 0.1)},
@@ -147,80 +165,76 @@ ROUGH: list[dict[str, Any]] = [
 
 @scenario
 def rough(s: Scenario) -> None:
-    """On a bad network, a server crashes while it installs a snapshot, and copies of that arrive
-    when they are old.
-    """
+    """On a bad network, a server crashes as it installs a snapshot, and gets old copies of it."""
     chat = Chat(s)
-    chat.elected()
-    settings = s.random.choice(ROUGH)
+    chat.wait_for_leader()
+    settings = s.random.choice(BAD_LINKS)
     for pair in combinations(s.nodes(), 2):
         s.cluster.link(*pair, **settings)
     for _ in range(2):
-        away = s.others(s.leader())[0]
-        s.crash(away)
-        chat.write(MOST + 5, away)
-        s.restart(away)
-        _echo_snapshot(s, away)
-        s.crash_at(
-            away, s.random.choice(["write", "disk", "send"]), s.random.randint(1, 3), within=0.1
-        )
+        absent = s.others(s.leader())[0]
+        s.crash(absent)
+        chat.write(ENOUGH_TO_COMPACT, without=[absent])
+        s.restart(absent)
+        _echo_snapshot(s, absent)
+        event = s.random.choice(["write", "disk", "send"])
+        s.crash_at(absent, event, count=s.random.randint(1, 3), within=0.1)
         chat.write(12)
-        s.restart(away)
+        s.restart(absent)
         chat.write(30)
     s.repair()
-    chat.agree(2)
+    chat.commit(2)
 
 
 def _echo_snapshot(s: Scenario, follower: str) -> None:
     """Wait for a snapshot to this follower, and let copies of it arrive later."""
     s.wait_until(s.sends("InstallSnapshot", lambda message: message.receiver == follower), 0.5)
     s.cluster.advance(s.now)
-    pending = [
-        one for one in in_flight(s.cluster.network) if one[1:3] == (follower, "InstallSnapshot")
-    ]
-    for seconds in (0.25, 0.35, 0.45, 0.8) if pending else ():
-        s.cluster.duplicate(*pending[0][:4], seconds=seconds)
+    for pending in in_flight(s.cluster.network):
+        if pending.receiver == follower and pending.kind == "InstallSnapshot":
+            for delay in SNAPSHOT_ECHO_DELAYS:
+                s.cluster.duplicate(
+                    pending.sender, follower, pending.kind, pending.number, seconds=delay
+                )
+            return
 
 
 @scenario
 def diverged(s: Scenario) -> None:
-    """A deposed leader returns with a long log of its own, which reaches beyond the snapshot that
-    it needs.
+    """A deposed leader returns with a log that reaches beyond the snapshot that it needs.
 
     Then it restarts, and the others need it.
     """
     chat = Chat(s)
-    chat.agree(1)
-    old = chat.elected()
-    s.isolate(old)
-    chat.burst(old, 2 * MOST, 0.002)
-    chat.write(MOST + s.random.randint(3, 15), old)
+    chat.commit(1)
+    old_leader = chat.wait_for_leader()
+    s.isolate(old_leader)
+    chat.burst(old_leader, 2 * LOG_LIMIT, pause=0.002)
+    chat.write(LOG_LIMIT + s.random.randint(3, 15), without=[old_leader])
     s.wait(0.1)
     s.repair()
-    chat.agree(1)
-    s.restart(old)
-    s.crash(s.leader(old))
-    chat.agree(2)
+    chat.commit(1)
+    s.restart(old_leader)
+    s.crash(s.leader(old_leader))
+    chat.commit(2)
 
 
 @scenario
 def voters(s: Scenario) -> None:
-    """A server that has missed much asks for the vote of one that has just compacted its log,
-    perhaps to nothing.
-    """
+    """A server that has missed much asks for the vote of one whose log may now be empty."""
     chat = Chat(s)
-    chat.agree(1)
-    leader = chat.elected()
-    away, voter = s.others(leader)
-    s.isolate(away)
+    chat.commit(1)
+    leader = chat.wait_for_leader()
+    absent, voter = s.others(leader)
+    s.isolate(absent)
     compacted = s.changes("discarded", among=[voter])
-    for _ in range(MOST + 1):
-        if not compacted() and s.now < 3 * log.ELECTION:
-            chat.agree(1, away)
+    for _ in range(LOG_LIMIT + 1):
+        if not compacted() and s.now < 3 * log.ELECTION_TIME:
+            chat.commit(1, without=[absent])
     s.crash(leader)
     s.restart(s.random.choice([voter, None]))
     s.cluster.heal()
-    chat.agree(2)
+    chat.commit(2)
 
 
 @scenario
@@ -229,11 +243,11 @@ def second_vote(s: Scenario) -> None:
 
     A server votes for the second, restarts, and then hears from the first.
     """
-    election.settle(s, 0.3)
+    election.settle(s, watch=0.3)
     s.crash(s.leader())
-    if request := s.wait_until(s.sends("RequestVote"), log.ELECTION):
+    if request := s.wait_until(s.sends("RequestVote"), log.ELECTION_TIME):
         s.cluster.link(request.sender, one_way=True, clog=True)
-        if vote := s.wait_until(s.sends("Vote", lambda one: one["granted"]), 0.5):
+        if vote := s.wait_until(s.sends("Vote", lambda reply: reply["granted"]), 0.5):
             s.restart(vote.sender)
             s.isolate(request.sender, vote.sender)
             s.cluster.link(request.sender, one_way=True, clog=False)
@@ -243,7 +257,10 @@ def second_vote(s: Scenario) -> None:
 
 
 def elections(cluster: Cluster) -> None:
-    """The scenarios of the election lab, and one in which the logs do not decide the vote, in turn."""
+    """Run one of the election lab's scenarios, or `second_vote`, chosen by the seed.
+
+    In `second_vote` all logs are equal, so only a durable vote prevents a second one.
+    """
     scenarios = [
         election.successions,
         election.minority,
@@ -251,38 +268,42 @@ def elections(cluster: Cluster) -> None:
         election.echoes,
         second_vote,
     ]
-    scenarios[cluster.seed % 5](cluster)
+    scenarios[cluster.seed % len(scenarios)](cluster)
 
 
 def replication(cluster: Cluster) -> None:
-    """The scenarios of the log lab, in turn."""
-    [log.leaders, log.comeback, log.restarts, log.figure_8, log.late_replies][cluster.seed % 5](
-        cluster
-    )
+    """Run one of the log lab's scenarios, chosen by the seed."""
+    scenarios = [log.leaders, log.comeback, log.restarts, log.figure_8, log.late_replies]
+    scenarios[cluster.seed % len(scenarios)](cluster)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
+    """Random faults strike while logs are compacted. Then one more command must be applied."""
     chat = Chat(s)
-    chat.write(s.random.randint(0, MOST), pause=0.002)
+    chat.write(s.random.randint(0, LOG_LIMIT), pause=0.002)
     clients = s.spawn(chat.talk())
     s.attack(MODEL, s.random.choice([1.5, 3.0]))
     s.stop(clients)
-    chat.agree(1)
+    chat.commit(1)
 
 
 def snapshots_sent(trace: Trace) -> float:
-    """The bytes in large messages of any class, other than entries of the sender's log, in units of
-    a snapshot.
+    """Estimate how many snapshots were sent, whatever their messages are called.
+
+    It counts the long commands that fit in each message, apart from entries of the sender's log.
+    A snapshot holds `CHAT_LENGTH` commands.
     """
-    total = 0
+    commands = 0
     for message in Past.of(trace).sent():
-        if message.step is not None and message.size > LENGTH:
-            entries = message["entries"]
-            held = (message.step.before["log"] or []) + (message.step.after["log"] or [])
-            known = [one for one in entries if one in held] if isinstance(entries, list) else []
-            total += (message.size - encoded_size(known)) // LENGTH
-    return total / SHOWN
+        step = message.step
+        if step is None or message.size <= COMMAND_LENGTH:
+            continue
+        senders_log = (step.before["log"] or []) + (step.after["log"] or [])
+        entries = message["entries"] if isinstance(message["entries"], list) else []
+        log_entries = [entry for entry in entries if entry in senders_log]
+        commands += (message.size - encoded_size(log_entries)) // COMMAND_LENGTH
+    return commands / CHAT_LENGTH
 
 
 # The rules of the log lab read whole logs through `compaction`; only its rule on `applied` does not
@@ -290,8 +311,15 @@ def snapshots_sent(trace: Trace) -> float:
 _INHERITED = (rule for rule in log.SAFETY if rule is not log_rules.applies_in_order)
 SAFETY = (
     shows_attributes(
-        {"role": str, "term": int, "log": list, "commit_index": int, "applied": list}
-        | {"discarded": int, "count": int}
+        {
+            "role": str,
+            "term": int,
+            "log": list,
+            "commit_index": int,
+            "applied": list,
+            "discarded": int,
+            "count": int,
+        }
     ),
     log_rules.well_formed,
     rules.compaction,
@@ -300,20 +328,23 @@ SAFETY = (
     rules.applies_once,
     rules.short_log,
 )
-RULES = (*SAFETY, log_rules.applied_within(log.SOON))
-SMALL = (*RULES, disk_limit(DISK, hint="Which old commands are still on disk, and who needs them?"))
-COST = Measure("snapshots sent", "snapshots", snapshots_sent, 2.0, 20.0, 80.0)
+RULES = (*SAFETY, log_rules.applied_within(log.APPLY_TIME))
+SMALL_DISK_RULES = (
+    *RULES,
+    disk_limit(DISK_LIMIT, hint="Which old commands are still on disk, and who needs them?"),
+)
+COST = Measure("snapshots sent", "snapshots", snapshots_sent, reference=2.0, full=20.0, none=80.0)
 
 exercise = Exercise(
-    "A log that forgets",
-    ("Raft",),
-    (
+    title="A log that forgets",
+    nodes=("Raft",),
+    parts=(
         Part(
             "small",
             "However many commands arrive, the log and the disk stay small",
-            2,
-            small,
-            SMALL,
+            points=2,
+            drive=small,
+            properties=SMALL_DISK_RULES,
             size=3,
             measure=COST,
             runs=2,
@@ -321,18 +352,18 @@ exercise = Exercise(
         Part(
             "restarts",
             "All servers restart from their snapshots",
-            2,
-            restarts,
-            RULES,
+            points=2,
+            drive=restarts,
+            properties=RULES,
             size=3,
             runs=12,
         ),
         Part(
             "behind",
             "A server catches up after a long outage",
-            2,
-            behind,
-            SMALL,
+            points=2,
+            drive=behind,
+            properties=SMALL_DISK_RULES,
             size=3,
             measure=COST,
             runs=2,
@@ -340,53 +371,60 @@ exercise = Exercise(
         Part(
             "rough",
             "It also catches up despite an unreliable network and crashes",
-            2,
-            rough,
-            RULES,
+            points=2,
+            drive=rough,
+            properties=RULES,
             size=3,
             runs=6,
         ),
         Part(
             "diverged",
             "A snapshot replaces a log that conflicts with it",
-            1,
-            diverged,
-            RULES,
+            points=1,
+            drive=diverged,
+            properties=RULES,
             size=3,
         ),
-        Part("voters", "Discarded entries count in elections", 1, voters, RULES, size=3),
+        Part(
+            "voters",
+            "Discarded entries count in elections",
+            points=1,
+            drive=voters,
+            properties=RULES,
+            size=3,
+        ),
         Part(
             "elections",
             "Elections work as before",
-            0.5,
-            elections,
-            (*RULES, election.few_heartbeats),
+            points=0.5,
+            drive=elections,
+            properties=(*RULES, election.few_heartbeats),
             defended=False,
             runs=15,
         ),
         Part(
             "replication",
             "Replication works as before",
-            1,
-            replication,
-            RULES,
+            points=1,
+            drive=replication,
+            properties=RULES,
             defended=False,
             runs=20,
         ),
         Part(
             "repair",
             "A badly diverged log is repaired as fast as before",
-            0.5,
-            log.repair,
-            (*RULES, log_rules.fast_repair),
+            points=0.5,
+            drive=log.repair,
+            properties=(*RULES, log_rules.fast_repair),
             defended=False,
             runs=2,
         ),
         Adversary(
-            4,
-            MODEL,
-            adversary,
-            (*SAFETY, log_rules.applied_within(log.CATCH_UP)),
+            points=4,
+            model=MODEL,
+            drive=adversary,
+            properties=(*SAFETY, log_rules.applied_within(log.CATCH_UP_TIME)),
             runs=160,
             strict_runs=6,
         ),

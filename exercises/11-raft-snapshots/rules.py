@@ -7,120 +7,149 @@ chat, which shows the `count` of its messages and the last ten as `applied`.
 
 from __future__ import annotations
 
-from typing import Any
+from dataclasses import dataclass
+from typing import Any, NamedTuple
 
 from labkit.authoring import Envelope, Fields, Finding, Past, Rule, Step
 
-from ..raft_log.diagnose import whole_log
-from ..raft_log.rules import last, named
+from ..raft_log.diagnose import LEADERS_LOG, whole_log
+from ..raft_log.rules import describe_entry, entry_at, last_term
 
-SHOWN = 10  # messages of the chat
-MOST = 40  # applied entries that may still be in the log
-LATE = "A snapshot may arrive late. A server that has already applied more entries must ignore it"
+CHAT_LENGTH = 10  # the messages that the chat keeps in `applied`
+LOG_LIMIT = 40  # applied entries that may still be in the log
+LATE_SNAPSHOT_HINT = (
+    "A snapshot may arrive late. A server that has already applied more entries must ignore it"
+)
+
+
+@dataclass
+class Highest:
+    """The highest commit index of any server so far, and the highest term that had a leader."""
+
+    commit_index: int = 0
+    leader_term: int = 0
+
 
 compaction = Rule(
     "Compaction",
     "A snapshot replaces a committed prefix of the log. All later entries stay, at their indexes.",
+    memory=Highest,
 )
 
 
-def _installs(step: Step) -> Envelope | None:
+def _received_snapshot(step: Step) -> Envelope | None:
     return step.message if step.message and step.message.kind == "InstallSnapshot" else None
 
 
+def _may_load_snapshot(step: Step) -> bool:
+    """Return whether a step may take its state from a snapshot: on its disk, or in a message."""
+    return step.cause == "boot" or _received_snapshot(step) is not None
+
+
 @compaction.on_change("log", "discarded", "role", "commit_index")
-def _compacts(past: Past, step: Step) -> Finding | None:
-    node = step.node
-    after = step.after
-    known = past.shared.get("leader's log", [])
-    discarded = after["discarded"]
-    earlier = step.before["discarded"] or 0
-    committed = past.memory["committed"] = max(
-        past.memory.get("committed", 0), after["commit_index"]
-    )
-    # the snapshot may stem from a step that a crash has hidden
-    if step.cause == "boot" or _installs(step):
-        committed = len(known)
-    if not 0 <= discarded <= min(committed, len(known)):
-        text = f"{node} has discarded its log up to index {discarded}, which is not committed"
-        return Finding(
-            text,
-            [node],
-            "A snapshot covers only applied entries. Which index do you assign to it?",
-            "uncommitted",
-        )
-    if (
-        discarded < earlier
-        and (snapshot := _installs(step))
-        and snapshot["last_index"] == discarded
-    ):
-        text = (
-            f"{node} had discarded its log up to index {earlier}, but went back to index "
-            f"{discarded}"
-        )
-        return Finding(text, [node], LATE, "old-snapshot")
-    if (discarded != earlier or step.cause == "boot" or _installs(step)) and (
-        found := _damage(past, step, known)
-    ):
-        return found
-    if after["role"] == "leader" and after["term"] >= past.memory.get("term", 0):
-        past.memory["term"], past.shared["leader's log"] = after["term"], whole_log(past, after)
+def _wrong_compaction(past: Past, step: Step) -> Finding | None:
+    highest: Highest = past.memory
+    highest.commit_index = max(highest.commit_index, step.after["commit_index"])
+    leaders_log = past.shared.get(LEADERS_LOG, [])
+
+    finding = _wrong_prefix(step, leaders_log, highest.commit_index)
+    has_compacted = step.after["discarded"] != (step.before["discarded"] or 0)
+    if finding is None and (has_compacted or _may_load_snapshot(step)):
+        finding = _moved_entry(past, step, leaders_log) or _wrong_suffix(past, step, leaders_log)
+    if finding:
+        return finding
+
+    if step.after["role"] == "leader" and step.after["term"] >= highest.leader_term:
+        highest.leader_term = step.after["term"]
+        past.shared[LEADERS_LOG] = whole_log(past, step.after)
     return None
 
 
-def _damage(past: Past, step: Step, known: list[Any]) -> Finding | None:
-    """What a step with a snapshot has done to the entries after it.
-
-    known: the latest leader's log.
-    """
+def _wrong_prefix(step: Step, leaders_log: list[Any], committed: int) -> Finding | None:
+    """Check how many entries a server has discarded, given the highest commit index so far."""
     node = step.node
     discarded = step.after["discarded"]
-    old = whole_log(past, step.before)
-    new = whole_log(past, step.after)
-    for index, entry in enumerate(new[discarded:], discarded + 1):
-        unique = entry["command"] and old.count(entry) == 1
-        if unique and [entry] not in (old[index - 1 : index], known[index - 1 : index]):
-            text = f"{node} has discarded {discarded} entries, so it now has {named(new, index)}"
-            hint = f"The first entry of `log` has index {discarded + 1}. Does the list begin there?"
-            if step.cause == "boot":
-                hint = (
-                    "After a restart, how does the server know at which index the log on its "
-                    "disk begins?"
-                )
-            return Finding(
-                f"{text}. That entry had index {old.index(entry) + 1}", [node], hint, "moved"
+    # A snapshot that is loaded may stem from a step whose commit index a crash has hidden.
+    limit = len(leaders_log) if _may_load_snapshot(step) else min(committed, len(leaders_log))
+    if not 0 <= discarded <= limit:
+        text = f"{node} has discarded its log up to index {discarded}, which is not committed"
+        hint = "A snapshot covers only applied entries. Which index do you assign to it?"
+        return Finding(text, [node], hint, "uncommitted")
+
+    before = step.before["discarded"] or 0
+    snapshot = _received_snapshot(step)
+    if discarded < before and snapshot and snapshot["last_index"] == discarded:
+        text = (
+            f"{node} had discarded its log up to index {before}, but went back to index {discarded}"
+        )
+        return Finding(text, [node], LATE_SNAPSHOT_HINT, "old-snapshot")
+    return None
+
+
+def _moved_entry(past: Past, step: Step, leaders_log: list[Any]) -> Finding | None:
+    """Check that the entries after a snapshot have kept their indexes."""
+    node = step.node
+    discarded = step.after["discarded"]
+    old_log = whole_log(past, step.before)
+    new_log = whole_log(past, step.after)
+    for index, entry in enumerate(new_log[discarded:], start=discarded + 1):
+        is_recognizable = entry["command"] and old_log.count(entry) == 1
+        if not is_recognizable or entry in (entry_at(old_log, index), entry_at(leaders_log, index)):
+            continue
+
+        text = (
+            f"{node} has discarded {discarded} entries, so it now has "
+            f"{describe_entry(new_log, index)}. That entry had index {old_log.index(entry) + 1}"
+        )
+        hint = f"The first entry of `log` has index {discarded + 1}. Does the list begin there?"
+        if step.cause == "boot":
+            hint = (
+                "After a restart, how does the server know "
+                "at which index the log on its disk begins?"
             )
-    if step.cause == "boot" and new[: (index := step.after["commit_index"])] != known[:index]:
+        return Finding(text, [node], hint, "moved")
+    return None
+
+
+def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Finding | None:
+    """Check that the entries after a snapshot are kept, unless they conflict with it."""
+    node = step.node
+    discarded = step.after["discarded"]
+    old_log = whole_log(past, step.before)
+    new_log = whole_log(past, step.after)
+
+    if step.cause == "boot":
+        index = step.after["commit_index"]
+        if new_log[:index] == leaders_log[:index]:
+            return None
         text = f"{node} restarted with commit index {index}, but its log does not reach that index"
         hint = (
-            "The crash may have come between two writes. Does the log on its disk match the "
-            "snapshot on its disk?"
+            "The crash may have come between two writes. "
+            "Does the log on its disk match the snapshot on its disk?"
         )
         return Finding(text, [node], hint, "log-behind-snapshot")
-    gone = len(new) + 1
-    if step.cause != "boot" and gone <= len(old) and old[:gone] == known[:gone]:
-        text = f"{node} dropped {named(old, gone)}, although its snapshot ends at index {discarded}"
-        return Finding(
-            text,
-            [node],
-            "Keep the entries after a snapshot: a leader may rely on them",
-            "drops-suffix",
-        )
-    conflicts = (
-        _installs(step) and old[discarded - 1 : discarded] != known[discarded - 1 : discarded]
-    )
-    if (
-        conflicts
-        and new[discarded:]
-        and new[discarded:] == old[discarded:] != known[discarded : len(old)]
-    ):
+
+    dropped = len(new_log) + 1  # the index of the first entry that it no longer has
+    if dropped <= len(old_log) and old_log[:dropped] == leaders_log[:dropped]:
         text = (
-            f"{node} installed a snapshot that conflicts with its entry at index {discarded}, but "
-            "kept the entries after it"
+            f"{node} dropped {describe_entry(old_log, dropped)}, "
+            f"although its snapshot ends at index {discarded}"
+        )
+        hint = "Keep the entries after a snapshot: a leader may rely on them"
+        return Finding(text, [node], hint, "drops-suffix")
+
+    conflicts = entry_at(old_log, discarded) != entry_at(leaders_log, discarded)
+    suffix = new_log[discarded:]
+    kept_suffix = suffix and suffix == old_log[discarded:]
+    suffix_is_wrong = suffix != leaders_log[discarded : len(old_log)]
+    if _received_snapshot(step) and conflicts and kept_suffix and suffix_is_wrong:
+        text = (
+            f"{node} installed a snapshot that conflicts with its entry at index {discarded}, "
+            "but kept the entries after it"
         )
         hint = (
-            "Keep the rest of the log only if it contains the snapshot's last entry, with the "
-            "same term"
+            "Keep the rest of the log only if it contains the snapshot's last entry, "
+            "with the same term"
         )
         return Finding(text, [node], hint, "keeps-conflict")
     return None
@@ -133,72 +162,73 @@ true_positions = Rule(
 )
 
 
-def _term_at(log: list[Any], index: Any) -> int | None:
-    return None if type(index) is not int or not 0 <= index <= len(log) else last(log[:index])[0]
+class Misstatement(NamedTuple):
+    """What a message wrongly says about its sender's log."""
+
+    text: str  # continues a sentence whose subject is the message
+    diagnosis: str
+    hint: str
 
 
-def _untrue(past: Past, message: Envelope, state: Fields) -> tuple[str, str, str] | None:
-    """What is wrong with a message if its sender is in this state, with a diagnosis and a hint."""
+def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement | None:
+    """Return what is wrong with a message, assuming that its sender was in this state."""
     log = whole_log(past, state)
     discarded = state["discarded"] or 0
-    prefix = "previous" if message.kind == "AppendEntries" else "last"
-    index = message[f"{prefix}_index"]
-    term = message[f"{prefix}_term"]
+    is_append = message.kind == "AppendEntries"
+    index = message["previous_index" if is_append else "last_index"]
+    term = message["previous_term" if is_append else "last_term"]
     entries = message["entries"] or []
+
     if message.kind == "RequestVote" and index != len(log):
+        text = f"says that its log ends at index {index}, but it ends at index {len(log)}"
         hint = "Do the discarded entries count?" if discarded else "Is your first index 1?"
-        return (
-            f"says that its log ends at index {index}, but it ends at index {len(log)}",
-            "wrong-index",
-            hint,
-        )
-    if (true := _term_at(log, index)) is None or (
-        prefix == "previous" and index < discarded and not entries
-    ):
+        return Misstatement(text, "wrong-index", hint)
+    if type(index) is not int or not 0 <= index <= len(log):
+        return None
+    if is_append and index < discarded and not entries:
         return None  # such a heartbeat can only be refused
-    if (entries and entries != log[index : index + len(entries)]) or (
-        term != true and index < discarded and entries
-    ):
-        if index < discarded:
-            hint = (
-                f"It has discarded the entries up to index {discarded}. "
-                "A follower that needs one of them must get the snapshot"
-            )
-            return (
-                f"claims to hold the entries after index {index}, which are gone",
-                "discarded-entries",
-                hint,
-            )
+
+    true_term = last_term(log[:index])
+    entries_differ = entries != log[index : index + len(entries)]
+    if entries and index < discarded and (entries_differ or term != true_term):
+        text = f"claims to hold the entries after index {index}, which are gone"
         hint = (
-            f"{discarded} entries have been discarded. Where in the list is the entry with index "
-            f"{index + 1}?"
+            f"It has discarded the entries up to index {discarded}. "
+            "A follower that needs one of them must get the snapshot"
         )
-        return f"holds entries that differ from those after index {index}", "wrong-entries", hint
-    if term != true:
+        return Misstatement(text, "discarded-entries", hint)
+    if entries_differ:
+        text = f"holds entries that differ from those after index {index}"
+        hint = (
+            f"{discarded} entries have been discarded. "
+            f"Where in the list is the entry with index {index + 1}?"
+        )
+        return Misstatement(text, "wrong-entries", hint)
+    if term != true_term:
+        text = f"says that the entry at index {index} has term {term}, but it has term {true_term}"
         hint = "Which entry's term does it look up?"
         if message.kind == "InstallSnapshot" or 0 < index <= discarded:
             hint = (
-                "A snapshot keeps the term of the last entry that it replaces. Where does this "
-                "term come from?"
+                "A snapshot keeps the term of the last entry that it replaces. "
+                "Where does this term come from?"
             )
-        return (
-            f"says that the entry at index {index} has term {term}, but it has term {true}",
-            "wrong-term",
-            hint,
-        )
+        return Misstatement(text, "wrong-term", hint)
     return None
 
 
 @true_positions.on_send("RequestVote", "AppendEntries", "InstallSnapshot")
-def _misstates(past: Past, message: Envelope) -> Finding | None:
+def _misstates_log(past: Past, message: Envelope) -> Finding | None:
     step = message.step
-    if step is None or step.interrupted or not (found := _untrue(past, message, step.after)):
+    if step is None or step.interrupted:
         return None
-    if step.cause != "boot" and step.changed and not _untrue(past, message, step.before):
+    wrong = _misstatement(past, message, step.after)
+    if wrong is None:
         return None
-    text, diagnosis, hint = found
-    text = f"{message.sender}'s {message.kind} to {message.receiver} {text}"
-    return Finding(text, [message.sender, message.receiver], hint, diagnosis)
+    # The step may have sent the message first, and changed its log afterwards.
+    if step.cause != "boot" and step.changed and not _misstatement(past, message, step.before):
+        return None
+    text = f"{message.sender}'s {message.kind} to {message.receiver} {wrong.text}"
+    return Finding(text, [message.sender, message.receiver], wrong.hint, wrong.diagnosis)
 
 
 applies_once = Rule(
@@ -207,107 +237,109 @@ applies_once = Rule(
 )
 
 
-@applies_once.on_change("applied", "count", "discarded")
-def _wrong_state(past: Past, step: Step) -> Finding | None:
-    node = step.node
-    after = step.after
-    log = whole_log(past, step.after)
-    applied = after["applied"]
-    discarded = after["discarded"]
-    end = _end(after)
-    reach = max(_end(after), discarded)
-    right = [
-        [index, one["command"]]
-        for index, one in enumerate(log[:reach], 1)
-        if one["command"] is not None
-    ]
-    from_snapshot = step.cause == "boot" or _installs(step)
-    if not from_snapshot and end > max(after["commit_index"], _end(step.before)):
-        text = f"{node} applied index {end}, but its commit index is {after['commit_index']}"
-        return Finding(
-            text, [node], "An entry that is not committed may still be overwritten", "uncommitted"
-        )
-    if step.cause != "boot" and end < _end(step.before):
-        text = f"{node} had applied index {_end(step.before)}, but went back to index {end}"
-        found = (
-            ("old-snapshot", LATE)
-            if _installs(step)
-            else ("went-back", "Which command follows a snapshot?")
-        )
-        return Finding(text, [node], found[1], found[0])
-    if repr(applied) == repr(right[-SHOWN:]) and after["count"] == len(right):
-        return None
-    if right and end < right[-1][0]:
-        text = (
-            f"{node} has discarded its log up to index {discarded}, but its chat ends at index "
-            f"{end}"
-        )
-    elif after["count"] != len(right):
-        text = (
-            f"{node} counts {after['count']} messages up to index {end}, but there are {len(right)}"
-        )
-    else:
-        text = f"{node}'s chat does not show the last {SHOWN} commands up to index {end}"
-    diagnosis, hint = _cause(step, log)
-    return Finding(text, [node], hint, diagnosis)
-
-
-def _end(state: Fields) -> int:
+def _last_applied(state: Fields) -> int:
+    """Return the index of the last command in a server's chat, or 0 if it is empty."""
     return state["applied"][-1][0] if state["applied"] else 0
 
 
-def _cause(step: Step, log: list[Any]) -> tuple[str, str]:
-    """Why a step has left a server with the wrong state."""
-    after = step.after
+@applies_once.on_change("applied", "count", "discarded")
+def _wrong_last_applied(past: Past, step: Step) -> Finding | None:
+    node = step.node
+    index = _last_applied(step.after)
+    old_index = _last_applied(step.before)
+    commit_index = step.after["commit_index"]
+    if not _may_load_snapshot(step) and index > max(commit_index, old_index):
+        text = f"{node} applied index {index}, but its commit index is {commit_index}"
+        hint = "An entry that is not committed may still be overwritten"
+        return Finding(text, [node], hint, "uncommitted")
+    if step.cause != "boot" and index < old_index:
+        text = f"{node} had applied index {old_index}, but went back to index {index}"
+        if _received_snapshot(step):
+            return Finding(text, [node], LATE_SNAPSHOT_HINT, "old-snapshot")
+        return Finding(text, [node], "Which command follows a snapshot?", "went-back")
+    return _wrong_chat(past, step)
+
+
+def _wrong_chat(past: Past, step: Step) -> Finding | None:
+    """Compare a server's chat with the commands that it has applied or discarded."""
+    node = step.node
+    log = whole_log(past, step.after)
+    end = _last_applied(step.after)
+    discarded = step.after["discarded"]
+    count = step.after["count"]
+    expected = [
+        [index, entry["command"]]
+        for index, entry in enumerate(log[: max(end, discarded)], start=1)
+        if entry["command"] is not None
+    ]
+    # Unlike the lists themselves, their reprs tell 0 from False.
+    if repr(step.after["applied"]) == repr(expected[-CHAT_LENGTH:]) and count == len(expected):
+        return None
+
+    if expected and end < expected[-1][0]:
+        text = (
+            f"{node} has discarded its log up to index {discarded}, "
+            f"but its chat ends at index {end}"
+        )
+    elif count != len(expected):
+        text = f"{node} counts {count} messages up to index {end}, but there are {len(expected)}"
+    else:
+        text = f"{node}'s chat does not show the last {CHAT_LENGTH} commands up to index {end}"
+    diagnosis, hint = _why_wrong_chat(step, log)
+    return Finding(text, [node], hint, diagnosis)
+
+
+def _why_wrong_chat(step: Step, log: list[Any]) -> tuple[str, str]:
+    """Return a diagnosis and a hint for a step that has left a server with the wrong chat."""
     if step.cause == "boot":
         return "after-restart", (
             "It has just restarted, perhaps between two writes. "
             "Is the snapshot on disk before the log is truncated, and does `restore` get it?"
         )
-    if _installs(step):
-        return (
-            "after-install",
-            "It has just received a snapshot. What does it contain, and does `restore` get all "
-            "of it?",
+    if _received_snapshot(step):
+        return "after-install", (
+            "It has just received a snapshot. "
+            "What does it contain, and does `restore` get all of it?"
         )
-    new = [pair for pair in after["applied"] if pair not in step.before["applied"]]
-    if any(
-        0 < index <= after["discarded"] and log[index - 1]["command"] != command
-        for index, command in new
-    ):
-        return (
-            "discarded-too-early",
-            "It applied an index that was discarded. Which index does the state cover?",
+
+    added = [pair for pair in step.after["applied"] if pair not in step.before["applied"]]
+    wrong_indexes = [
+        index
+        for index, command in added
+        if not 0 < index <= len(log) or log[index - 1]["command"] != command
+    ]
+    if any(0 < index <= step.after["discarded"] for index in wrong_indexes):
+        hint = "It applied an index that was discarded. Which index does the state cover?"
+        return "discarded-too-early", hint
+    if wrong_indexes:
+        hint = "Its log has a different command at that index. Where in the list does it look?"
+        return "wrong-place", hint
+
+    # If the whole chat is new, more commands may have been applied than it shows.
+    counted = step.after["count"] - step.before["count"]
+    if len(added) < CHAT_LENGTH and counted > len(added):
+        return "twice", (
+            "It reapplied commands. After a snapshot, continue with the first entry that follows it"
         )
-    if any(
-        not 0 < index <= len(log) or log[index - 1]["command"] != command for index, command in new
-    ):
-        return (
-            "wrong-place",
-            "Its log has a different command at that index. Where in the list does it look?",
-        )
-    if after["count"] - step.before["count"] > len(new) < SHOWN:
-        return (
-            "twice",
-            "It reapplied commands. After a snapshot, continue with the first entry that follows "
-            "it",
-        )
-    return (
-        "wrong-state",
-        "Is each command applied once, and before it is discarded? Only None means that there is "
-        "no command",
+    return "wrong-state", (
+        "Is each command applied once, and before it is discarded? "
+        "Only None means that there is no command"
     )
 
 
-short_log = Rule("Log limit", f"A server keeps at most {MOST} applied entries in its log.", "cost")
+short_log = Rule(
+    "Log limit", f"A server keeps at most {LOG_LIMIT} applied entries in its log.", "cost"
+)
 
 
 @short_log.on_change("applied")
-def _too_long(past: Past, step: Step) -> Finding | None:
-    if (kept := _end(step.after) - step.after["discarded"]) <= MOST:
+def _log_too_long(past: Past, step: Step) -> Finding | None:
+    last_applied = _last_applied(step.after)
+    kept = last_applied - step.after["discarded"]
+    if kept <= LOG_LIMIT:
         return None
     text = (
-        f"{step.node} has applied its log up to index {_end(step.after)}, but still holds the "
-        f"last {kept} of those entries"
+        f"{step.node} has applied its log up to index {last_applied}, "
+        f"but still holds the last {kept} of those entries"
     )
     return Finding(text, [step.node], "When does it call `compact`?", "too-long")

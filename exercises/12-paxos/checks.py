@@ -11,7 +11,7 @@ as a late proposal.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import partial
 from itertools import combinations, count
 from typing import Any, NamedTuple
@@ -40,20 +40,20 @@ from labkit.authoring import (
     initial_state,
     scenario,
 )
+from labkit.client import Operation
 
-from .rules import WAIT, consensus, forgetting, invariants, messages_per_decision, progress
+from .rules import PROGRESS, consensus, forgetting, invariants, messages_per_decision, progress
 
 # --- schedules that break the faulty variants
+
 ACCEPTORS = ("alpha", "beta", "gamma")
-# the number and the preferred value
+# Each proposer's proposal number and preferred value.
 PROPOSALS = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}
 MAJORITY = 2
-# seconds that a message takes, and from one line of a schedule to the next
-LATENCY = 0.02
-LINE = 0.05
-# of a schedule, at most
-LINES = 40
-CHARACTERS = 2_000
+LATENCY = 0.02  # seconds that a message takes
+LINE_INTERVAL = 0.05  # seconds from one line of a schedule to the next: more than a round trip
+MAX_LINES = 40  # of a schedule
+MAX_CHARACTERS = 2_000
 
 
 class Prepare(Message):
@@ -93,35 +93,44 @@ class Acceptor(Node):
     def accept(self, msg, sender):
         if msg.n >= self.promised:
             self.promise(msg.n)
-            self.accepted_n, self.accepted_value = self.disk["accepted"] = msg.n, msg.value
+            self.vote(msg)
             return Accepted(n=msg.n, value=msg.value)
 
     def promise(self, n):
-        self.promised = self.disk["promised"] = n
+        self.promised = n
+        self.disk["promised"] = n
+
+    def vote(self, msg):
+        self.accepted_n = msg.n
+        self.accepted_value = msg.value
+        self.disk["accepted"] = (msg.n, msg.value)
 
 
 class Proposer(Node):
     """A correct proposer, which sends its messages at the times that the schedule gives."""
 
     drawn = {"says": {"chosen": "{} puts up a sign: {}."}}
-    sends: Sequence[tuple[float, str, tuple[str, ...]]] = ()
+    sends: Sequence[tuple[float, str, tuple[str, ...]]] = ()  # (time, action, acceptors)
 
     def start(self):
         self.n, self.wish = PROPOSALS[self.id]
         self.promises = {}
         self.accepted = set()
-        self.value = self.chosen = None
-        for time, kind, to in self.sends:
-            self.after(time, self.write, kind, to)
+        self.value = None
+        self.chosen = None
+        for time, action, acceptors in self.sends:
+            self.after(time, self.write, action, acceptors)
 
-    def write(self, kind, to):
-        if kind == "asks":
+    def write(self, action, acceptors):
+        """Send Prepare or Accept. Without promises from a majority, it cannot send Accept."""
+        if action == "asks":
             msg = Prepare(n=self.n)
         elif self.value is not None:
             msg = Accept(n=self.n, value=self.value)
         else:
             return
-        for acceptor in to:
+        for acceptor in acceptors:
+            self.send(acceptor, msg)
             self.send(acceptor, msg)
 
     @on(Promise)
@@ -129,11 +138,15 @@ class Proposer(Node):
         if self.value is None:
             self.promises = self.promises | {sender: (msg.accepted_n, msg.accepted_value)}
             if len(self.promises) == MAJORITY:
-                self.value = self.choose([value for value in self.promises.values() if value[0]])
+                accepted = [(n, value) for n, value in self.promises.values() if n]
+                self.value = self.choose(accepted)
 
     def choose(self, accepted):
-        """The value to propose, given the proposals that the promises report."""
-        return max(accepted)[1] if accepted else self.wish
+        """Return the value to propose, given the (number, value) pairs that the promises report."""
+        if not accepted:
+            return self.wish
+        _, value = max(accepted)
+        return value
 
     @on(Accepted)
     def count(self, msg, sender):
@@ -154,7 +167,10 @@ class TakesTheFirst(Proposer):
     """Adopts the first value that is reported, instead of the one with the highest number."""
 
     def choose(self, accepted):
-        return accepted[0][1] if accepted else self.wish
+        if not accepted:
+            return self.wish
+        _, value = accepted[0]
+        return value
 
 
 class PromisesNothing(Acceptor):
@@ -163,112 +179,129 @@ class PromisesNothing(Acceptor):
     @on(Accept)
     def accept(self, msg, sender):
         if msg.n >= self.promised:
-            self.accepted_n, self.accepted_value = self.disk["accepted"] = msg.n, msg.value
+            self.vote(msg)
             return Accepted(n=msg.n, value=msg.value)
 
 
-BROKEN = {  # the acceptor, the proposer, and the fewest deliveries and restarts that break it
-    "crash": (ForgetsItsPromise, Proposer, 9),
-    "first": (Acceptor, TakesTheFirst, 11),
-    "uninvited": (PromisesNothing, Proposer, 11),
+class Variant(NamedTuple):
+    """A faulty variant of Paxos."""
+
+    acceptor: type[Acceptor]
+    proposer: type[Proposer]
+    fewest_steps: int  # the fewest deliveries and restarts that make it choose two values
+
+
+BROKEN = {
+    "crash": Variant(ForgetsItsPromise, Proposer, fewest_steps=9),
+    "first": Variant(Acceptor, TakesTheFirst, fewest_steps=11),
+    "uninvited": Variant(PromisesNothing, Proposer, fewest_steps=11),
 }
 
 
 class Line(NamedTuple):
-    """A line of a schedule: the delivery of a proposer's messages, or the restart of an acceptor."""
+    """A line of a schedule, which delivers a proposer's messages or restarts an acceptor."""
 
     text: str
-    who: str
-    does: str
+    node: str
+    action: str  # "asks", "proposes" or "restarts"
     acceptors: tuple[str, ...] = ()
 
 
-def lines_of(schedule: Any) -> list[Line]:
-    """Parse a schedule. Raises LabkitError if it is not valid."""
-    if not isinstance(schedule, str) or len(schedule) > CHARACTERS:
-        raise LabkitError(f"a schedule must be a string of at most {CHARACTERS:,} characters")
-    texts = [text for line in schedule.splitlines() if (text := line.partition("#")[0].strip())]
-    if len(texts) > LINES:
-        raise LabkitError(f"it has {len(texts)} lines; you need far fewer than {LINES}")
-    return [_line(text) for text in texts]
+def parse_schedule(schedule: Any) -> list[Line]:
+    """Parse a schedule, or raise `LabkitError` if it is not valid."""
+    if not isinstance(schedule, str) or len(schedule) > MAX_CHARACTERS:
+        raise LabkitError(f"a schedule must be a string of at most {MAX_CHARACTERS:,} characters")
+    without_comments = [line.partition("#")[0].strip() for line in schedule.splitlines()]
+    texts = [text for text in without_comments if text]
+    if len(texts) > MAX_LINES:
+        raise LabkitError(f"it has {len(texts)} lines; you need far fewer than {MAX_LINES}")
+    return [_parse_line(text) for text in texts]
 
 
-def _line(text: str) -> Line:
-    who, does, *rest = [*re.findall(r"\w+", text.lower()), "", ""]
-    to = tuple(dict.fromkeys(word for word in rest if word not in ("", "to", "and")))
-    if who in ACCEPTORS and does == "restarts" and not to:
-        return Line(text, who, does)
-    if who in PROPOSALS and does in ("asks", "proposes") and to and set(to) <= set(ACCEPTORS):
-        return Line(text, who, does, to)
+def _parse_line(text: str) -> Line:
+    words = re.findall(r"\w+", text.lower())
+    if len(words) >= 2:
+        node, action, *rest = words
+        acceptors = tuple(dict.fromkeys(word for word in rest if word not in ("to", "and")))
+        if node in ACCEPTORS and action == "restarts" and not acceptors:
+            return Line(text, node, action)
+        is_delivery = node in PROPOSALS and action in ("asks", "proposes")
+        if is_delivery and acceptors and set(acceptors) <= set(ACCEPTORS):
+            return Line(text, node, action, acceptors)
     raise LabkitError(
         f"“{text}” is not a valid step. The steps are “ann asks alpha and beta”, “ann proposes to "
         "alpha and beta” and “beta restarts”"
     )
 
 
-def run(
-    schedule: Sequence[Line], acceptor: type[Node] = Acceptor, proposer: type[Proposer] = Proposer
-) -> Cluster:
-    """Run these programs under a schedule."""
-    sends: dict[str, list[tuple[float, str, tuple[str, ...]]]] = {name: [] for name in PROPOSALS}
-    for number, line in enumerate(schedule):
-        if line.who in sends:
-            sends[line.who].append((number * LINE, line.does, line.acceptors))
-    writers = {
-        name: type(proposer.__name__, (proposer,), {"sends": mail})
-        for name, mail in sends.items()
-        if mail
-    }
-    cluster = Cluster(nodes=dict.fromkeys(ACCEPTORS, acceptor) | writers, seed=0, latency=LATENCY)
+def run_schedule(schedule: Sequence[Line], variant: Variant) -> Cluster:
+    """Run a variant under a schedule."""
+    nodes: dict[str, type[Node]] = dict.fromkeys(ACCEPTORS, variant.acceptor)
+    for name in PROPOSALS:
+        sends = [
+            (number * LINE_INTERVAL, line.action, line.acceptors)
+            for number, line in enumerate(schedule)
+            if line.node == name
+        ]
+        if sends:
+            # Each proposer gets a subclass that holds its own part of the schedule.
+            nodes[name] = type(variant.proposer.__name__, (variant.proposer,), {"sends": sends})
+
+    cluster = Cluster(nodes=nodes, seed=0, latency=LATENCY)
     cluster.title = cluster.trace.title = "Your schedule"
     for number, line in enumerate(schedule):
-        cluster.advance(number * LINE)
-        if line.does == "restarts":
-            cluster.restart(line.who)
-    cluster.advance(len(schedule) * LINE)
+        cluster.advance(number * LINE_INTERVAL)
+        if line.action == "restarts":
+            cluster.restart(line.node)
+    cluster.advance(len(schedule) * LINE_INTERVAL)
     return cluster
 
 
-def judged(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
-    """Whether a schedule makes this variant choose two values, and the run.
+def judge_schedule(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
+    """Return whether a schedule makes the variant `name` choose two values, and the run.
 
-    Raises LabkitError if it is not valid.
+    Raises:
+        LabkitError: The schedule is not valid.
     """
-    if not (lines := lines_of(schedule)):
+    lines = parse_schedule(schedule)
+    if not lines:
         return SearchVerdict(False, "You have not written a schedule yet", diagnosis="empty"), None
-    acceptor, proposer, fewest = BROKEN[name]
-    past = Past.of((cluster := run(lines, acceptor, proposer)).trace)
-    signs = {id: state["chosen"] for id, state in past.state.items() if state["chosen"]}
-    told = ", and ".join(f"{id.capitalize()}'s sign says “{value}”" for id, value in signs.items())
-    if len(set(signs.values())) < 2:
-        diagnosis, why = next(
-            _ineffective(lines, past), ("one-value", "You need two signs that differ")
-        )
-        text = f"{told or 'No proposal is accepted by two acceptors'}. {why}"
+
+    variant = BROKEN[name]
+    cluster = run_schedule(lines, variant)
+    past = Past.of(cluster.trace)
+    chosen = {id: state["chosen"] for id, state in past.state.items() if state["chosen"]}
+    signs = [f"{id.capitalize()}'s sign says “{value}”" for id, value in chosen.items()]
+    outcome = ", and ".join(signs) or "No proposal is accepted by two acceptors"
+    if len(set(chosen.values())) < 2:
+        diagnosis, reason = _why_one_value(lines, past)
+        text = f"{outcome}. {reason}"
         return SearchVerdict(False, text, "Two values chosen", diagnosis=diagnosis), cluster
-    steps = sum(len(line.acceptors) or 1 for line in lines)
-    par = "which is the minimum" if steps <= fewest else f"but it can be done with {fewest}"
-    return SearchVerdict(True, f"{told}. It took {steps} deliveries and restarts, {par}"), cluster
+
+    steps = sum(1 if line.action == "restarts" else len(line.acceptors) for line in lines)
+    text = f"{outcome}. It took {steps} deliveries and restarts, "
+    if steps <= variant.fewest_steps:
+        text += "which is the minimum"
+    else:
+        text += f"but it can be done with {variant.fewest_steps}"
+    return SearchVerdict(True, text), cluster
 
 
-def _ineffective(lines: Sequence[Line], past: Past) -> Iterator[tuple[str, str]]:
-    """The lines that have less effect than the learner may expect, each as a diagnosis and a
-    sentence.
-    """
+def _why_one_value(lines: Sequence[Line], past: Past) -> tuple[str, str]:
+    """Return a diagnosis and a sentence on the first line that has less effect than it seems to."""
     for number, line in enumerate(lines):
-        senders = [
-            one.sender for one in past.sent() if 0 < one.time + LATENCY / 4 - number * LINE < LINE
-        ]
-        if line.does == "proposes" and not senders:
-            yield (
-                "no-promises",
-                f"“{line.text}” does nothing: {line.who.capitalize()} needs two promises first",
-            )
-        for id in (id for id in line.acceptors if id not in senders):
-            yield (
-                "refused",
-                f"At “{line.text}”, {id.capitalize()} refuses because of an earlier promise",
-            )
+        # The line's messages are sent in this interval. It starts early, to allow for rounding.
+        start = number * LINE_INTERVAL - LATENCY / 4
+        end = start + LINE_INTERVAL
+        senders = [message.sender for message in past.sent() if start < message.time < end]
+        if line.action == "proposes" and not senders:
+            reason = f"{line.node.capitalize()} needs two promises first"
+            return "no-promises", f"“{line.text}” does nothing: {reason}"
+        for acceptor in line.acceptors:
+            if acceptor not in senders:
+                reason = f"{acceptor.capitalize()} refuses because of an earlier promise"
+                return "refused", f"At “{line.text}”, {reason}"
+    return "one-value", "You need two signs that differ"
 
 
 def chooses_two(name: str, build: Build, seeds: Sequence[int]) -> SearchVerdict:
@@ -277,16 +310,29 @@ def chooses_two(name: str, build: Build, seeds: Sequence[int]) -> SearchVerdict:
         answer = initial_state(build, "schedules").get("answer")
         if not isinstance(answer, dict):
             raise LabkitError(
-                '`schedules` must be a dict of strings, such as {"crash": """\\nann asks alpha\\n"""}'
+                "`schedules` must be a dict of strings, "
+                'such as {"crash": """\\nann asks alpha\\n"""}'
             )
-        return judged(name, answer.get(name, ""))[0]
+        verdict, _ = judge_schedule(name, answer.get(name, ""))
     except (LabkitError, WrongAnswer) as error:
         return SearchVerdict(False, str(error), "Valid schedule", diagnosis="invalid")
+    return verdict
 
 
 # --- scenarios for the log
 
-LATE = 1.5  # seconds that a held message takes, unless the scenario delivers it sooner
+# Scenarios hold messages by making all links this slow, and deliver chosen ones sooner.
+HOLD_LATENCY = 1.5
+RETRY_WAIT = 0.7  # seconds for which a scenario waits for a server to send or resend a message
+HANDLING_TIME = 0.001  # seconds that a scenario lets pass for a delivery to take effect
+NO_TIMEOUT = 600.0  # seconds; as the timeout of a request, it means that the client never gives up
+REQUEST_LATENCY = 0.03  # seconds that a client's request may need to reach its server
+
+# After each of the adversary's requests, the chances that a slot is added, and that the oldest is
+# forgotten. Slots are added slowly enough that most get several proposals.
+NEW_SLOT_PROBABILITY = 0.4
+FORGET_PROBABILITY = 0.3
+
 MODEL = SystemModel(
     clusters=(1, 3, 3, 3, 3, 4, 5, 5, 5, 5),
     faults=(
@@ -300,92 +346,138 @@ MODEL = SystemModel(
     asynchronous=True,
     epoch=("promised",),
     assumptions=(
-        "When the faults end, a server in a connected majority must answer each request within "
-        f"{WAIT:g} s.",
-        'Slots are numbered from 1. A value may be any plain data except None, so 0 and "" are values.',
+        (
+            "When the faults end, a server in a connected majority must answer each request within "
+            f"{PROGRESS:g} s."
+        ),
+        (
+            "Slots are numbered from 1. "
+            'A value may be any plain data except None, so 0 and "" are values.'
+        ),
     ),
 )
 
 
+class Proposal(NamedTuple):
+    """A client's request that a server choose a value for a slot."""
+
+    operation: Operation
+    server: str
+    slot: int
+    time: float
+
+
 class Clients:
-    """The clients of one run. They wait for a reply for as long as it takes."""
+    """The clients of one run. They wait for a reply for as long as it takes.
+
+    With `padding`, each value has that many random characters.
+    """
 
     def __init__(self, s: Scenario, padding: int = 0):
         self.s = s
         self.padding = padding
         self.numbers = count(1)
-        self.asked: list[tuple[Any, str, int, float]] = []  # operation, server, slot, time
+        self.proposals: list[Proposal] = []
+
+    def _new_value(self) -> Any:
+        number = next(self.numbers)
+        name = f"x{number}"
+        if self.padding:
+            return name + self.s.random.randbytes(self.padding // 2).hex()
+        # Some values are falsy or unhashable, which a server must not trip over.
+        awkward_values = {2: 0, 4: "", 6: {}, 7: {"item": name}}
+        return awkward_values.get(number % 8, name)
 
     def ask(self, slot: int, *servers: str) -> None:
-        """Propose a value at each of these servers."""
+        """Propose a new value at each of these servers, without waiting."""
         s = self.s
         for server in servers:
-            value: Any = (
-                f"x{(number := next(self.numbers))}{s.random.randbytes(self.padding // 2).hex()}"
-            )
-            value = (
-                value
-                if self.padding
-                else {2: 0, 4: "", 6: {}, 7: {"item": value}}.get(number % 8, value)
-            )
+            value = self._new_value()
             operation = s.invoke(
-                s.idle_client(), server, "Propose", timeout=600.0, slot=slot, value=value
+                s.idle_client(), server, "Propose", timeout=NO_TIMEOUT, slot=slot, value=value
             )
-            self.asked.append((operation, server, slot, s.now))
+            self.proposals.append(Proposal(operation, server, slot, s.now))
 
     def decide(self, slot: int, *servers: str) -> None:
-        """Ask these servers one after the other."""
+        """Propose a new value at each of these servers in turn, and wait for each reply."""
         for server in servers:
             self.ask(slot, server)
-            self.wait(self.asked[-1:])
+            self.wait(self.proposals[-1:])
 
-    def waiting(self) -> list[tuple[Any, str, int, float]]:
-        """The pending requests, except those that a crash has certainly discarded."""
-        crashed = {event.node: event.time for event in self.s.cluster.trace.select("crash")}
+    def pending(self) -> list[Proposal]:
+        """Return the pending requests, except those that a crash has certainly discarded."""
+        last_crash = {event.node: event.time for event in self.s.cluster.trace.select("crash")}
         return [
-            one
-            for one in self.asked
-            if one[0].outcome == "pending" and crashed.get(one[1], 0) < one[3] + 0.03
+            proposal
+            for proposal in self.proposals
+            if proposal.operation.outcome == "pending"
+            and last_crash.get(proposal.server, 0) < proposal.time + REQUEST_LATENCY
         ]
 
-    def wait(self, asked: Sequence[Any] | None = None) -> None:
+    def wait(self, proposals: Sequence[Proposal] = ()) -> None:
         """Run until these requests (by default all) are answered, or should have been."""
-        operations = [one[0] for one in asked or self.waiting() if self.s.cluster.up(one[1])]
-        self.s.wait_until(lambda: all(one.outcome != "pending" for one in operations), WAIT + 0.1)
+        s = self.s
+        proposals = proposals or self.pending()
+        operations = [proposal.operation for proposal in proposals if s.cluster.up(proposal.server)]
+        s.wait_until(lambda: all(op.outcome != "pending" for op in operations), PROGRESS + 0.1)
 
     def forget(self, slot: int) -> None:
         """Tell each running server that no client will ask for the slots up to this one again."""
         for server in self.s.running():
-            self.s.invoke(self.s.idle_client(), server, "Forget", timeout=600.0, slot=slot)
+            self.s.invoke(self.s.idle_client(), server, "Forget", timeout=NO_TIMEOUT, slot=slot)
+
+
+def _count_held(s: Scenario, sender: str, receiver: str, kind: str) -> int:
+    """Return how many messages of this class are in flight from one server to another."""
+    return sum(
+        (message.sender, message.receiver, message.kind) == (sender, receiver, kind)
+        for message in in_flight(s.cluster.network)
+    )
+
+
+def _deliver_latest(s: Scenario, sender: str, receiver: str, kind: str, twice: bool) -> None:
+    """Deliver the latest such message, if any. If `twice`, duplicate and deliver it two times."""
+    for _ in range(2 if twice else 1):
+        if twice and (latest := _count_held(s, sender, receiver, kind)):
+            s.cluster.duplicate(sender, receiver, kind, latest)
+        if latest := _count_held(s, sender, receiver, kind):
+            s.cluster.deliver(sender, receiver, kind, latest)
+            s.wait(HANDLING_TIME)
 
 
 def deliver(
-    s: Scenario, sender: str, kind: str, *receivers: str, twice: bool = False, within: float = 0.7
+    s: Scenario,
+    sender: str,
+    kind: str,
+    *,
+    to: Sequence[str],
+    twice: bool = False,
+    within: float = RETRY_WAIT,
 ) -> None:
-    """Deliver the latest held message to each receiver once it is sent, and the promises that
-    answer a Prepare.
+    """Deliver a held message to each receiver, and any Promise that comes back.
+
+    Args:
+        s: The scenario.
+        sender: The server that sends the message.
+        kind: The name of its class.
+        to: The servers that get it, in this order.
+        twice: Whether to deliver duplicates too.
+        within: The seconds to wait for the message, if it has not been sent yet.
     """
-
-    def held(*channel: str) -> int:
-        return sum(one[:3] == channel for one in in_flight(s.cluster.network))
-
-    for receiver in receivers:
-        if s.wait_until(partial(held, sender, receiver, kind), within):
-            s.wait(0.001)
-            for channel in [(sender, receiver, kind)] * (1 + twice) + [
-                (receiver, sender, "Promise")
-            ] * (1 + twice):
-                if twice and held(*channel):
-                    s.cluster.duplicate(*channel, held(*channel))
-                if held(*channel):
-                    s.cluster.deliver(*channel, held(*channel))
-                    s.wait(0.001)
+    for receiver in to:
+        if s.wait_until(partial(_count_held, s, sender, receiver, kind), within):
+            s.wait(HANDLING_TIME)
+            _deliver_latest(s, sender, receiver, kind, twice)
+            _deliver_latest(s, receiver, sender, "Promise", twice)
 
 
-def release(clients: Clients, slot: int, *first: str) -> None:
-    """End the delays, at first only among these servers; then ask two servers again."""
+def release(clients: Clients, slot: int, *at_first: str) -> None:
+    """Stop holding messages, and ask two servers which value was chosen for the slot.
+
+    For a moment, the servers `at_first` are partitioned from the others.
+    """
     s = clients.s
-    s.isolate(*first)
+    s.isolate(*at_first)
     s.cluster.link(latency=None)
     s.wait(0.5)
     s.repair()
@@ -394,25 +486,28 @@ def release(clients: Clients, slot: int, *first: str) -> None:
 
 
 def lose_two(s: Scenario) -> None:
-    """Crash two servers for good. Consecutive seeds choose different ones."""
-    s.lost.update(lost := [s.nodes()[(s.cluster.seed + place) % 5] for place in (0, 2)])
+    """Crash two servers for good. The seed decides which, so no fixed server can lead."""
+    servers = s.nodes()
+    lost = [servers[(s.cluster.seed + offset) % len(servers)] for offset in (0, 2)]
+    s.lost.update(lost)
     s.crash(*lost)
 
 
 def late_accept(clients: Clients, slot: int) -> None:
-    """An Accept is held while its receiver promises a higher number and restarts, for longer than a
-    server could ignore messages after a restart.
+    """Hold an Accept while its receiver promises a higher number and restarts.
+
+    It is held for longer than a server could afford to ignore messages after a restart.
     """
     s = clients.s
-    a, b, c, d, e = s.others()
-    s.cluster.link(latency=6 * WAIT, clients=False)
-    clients.ask(slot, a)
-    deliver(s, a, "Prepare", c, d, within=WAIT)
-    clients.ask(slot, b)
-    deliver(s, b, "Prepare", c, e, within=WAIT)
-    s.restart(c)
-    s.wait(WAIT)
-    deliver(s, a, "Accept", c)
+    first, second, shared, first_ally, second_ally = s.others()
+    s.cluster.link(latency=6 * PROGRESS, clients=False)  # longer than all the waits below
+    clients.ask(slot, first)
+    deliver(s, first, "Prepare", to=[shared, first_ally], within=PROGRESS)
+    clients.ask(slot, second)
+    deliver(s, second, "Prepare", to=[shared, second_ally], within=PROGRESS)
+    s.restart(shared)
+    s.wait(PROGRESS)
+    deliver(s, first, "Accept", to=[shared])
 
 
 @scenario
@@ -424,30 +519,53 @@ def alone(s: Scenario) -> None:
         s.restart("n1")
 
 
+def _overtake(clients: Clients, slot: int, *, promised: bool, restart: bool) -> None:
+    """Let a second proposer overtake the first, whose Accept then reaches a witness.
+
+    Args:
+        clients: The clients of the run.
+        slot: The slot that both compete for.
+        promised: Whether the witness has promised the second proposer. Otherwise it has accepted
+            the second proposal without seeing its Prepare.
+        restart: Whether all but the first proposer restart before its Accept arrives.
+    """
+    s = clients.s
+    first, second, first_ally, witness, second_ally = s.others()
+    s.restart(*s.nodes())
+    s.cluster.link(latency=HOLD_LATENCY, clients=False)
+    clients.ask(slot, first)
+    deliver(s, first, "Prepare", to=[first_ally, witness])
+
+    clients.ask(slot, second)
+    if promised:
+        deliver(s, second, "Prepare", to=[witness, second_ally])
+    else:
+        deliver(s, second, "Prepare", to=[first_ally, second_ally])
+        deliver(s, second, "Accept", to=[witness, second_ally])
+    if restart:
+        s.restart(second, first_ally, witness, second_ally)
+
+    deliver(s, first, "Accept", to=[witness, second, first_ally])
+    release(clients, slot, first, first_ally, witness)
+
+
 @scenario
 def competition(s: Scenario) -> None:
-    """Proposals overtake each other as in the learner's schedules; then all servers compete, and
-    then three.
-    """
+    """Proposals overtake each other as in the learner's schedules, and then compete freely."""
     clients = Clients(s)
-    for slot, (invited, restart) in enumerate([(False, False), (True, True), (False, True)], 1):
-        a, b, c, d, e = s.others()  # b overtakes a, with or without a promise from d
-        s.restart(*s.nodes())
-        s.cluster.link(latency=LATE, clients=False)
-        clients.ask(slot, a)
-        deliver(s, a, "Prepare", c, d)
-        clients.ask(slot, b)
-        deliver(s, b, "Prepare", d if invited else c, e)
-        deliver(s, b, "Accept", *[d, e] * (not invited))
-        s.restart(*[b, c, d, e] * restart)
-        deliver(s, a, "Accept", d, b, c)
-        release(clients, slot, a, c, d)
+    _overtake(clients, slot=1, promised=False, restart=False)
+    _overtake(clients, slot=2, promised=True, restart=True)
+    _overtake(clients, slot=3, promised=False, restart=True)
+
+    # Three servers compete, over links of very different speeds.
     for slot in (4, 5):
         for pair in combinations(s.nodes(), 2):
             s.cluster.link(*pair, latency=s.random.choice([0.005, 0.005, 0.05, 0.2]))
         clients.ask(slot, *s.others()[:3])
         s.wait(0.2, 0.8)
         release(clients, slot)
+
+    # All five compete, and then the three that are left.
     for slot in (6, 7):
         clients.ask(slot, *s.running())
         clients.wait()
@@ -456,40 +574,45 @@ def competition(s: Scenario) -> None:
 
 @scenario
 def majorities(s: Scenario) -> None:
-    """Votes arrive twice or late; a majority crashes; the network splits, and one server changes
-    sides.
+    """Servers must count majorities correctly, under duplicates, crashes and partitions."""
+    clients = Clients(s)
+    proposer, second, third, fourth, fifth = s.others()
 
-    At last, an Accept arrives long after a restart.
-    """
-    clients, (a, b, c, d, e) = Clients(s), s.others()
-    s.cluster.link(latency=LATE, clients=False)
-    clients.ask(1, a)
-    deliver(s, a, "Prepare", b, c, twice=True)
-    deliver(s, a, "Accept", b)
-    s.wait_until(s.sends("Prepare"), 0.7)
-    deliver(s, a, "Prepare", d, e)
-    deliver(s, a, "Accept", d)
-    deliver(s, d, "Accepted", a, twice=True)
-    deliver(s, b, "Accepted", a)
+    # The proposer gets one vote for each of two numbers, one of them twice. That is no majority.
+    s.cluster.link(latency=HOLD_LATENCY, clients=False)
+    clients.ask(1, proposer)
+    deliver(s, proposer, "Prepare", to=[second, third], twice=True)
+    deliver(s, proposer, "Accept", to=[second])
+    s.wait_until(s.sends("Prepare"), RETRY_WAIT)
+    deliver(s, proposer, "Prepare", to=[fourth, fifth])
+    deliver(s, proposer, "Accept", to=[fourth])
+    deliver(s, fourth, "Accepted", to=[proposer], twice=True)
+    deliver(s, second, "Accepted", to=[proposer])
     release(clients, 1)
-    s.crash(b, c)
-    clients.decide(2, a)
-    s.crash(d)
-    clients.ask(3, a)
+
+    # Three servers can decide, but two must wait.
+    s.crash(second, third)
+    clients.decide(2, proposer)
+    s.crash(fourth)
+    clients.ask(3, proposer)
     s.wait(0.5)
-    s.restart(b, c)
+    s.restart(second, third)
     clients.wait()
-    s.restart(d)
-    s.isolate(a, b)
-    clients.ask(4, a)
+    s.restart(fourth)
+
+    # The network splits, and the third server changes sides.
+    s.isolate(proposer, second)
+    clients.ask(4, proposer)
     s.wait(0.1, 0.4)
-    clients.decide(4, c)
-    s.isolate(a, b, c)
+    clients.decide(4, third)
+    s.isolate(proposer, second, third)
     clients.wait()
-    clients.ask(5, d)
-    clients.decide(5, b)
+    clients.ask(5, fourth)
+    clients.decide(5, second)
     s.repair()
     clients.wait()
+
+    # All decisions survive a restart of all servers.
     s.restart(*s.nodes())
     for slot in range(1, 6):
         clients.decide(slot, s.others()[0])
@@ -498,11 +621,11 @@ def majorities(s: Scenario) -> None:
 
 @scenario
 def log(s: Scenario) -> None:
-    """Three servers decide large values in batches, not in order.
+    """Three servers decide large values in batches, out of order, and forget each batch.
 
-    Another server is asked for each batch.
+    A random server is asked for each batch.
     """
-    clients = Clients(s, padding=400)
+    clients = Clients(s, padding=400)  # so that a forgotten batch that is kept exceeds the limit
     lose_two(s)
     for slots in (range(1, 9), range(9, 17), range(17, 25), range(25, 26)):
         server, other = s.others(*s.lost)[:2]
@@ -513,93 +636,102 @@ def log(s: Scenario) -> None:
         s.wait(0.1)
 
 
+def _compete_for_slots(clients: Clients, live_slots: list[int]) -> Process:
+    """Keep proposing for the two newest slots, adding new slots and forgetting old ones."""
+    s = clients.s
+    rng = s.rng("clients")
+    max_pause = s.random.choice([0.1, 0.2, 0.4])
+    while True:
+        running = s.running()
+        slot = rng.choice(live_slots[-2:])
+        competitors = min(len(running), rng.choice([1, 1, 2]))
+        clients.ask(slot, *rng.sample(running, competitors))
+        yield rng.uniform(0, max_pause)
+
+        if rng.random() < NEW_SLOT_PROBABILITY:
+            live_slots.append(live_slots[-1] + 1)
+        if len(live_slots) > 3 and rng.random() < FORGET_PROBABILITY:
+            oldest = live_slots[0]
+            if all(proposal.slot > oldest for proposal in clients.pending()):
+                live_slots.remove(oldest)
+                clients.forget(oldest)
+
+
 @scenario
 def adversary(s: Scenario) -> None:
+    """Random faults strike while clients compete. Then one server is asked for all live slots."""
     clients = Clients(s)
-    live = [1, 2]
-
-    def workload() -> Process:
-        rng = s.rng("clients")
-        pause = s.random.choice([0.1, 0.2, 0.4])
-        while True:
-            running = s.running()
-            clients.ask(
-                rng.choice(live[-2:]),
-                *rng.sample(running, min(len(running), rng.choice([1, 1, 2]))),
-            )
-            yield rng.uniform(0, pause)
-            live.extend([live[-1] + 1] * (rng.random() < 0.4))
-            if (
-                len(live) > 3
-                and rng.random() < 0.3
-                and all(one[2] > live[0] for one in clients.waiting())
-            ):
-                clients.forget(live.pop(0))
-
-    processes = s.spawn(workload())
+    live_slots = [1, 2]
+    workload = s.spawn(_compete_for_slots(clients, live_slots))
     s.attack(MODEL, s.random.choice([0.7, 1.5]))
-    s.stop(processes)
+    s.stop(workload)
     clients.wait()
-    s.restart(*s.running() * (s.random.random() < 0.5))
+
+    if s.random.random() < 0.5:
+        s.restart(*s.running())  # so that the answers must come from the disks
     reader = s.others(*s.lost)[0]
-    for slot in live:
+    for slot in live_slots:
         clients.ask(slot, reader)
     clients.wait()
 
 
 RULES = (invariants, consensus, progress)
-COST = Measure("messages per decision", "messages", messages_per_decision, 10.75, 1.25, 4.0)
-FIVE = dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "Paxos")
-PUZZLES = (
+COST = Measure(
+    "messages per decision", "messages", messages_per_decision, reference=10.75, full=1.25, none=4.0
+)
+FIVE_SERVERS = dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "Paxos")
+PUZZLES = (  # name, title and points
     ("crash", "Break it: a promise that does not survive a crash", 1),
     ("first", "Break it: a proposer that adopts the first value it hears of", 1),
     ("uninvited", "Break it: an acceptor with one line missing", 2),
 )
 
 exercise = Exercise(
-    "Paxos",
-    ("Paxos", "schedules"),
-    (
+    title="Paxos",
+    nodes=("Paxos", "schedules"),
+    parts=(
         *(
-            ModelCheckedPart(*one, partial(chooses_two, one[0]), {"n1": "schedules"})
-            for one in PUZZLES
+            ModelCheckedPart(name, title, points, partial(chooses_two, name), {"n1": "schedules"})
+            for name, title, points in PUZZLES
         ),
         Part(
             "alone",
             "A single server makes a durable decision",
-            1,
-            alone,
-            RULES,
+            points=1,
+            drive=alone,
+            properties=RULES,
             roles={"n1": "Paxos"},
             runs=2,
         ),
         Part(
             "one",
             "Proposers compete, and all clients are told the same value",
-            2,
-            competition,
-            RULES,
-            roles=FIVE,
+            points=2,
+            drive=competition,
+            properties=RULES,
+            roles=FIVE_SERVERS,
             runs=10,
         ),
         Part(
             "majority",
             "A majority decides, and a minority waits",
-            2,
-            majorities,
-            RULES,
-            roles=FIVE,
+            points=2,
+            drive=majorities,
+            properties=RULES,
+            roles=FIVE_SERVERS,
             runs=6,
         ),
         Part(
             "log",
             "A long log needs few messages, and old slots are deleted",
-            2,
-            log,
-            (*RULES, forgetting),
-            roles=FIVE,
+            points=2,
+            drive=log,
+            properties=(*RULES, forgetting),
+            roles=FIVE_SERVERS,
             measure=COST,
         ),
-        Adversary(4, MODEL, adversary, RULES, runs=700, strict_runs=22),
+        Adversary(
+            points=4, model=MODEL, drive=adversary, properties=RULES, runs=700, strict_runs=22
+        ),
     ),
 )

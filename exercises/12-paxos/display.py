@@ -2,26 +2,33 @@
 
 from __future__ import annotations
 
-from html import escape
 from typing import Any
 
 from labkit import LabkitError
-from labkit.display import STYLE, Card
+from labkit.display import STYLE, Card, markup
 from labkit.view import Replay
 
-from .checks import BROKEN, judged
+from .checks import BROKEN, judge_schedule
+
+RESULT = """
+<div class="labkit-result">
+  <style>{{ style|safe }}</style>
+  <div class="said {{ outcome }}">{{ message }}.</div>
+</div>
+{{ replay|safe }}
+"""
 
 
 def carry(name: str, schedules: Any) -> Card:
-    """Deliver the messages of the variant `name` as its schedule says, and show the verdict and the
-    run.
-    """
+    """Run the faulty variant `name` under its schedule, and show the verdict and a replay."""
     if name not in BROKEN or not isinstance(schedules, dict):
         raise LabkitError(f"carry(name, schedules): the names are {', '.join(BROKEN)}")
-    verdict, cluster = judged(name, schedules.get(name, ""))
-    picture = "" if cluster is None else Replay(cluster).fragment()
-    said = f'<div class="said {"holds" if verdict.holds else "violated"}">{escape(verdict.message)}.</div>'
-    return Card(
-        f'<div class="labkit-result"><style>{STYLE}</style>{said}</div>{picture}',
-        f"{verdict.message}.",
+    verdict, cluster = judge_schedule(name, schedules.get(name, ""))
+    html = markup(
+        RESULT,
+        style=STYLE,
+        outcome="holds" if verdict.holds else "violated",
+        message=verdict.message,
+        replay="" if cluster is None else Replay(cluster).fragment(),
     )
+    return Card(str(html), f"{verdict.message}.")

@@ -22,17 +22,21 @@ from labkit.authoring import (
     show,
 )
 
-WAIT = 5.0  # seconds of a stable period within which a request is answered
-# a server may keep so many bytes, and so many copies of each value that is still needed
-SLACK = 2_000
-COPIES = 4
+PROGRESS = 5.0  # seconds of a stable period within which a request is answered
+# A server may keep this many bytes, plus this many copies of each value that is still needed.
+STORAGE_OVERHEAD = 2_000
+COPIES_PER_VALUE = 4
+LIVELOCK_ROUNDS = 10  # a server that starts phase 1 more often for one request is in a livelock
 GIVEN_FIELDS = {"$", "n", "accepted"}  # of Prepare and Promise
 
 
 class Promised(NamedTuple):
-    """A promise for number `n`, and the highest accepted number that it reported for each slot.
+    """A promise to accept no proposal below the number `n`.
 
-    If `complete`, it also says that nothing was accepted in any other slot.
+    Attributes:
+        reported: For each slot, the highest number that the acceptor says it has accepted.
+        complete: Whether it also says that the acceptor has accepted nothing in any other slot.
+        message: The Promise, or the Accept of a proposer that counted its own promise.
     """
 
     n: int
@@ -41,43 +45,75 @@ class Promised(NamedTuple):
     message: Envelope
 
     def excludes(self, slot: int, n: int) -> bool:
-        """Whether it says that the acceptor has not accepted this proposal and never will."""
-        return self.reported.get(slot, 0 if self.complete else n) < n < self.n
+        """Return whether it says that the acceptor has not accepted a proposal, and never will."""
+        if slot not in self.reported and not self.complete:
+            return False
+        return self.reported.get(slot, 0) < n < self.n
 
 
 class Ballots:
-    """What the messages so far show of the proposals, promises and votes."""
+    """What the messages so far show of the proposals, promises and votes.
+
+    Attributes:
+        values: For each slot, the value of each proposal number.
+        proposed: For each slot and number, the first Accept.
+        votes: For each slot and number, the first message that shows each acceptor's vote.
+        promises: Each acceptor's promises.
+        chosen: The value of each slot that is known to be chosen.
+        forgotten: The highest slot that a client has released.
+    """
 
     def __init__(self) -> None:
-        self.values: dict[int, dict[int, Any]] = defaultdict(dict)  # slot, number: the value
-        self.proposed: dict[tuple[int, int], Envelope] = {}  # slot and number: the first Accept
-        # slot and number, acceptor
+        self.values: dict[int, dict[int, Any]] = defaultdict(dict)
+        self.proposed: dict[tuple[int, int], Envelope] = {}
         self.votes: dict[tuple[int, int], dict[str, Envelope]] = defaultdict(dict)
-        self.promises: dict[str, list[Promised]] = defaultdict(list)  # by acceptor
+        self.promises: dict[str, list[Promised]] = defaultdict(list)
         self.chosen: dict[int, Any] = {}
         self.forgotten = 0
 
+    def is_live(self, slot: Any) -> bool:
+        """Return whether this is a valid slot that no client has released."""
+        return isinstance(slot, int) and slot > self.forgotten
 
-def _reports(promise: Envelope) -> list[tuple[int, int, Any]]:
-    """The slot, number and value of each proposal in a Promise."""
-    listed = promise["accepted"] if isinstance(promise["accepted"], list) else []
-    found = [
-        (one.get("slot"), one.get("n"), one.get("value")) for one in listed if isinstance(one, dict)
-    ]
+    def is_chosen(self, slot: int, value: Any) -> bool:
+        return slot in self.chosen and self.chosen[slot] == value
+
+    def promises_against(self, node: str, slot: int, n: int) -> list[Promised]:
+        """Return the promises by which an acceptor has ruled out a proposal."""
+        return [promise for promise in self.promises[node] if promise.excludes(slot, n)]
+
+
+class Report(NamedTuple):
+    """An accepted proposal that a Promise lists."""
+
+    slot: int
+    n: int
+    value: Any
+
+
+def _reports(promise: Envelope) -> list[Report]:
+    """Return the well-formed proposals in a Promise."""
+    if not isinstance(promise["accepted"], list):
+        return []
+    proposals = [proposal for proposal in promise["accepted"] if isinstance(proposal, dict)]
     return [
-        (slot, n, value) for slot, n, value in found if isinstance(slot, int) and isinstance(n, int)
+        Report(proposal["slot"], proposal["n"], proposal.get("value"))
+        for proposal in proposals
+        if isinstance(proposal.get("slot"), int) and isinstance(proposal.get("n"), int)
     ]
 
 
 def _brief(value: Any) -> str:
-    return text if len(text := show(value)) <= 24 else f"{text[:12]}…"
+    text = show(value)
+    return text if len(text) <= 24 else f"{text[:12]}…"
 
 
 def _quorum(past: Past) -> int:
     return len(past.nodes) // 2 + 1
 
 
-def _restarted(past: Past, message: Envelope) -> bool:
+def _restarted_since(past: Past, message: Envelope) -> bool:
+    """Return whether a message's sender has restarted since it sent it."""
     return any(boot.seq > message.seq for boot in past.boots(message.sender, message.time))
 
 
@@ -90,243 +126,251 @@ invariants = Rule(
 
 
 @invariants.on_request("Forget")
-def _releases(past: Past, call: Call) -> None:
+def _record_forget(past: Past, call: Call) -> None:
     past.memory.forgotten = max(past.memory.forgotten, call.request["slot"])
 
 
-def _is_live(past: Past, message: Envelope) -> bool:
-    slot = message["slot"]
-    return (
-        isinstance(slot, int)
-        and slot > past.memory.forgotten
-        and isinstance(message["n"] or 0, int)
-    )
-
-
 @invariants.on_send("Accept")
-def _proposes(past: Past, accept: Envelope) -> Finding | None:
-    if not _is_live(past, accept) or accept["n"] is None:
-        return None
-    ballots = past.memory
+def _wrong_proposal(past: Past, accept: Envelope) -> Finding | None:
+    ballots: Ballots = past.memory
     node = accept.sender
     slot = accept["slot"]
     n = accept["n"]
     value = accept["value"]
+    if not ballots.is_live(slot) or not isinstance(n, int):
+        return None
+
     first = ballots.proposed.setdefault((slot, n), accept)
     if first is accept:
-        found = _unsafe(past, accept)
+        finding = _unsafe_proposal(past, accept)
         ballots.values[slot][n] = value
-        return found
+        return finding
     if first["value"] == value:
         return None
+
     text = (
-        f"{first.sender} proposed {_brief(first['value'])} for slot {slot} with number {n}, and "
-        f"{node} proposes "
+        f"{first.sender} proposed {_brief(first['value'])} for slot {slot} with number {n}, "
+        f"and {node} proposes {_brief(value)} with the same number"
     )
-    text += f"{_brief(value)} with the same number"
     if first.sender != node:
-        return Finding(
-            text,
-            [node, first.sender],
-            "No two servers may use the same proposal number",
-            "shared-number",
-        )
-    if _restarted(past, first):
-        return Finding(
-            text,
-            [node],
-            "It has restarted. How does it know which numbers it has used?",
-            "reused-number",
-        )
-    return Finding(
-        text,
-        [node],
-        "Some acceptors may have accepted the first value. What stops the value from changing?",
-        "changed-value",
-    )
+        hint = "No two servers may use the same proposal number"
+        return Finding(text, [node, first.sender], hint, "shared-number")
+    if _restarted_since(past, first):
+        hint = "It has restarted. How does it know which numbers it has used?"
+        return Finding(text, [node], hint, "reused-number")
+    hint = "Some acceptors may have accepted the first value. What stops the value from changing?"
+    return Finding(text, [node], hint, "changed-value")
 
 
-def _unsafe(past: Past, accept: Envelope) -> Finding | None:
-    """P2c: for some majority that has promised, no proposal that it has accepted is newer than one
-    with this value.
+def _highest_reported(past: Past, accept: Envelope) -> dict[str, int]:
+    """Return, for each acceptor that has promised a proposal, its last vote in that slot or 0."""
+    highest = {}
+    # If an acceptor has repeated its promise, the first one counts.
+    for promise in reversed(past.received(accept.sender, "Promise")):
+        if promise["n"] == accept["n"]:
+            numbers = [report.n for report in _reports(promise) if report.slot == accept["slot"]]
+            highest[promise.sender] = max(numbers, default=0)
+    return highest
+
+
+def _unsafe_proposal(past: Past, accept: Envelope) -> Finding | None:
+    """Check a new proposal against Lamport's condition P2c.
+
+    Some majority must have promised, and must have accepted no proposal that is newer than the
+    latest one with this value.
     """
-    ballots = past.memory
+    ballots: Ballots = past.memory
     node = accept.sender
     slot = accept["slot"]
     n = accept["n"]
     value = accept["value"]
-    promises = [one for one in past.received(node, "Promise") if one["n"] == n]
-    newest = {
-        one.sender: max((k for at, k, _ in _reports(one) if at == slot), default=0)
-        for one in promises[::-1]
-    }
     values = ballots.values[slot]
-    counts_itself = node not in newest and len(newest) < _quorum(past)
-    newest.setdefault(
-        node, max((k for k in values if k < n and node in ballots.votes[slot, k]), default=0)
-    )
-    text = f"{node} proposes {_brief(value)} for slot {slot} with number {n}"
-    if len(newest) < _quorum(past):
-        if not any(isinstance(one["n"], int) and one["n"] < n for one in past.sent()):
+    earlier_numbers = [number for number in values if number < n]
+    quorum = _quorum(past)
+
+    # The proposer may have promised without a message.
+    last_vote = _highest_reported(past, accept)
+    needs_own_promise = node not in last_vote and len(last_vote) < quorum
+    own_votes = [number for number in earlier_numbers if node in ballots.votes[slot, number]]
+    last_vote.setdefault(node, max(own_votes, default=0))
+
+    fact = f"{node} proposes {_brief(value)} for slot {slot} with number {n}"
+    if len(last_vote) < quorum:
+        if not any(isinstance(message["n"], int) and message["n"] < n for message in past.sent()):
             return None  # the lowest number needs no promises
-        text += f", but has promises only from {id_list(list(newest))}"
-        return Finding(
-            text,
-            [node],
-            f"Phase 1 needs {_quorum(past)} promises for this number",
-            "too-few-promises",
-        )
-    acceptor = sorted(newest, key=newest.__getitem__)[_quorum(past) - 1]
-    same = max((k for k in values if k < n and values[k] == value), default=0)
-    if counts_itself:
-        ballots.promises[node].append(Promised(n, {slot: same}, False, accept))
-    if same >= (bound := newest[acceptor]) or value == ballots.chosen.get(slot, accept):
+        text = f"{fact}, but has promises only from {id_list(list(last_vote))}"
+        hint = f"Phase 1 needs {quorum} promises for this number"
+        return Finding(text, [node], hint, "too-few-promises")
+
+    # Assume the majority that suits the proposer best: the one with the oldest votes.
+    majority = sorted(last_vote, key=lambda acceptor: last_vote[acceptor])[:quorum]
+    witness = majority[-1]
+    newest = last_vote[witness]
+    same_value = [number for number in earlier_numbers if values[number] == value]
+    adopted = max(same_value, default=0)
+    if needs_own_promise:
+        own_promise = Promised(n, reported={slot: adopted}, complete=False, message=accept)
+        ballots.promises[node].append(own_promise)
+    if adopted >= newest or ballots.is_chosen(slot, value):
         return None
     if any(step.interrupted and step.written for step in past.steps(node)):
         return None  # it may have accepted a proposal of its own that it never sent
-    text += f", although {acceptor} had accepted {_brief(values.get(bound))} with number {bound}"
-    hint = (
-        "That value may already be chosen. Which of the accepted values, including its own, must "
-        "a proposer adopt?"
+
+    text = (
+        f"{fact}, although {witness} had accepted {_brief(values.get(newest))} with number {newest}"
     )
-    return Finding(text, [node, acceptor], hint, "older-value" if same else "ignores-accepted")
+    hint = (
+        "That value may already be chosen. "
+        "Which of the accepted values, including its own, must a proposer adopt?"
+    )
+    return Finding(text, [node, witness], hint, "older-value" if adopted else "ignores-accepted")
+
+
+def _has_only_given_fields(promise: Envelope) -> bool:
+    """Return whether a Promise and the messages exchanged along with it are the given ones.
+
+    With further fields or messages, an acceptor may report some slots in another way, such as
+    those that are chosen.
+    """
+    assert promise.step is not None
+    return all(
+        message.fields.keys() <= GIVEN_FIELDS
+        for message in (promise.cause, *promise.step.sent)
+        if message and promise.receiver in (message.sender, message.receiver)
+    )
 
 
 @invariants.on_send("Promise")
-def _promises(past: Past, promise: Envelope) -> Finding | None:
-    ballots = past.memory
-    node = promise.sender
-    reported: dict[int, int] = {}
-    if not isinstance(promise["n"], int) or promise.step is None:
+def _incomplete_promise(past: Past, message: Envelope) -> Finding | None:
+    if not isinstance(message["n"], int) or message.step is None:
         return None
-    for slot, n, value in _reports(promise):
+    ballots: Ballots = past.memory
+    node = message.sender
+    reported: dict[int, int] = {}
+    for slot, n, value in _reports(message):
         reported[slot] = max(n, reported.get(slot, 0))
         ballots.values[slot].setdefault(n, value)
-        ballots.votes[slot, n].setdefault(node, promise)
-    # With further fields or messages, it may report some slots in another way, such as those that
-    # are chosen.
-    related = [
-        one
-        for one in (promise.cause, *promise.step.sent)
-        if one and promise.receiver in (one.sender, one.receiver)
-    ]
-    made = Promised(
-        promise["n"], reported, all(one.fields.keys() <= GIVEN_FIELDS for one in related), promise
-    )
-    ballots.promises[node].append(made)
+        ballots.votes[slot, n].setdefault(node, message)
+    complete = _has_only_given_fields(message)
+    promise = Promised(message["n"], reported, complete, message)
+    ballots.promises[node].append(promise)
+
     for (slot, n), voters in ballots.votes.items():
-        if node in voters and slot > ballots.forgotten and made.excludes(slot, n):
+        if node in voters and ballots.is_live(slot) and promise.excludes(slot, n):
             text = (
-                f"{node} accepted proposal {n} for slot {slot}, but its Promise to "
-                f"{promise.receiver} omits it"
+                f"{node} accepted proposal {n} for slot {slot}, "
+                f"but its Promise to {message.receiver} omits it"
             )
-            later = [
-                one["n"]
-                for one in past.sent(node)
-                if one.seq > voters[node].seq and one["slot"] == slot
-            ]
-            if reported.get(slot, 0) in later:
-                hint = (
-                    f"It later accepted proposal {reported[slot]}. "
-                    "Is that safe once it has accepted a higher-numbered proposal?"
-                )
-                return Finding(text, [node], hint, "accepted-lower")
-            if _restarted(past, voters[node]):
-                return Finding(text, [node], "It has restarted. Was its vote on disk?", "vote-lost")
-            return Finding(
-                text, [node], "What must a proposer learn from a promise?", "vote-not-reported"
-            )
+            diagnosis, hint = _why_vote_omitted(past, voters[node], slot, reported.get(slot, 0))
+            return Finding(text, [node], hint, diagnosis)
     return None
 
 
+def _why_vote_omitted(past: Past, vote: Envelope, slot: int, reported: int) -> tuple[str, str]:
+    """Explain why an acceptor has reported a lower number for a slot than that of its vote."""
+    later = [message for message in past.sent(vote.sender) if message.seq > vote.seq]
+    if any(message["slot"] == slot and message["n"] == reported for message in later):
+        return "accepted-lower", (
+            f"It later accepted proposal {reported}. "
+            "Is that safe once it has accepted a higher-numbered proposal?"
+        )
+    if _restarted_since(past, vote):
+        return "vote-lost", "It has restarted. Was its vote on disk?"
+    return "vote-not-reported", "What must a proposer learn from a promise?"
+
+
 @invariants.on_send("Accepted")
-def _votes(past: Past, vote: Envelope) -> Finding | None:
-    if not _is_live(past, vote) or vote["n"] is None:
-        return None
+def _broken_promise(past: Past, vote: Envelope) -> Finding | None:
+    ballots: Ballots = past.memory
     node = vote.sender
     slot = vote["slot"]
     n = vote["n"]
-    past.memory.votes[slot, n].setdefault(node, vote)
-    broken = next(
-        (one for one in reversed(past.memory.promises[node]) if one.excludes(slot, n)), None
-    )
-    if broken is None:
+    if not ballots.is_live(slot) or not isinstance(n, int):
         return None
-    whom = "itself" if broken.message.kind == "Accept" else broken.message.receiver
+    ballots.votes[slot, n].setdefault(node, vote)
+    broken = ballots.promises_against(node, slot, n)
+    if not broken:
+        return None
+
+    promise = broken[-1]
+    proposer = "itself" if promise.message.kind == "Accept" else promise.message.receiver
     text = (
-        f"{node} promised number {broken.n} to {whom}, and then accepted proposal {n} for slot "
-        f"{slot}"
+        f"{node} promised number {promise.n} to {proposer}, "
+        f"and then accepted proposal {n} for slot {slot}"
     )
-    if _restarted(past, broken.message):
+    if _restarted_since(past, promise.message):
         return Finding(text, [node], "It has restarted. Was its promise on disk?", "promise-lost")
-    return Finding(
-        text, [node], "Which proposals may an acceptor accept after a promise?", "promise-broken"
-    )
+    hint = "Which proposals may an acceptor accept after a promise?"
+    return Finding(text, [node], hint, "promise-broken")
+
+
+def _silent_voters(past: Past, learner: str, slot: int, n: int) -> set[str]:
+    """Return the servers whose vote for a proposal could reach `learner` without an Accepted.
+
+    They are the proposer, and the learner itself if it has received the proposal.
+    """
+    servers = set()
+    if accept := past.memory.proposed.get((slot, n)):
+        servers.add(accept.sender)
+    received = past.received(learner, "Accept")
+    if any(message["slot"] == slot and message["n"] == n for message in received):
+        servers.add(learner)
+    return servers
 
 
 @invariants.on_send("Chosen")
-def _announces(past: Past, chosen: Envelope) -> Finding | None:
-    ballots = past.memory
+def _chosen_without_majority(past: Past, chosen: Envelope) -> Finding | None:
+    ballots: Ballots = past.memory
     node = chosen.sender
     slot = chosen["slot"]
     value = chosen["value"]
-    live = isinstance(slot, int) and slot > ballots.forgotten
-    if not live or len(past.nodes) == 1 or value == ballots.chosen.get(slot, chosen):
+    if not ballots.is_live(slot) or len(past.nodes) == 1 or ballots.is_chosen(slot, value):
         return None
-    asked = [one["n"] for one in past.received(node, "Accept") if one["slot"] == slot]
-    groups: list[set[str]] = []
-    barred: list[int] = []
-    for n in (n for n, proposed in ballots.values[slot].items() if proposed == value):
-        silent = {one.sender for one in [ballots.proposed.get((slot, n))] if one} | (
-            {node} if n in asked else set()
-        )
-        free = {
-            id for id in silent if not any(one.excludes(slot, n) for one in ballots.promises[id])
-        }
-        groups.append(free | set(ballots.votes[slot, n]))
-        barred += [n] * (node in silent - groups[-1] and len(groups[-1]) + 1 == _quorum(past))
-    voters = sorted(max(groups, key=len, default=()))
-    if len(voters) >= _quorum(past):
+
+    fact = f"{node} tells {chosen.receiver} that {_brief(value)} is chosen for slot {slot}"
+    numbers = [n for n, proposed in ballots.values[slot].items() if proposed == value]
+    if not numbers:
+        hint = "Where does this value come from? A value is chosen when a majority has accepted it"
+        return Finding(f"{fact}, but no Accept has proposed it", [node], hint, "never-proposed")
+
+    most_votes = 0
+    lacking_own_vote = []  # the proposals that would be chosen, had it not promised otherwise
+    for n in numbers:
+        silent = _silent_voters(past, node, slot, n)
+        voters = {server for server in silent if not ballots.promises_against(server, slot, n)}
+        voters.update(ballots.votes[slot, n])
+        most_votes = max(most_votes, len(voters))
+        if node in silent - voters and len(voters) + 1 == _quorum(past):
+            lacking_own_vote.append(n)
+    if most_votes >= _quorum(past):
         ballots.chosen[slot] = value
         return None
-    text = f"{node} tells {chosen.receiver} that {_brief(value)} is chosen for slot {slot}, but "
-    if not groups:
-        hint = "Where does this value come from? A value is chosen when a majority has accepted it"
-        return Finding(text + "no Accept has proposed it", [node], hint, "never-proposed")
-    text += (
-        f"at most {len(voters)} of {len(past.nodes)} servers have accepted any single proposal "
-        "with that value"
+
+    text = (
+        f"{fact}, but at most {most_votes} of {len(past.nodes)} servers have accepted "
+        "any single proposal with that value"
     )
-    if barred:
-        hint = f"{node} has promised a number above {barred[0]}. Does it still count itself?"
+    if lacking_own_vote:
+        n = lacking_own_vote[0]
+        hint = f"{node} has promised a number above {n}. Does it still count itself?"
         return Finding(text, [node], hint, "own-promise")
-    answers = [
-        (one.sender, one["n"]) for one in past.received(node, "Accepted") if one["slot"] == slot
-    ]
-    if any(n != answers[0][1] for _, n in answers):
-        return Finding(
-            text,
-            [node],
-            "It has votes for different proposal numbers. Does it add them up?",
-            "mixed-numbers",
-        )
-    if any(answers.count(one) > 1 for one in answers):
-        return Finding(
-            text,
-            [node],
-            "It has received the same vote twice. Does it count the duplicate?",
-            "duplicate-vote",
-        )
-    return Finding(
-        text,
-        [node],
-        f"A quorum is {_quorum(past)} votes. Which votes did it count?",
-        "too-few-votes",
-    )
+    diagnosis, hint = _why_miscounted(past, node, slot)
+    return Finding(text, [node], hint, diagnosis)
+
+
+def _why_miscounted(past: Past, node: str, slot: int) -> tuple[str, str]:
+    """Explain a false majority by the votes that a server has received."""
+    votes = [vote for vote in past.received(node, "Accepted") if vote["slot"] == slot]
+    if any(vote["n"] != votes[0]["n"] for vote in votes):
+        return "mixed-numbers", "It has votes for different proposal numbers. Does it add them up?"
+    if len({vote.sender for vote in votes}) < len(votes):
+        return "duplicate-vote", "It has received the same vote twice. Does it count the duplicate?"
+    return "too-few-votes", f"A quorum is {_quorum(past)} votes. Which votes did it count?"
 
 
 # --- what clients see
 
+# Its memory holds the first answered call for each slot.
 consensus = Rule(
     "Consensus",
     "All clients get the same value for a slot, and some client proposed that value for that slot.",
@@ -334,107 +378,97 @@ consensus = Rule(
 
 
 @consensus.on_reply("Propose")
-def _told(past: Past, call: Call) -> Finding | None:
+def _wrong_decision(past: Past, call: Call) -> Finding | None:
     assert call.reply is not None
+    node = call.node
     slot = call.request["slot"]
     value = call.reply["value"]
-    node = call.node
-    if any(one.kind == "Forget" and one.request["slot"] >= slot for one in past.calls):
+    if any(other.kind == "Forget" and other.request["slot"] >= slot for other in past.calls):
         return None
     if call.reply["$"] != "Chosen" or call.reply["slot"] != slot:
         text = (
-            f"{call.client} asked {node} for slot {slot}, but the reply is not a Chosen for that "
-            "slot"
+            f"{call.client} asked {node} for slot {slot}, "
+            "but the reply is not a Chosen for that slot"
         )
-        return Finding(
-            text, [node], "Does each reply reach the request that it answers?", "wrong-reply"
-        )
-    text = f"{node} told {call.client} that {_brief(value)} is chosen for slot {slot}"
-    if not any(one.request["slot"] == slot and one.request["value"] == value for one in past.calls):
-        return Finding(
-            f"{text}, which no client proposed",
-            [node],
-            "Where does this value come from?",
-            "validity",
-        )
+        hint = "Does each reply reach the request that it answers?"
+        return Finding(text, [node], hint, "wrong-reply")
+
+    fact = f"{node} told {call.client} that {_brief(value)} is chosen for slot {slot}"
+    proposed = [other.request["value"] for other in past.calls if other.request["slot"] == slot]
+    if value not in proposed:
+        hint = "Where does this value come from?"
+        return Finding(f"{fact}, which no client proposed", [node], hint, "validity")
+
     first = past.memory.setdefault(slot, call)
     if first.reply["value"] == value:
         return None
-    text += (
-        f", after {first.node} had told {first.client} that the value was "
-        f"{_brief(first.reply['value'])}"
+    text = (
+        f"{fact}, after {first.node} had told {first.client} "
+        f"that the value was {_brief(first.reply['value'])}"
     )
-    if past.boots(since=first.time + 1e-9):
+    if any(boot.time > first.time for boot in past.boots()):
         hint = "A server has restarted since. Did the first value survive that?"
         return Finding(text, [node, first.node], hint, "agreement-after-restart")
-    return Finding(
-        text,
-        [node, first.node],
-        "What should have forced the second value to match the first?",
-        "agreement",
-    )
+    hint = "What should have forced the second value to match the first?"
+    return Finding(text, [node, first.node], hint, "agreement")
 
 
-def _stuck(past: Past, call: Call) -> tuple[str, str] | None:
-    sent = past.sent(call.node, since=past.now - WAIT)
-    rounds = len({str(one["n"]) for one in sent if one.kind == "Prepare"})
+def _why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
     if call.kind == "Forget":
         return "forget", "Does the Forget handler return Forgotten?"
     if len(past.nodes) == 1:
-        return (
-            "alone",
-            "A single server is a majority. Is it waiting for a message from another server?",
-        )
-    if rounds > 10:
-        return (
-            "livelock",
-            f"It started phase 1 {rounds} times. Does it wait long enough, and for a random time?",
-        )
-    if not past.sent(call.node, since=past.now - WAIT / 2):
-        return (
-            "no-retry",
-            "It has stopped sending. A message may be lost or rejected: when does it retry?",
-        )
+        hint = "A single server is a majority. Is it waiting for a message from another server?"
+        return "alone", hint
+
+    prepares = past.sent(call.node, "Prepare", since=past.now - PROGRESS)
+    rounds = len({str(prepare["n"]) for prepare in prepares})
+    if rounds > LIVELOCK_ROUNDS:
+        question = "Does it wait long enough, and for a random time?"
+        return "livelock", f"It started phase 1 {rounds} times. {question}"
+    if not past.sent(call.node, since=past.now - PROGRESS / 2):
+        hint = "It has stopped sending. A message may be lost or rejected: when does it retry?"
+        return "no-retry", hint
     return None
 
 
 progress = requests_answered(
-    WAIT, able=lambda past, call: call.node in past.majority(), explain=_stuck
+    PROGRESS, able=lambda past, call: call.node in past.majority(), explain=_why_unanswered
 )
 
+# Its memory holds the slot of each server's previous Forget.
 forgetting = Rule(
     "Garbage collection", "A server deletes forgotten slots no later than the next Forget.", "cost"
 )
 
 
 @forgetting.on_reply("Forget")
-def _keeps(past: Past, call: Call) -> Finding | None:
+def _keeps_forgotten_slots(past: Past, call: Call) -> Finding | None:
     node = call.node
-    before = past.memory.get(call.node, 0)
+    forgotten = past.memory.get(node, 0)
     past.memory[node] = call.request["slot"]
-    needed = sum(
-        encoded_size(one.request["value"]) for one in past.calls if one.request["slot"] > before
-    )
-    limit = SLACK + COPIES * needed
-    for place, data in (("disk", past.disk[node]), ("memory", past.state[node])):
-        if (size := encoded_size(dict(data))) > limit:
+    live_calls = [other for other in past.calls if other.request["slot"] > forgotten]
+    needed = sum(encoded_size(other.request["value"]) for other in live_calls)
+    limit = STORAGE_OVERHEAD + COPIES_PER_VALUE * needed
+
+    for storage, data in (("disk", past.disk[node]), ("memory", past.state[node])):
+        size = encoded_size(dict(data))
+        if size > limit:
             largest = max(data, key=lambda name: encoded_size(data[name]))
             text = (
-                f"{node} may forget the slots up to {before}, but its {place} holds {size:,} "
-                f"bytes ({limit:,} allowed)"
+                f"{node} may forget the slots up to {forgotten}, "
+                f"but its {storage} holds {size:,} bytes ({limit:,} allowed)"
             )
-            return Finding(
-                text,
-                [node],
-                f"The largest item is {largest!r}. Does it still hold old slots?",
-                place,
-            )
+            hint = f"The largest item is {largest!r}. Does it still hold old slots?"
+            return Finding(text, [node], hint, diagnosis=storage)
     return None
 
 
 def messages_per_decision(trace: Trace) -> float:
-    """The messages between servers for each slot that a client was told."""
+    """Return the messages between servers, per slot whose value a client has learned."""
     past = Past.of(trace)
     slots = {call.request["slot"] for call in past.calls if call.kind == "Propose" and call.reply}
-    sent = sum(one.receiver in past.nodes and one.receiver != one.sender for one in past.sent())
-    return sent / len(slots) if slots else float("inf")
+    messages = sum(
+        message.receiver in past.nodes and message.receiver != message.sender
+        for message in past.sent()
+    )
+    return messages / len(slots) if slots else float("inf")

@@ -30,7 +30,7 @@ from labkit.authoring import (
 from labkit.check import clients_served
 
 from . import diagnose, rules
-from .rules import CONTROLLER, KEYS, LARGE, PROBE, SOON
+from .rules import CONTROLLER, KEYS, LARGE_VALUE, PROBE, SOON
 from .workload import PATIENCE, RECOVERY, SETTLED, Administrator, StaleTransfers
 
 SERVERS = ("n1", "n2", "n3", "n4")
@@ -41,8 +41,13 @@ ROLES = (
     | dict.fromkeys(SERVERS, "Server")
     | dict.fromkeys((*CLERKS.values(), *SPARES), "Clerk")
 )
-TRAFFIC = 40_000  # bytes per second to and from the controller: five times what the reference needs
-CORE = ("Controller", "Server")
+# Bytes per second to and from the controller: five times what the reference answer needs.
+TRAFFIC_LIMIT = 40_000
+CORE = ("Controller", "Server")  # the classes of the nodes that crash and are partitioned
+HOT_KEY_WEIGHT = 10  # extra chances of the hot shard's key, so that requests coincide with moves
+# The share of the adversary's runs that end with the long `Store.finish`, and not just with reads.
+FULL_FINISH_PROBABILITY = 0.2
+STALE_TRANSFERS = StaleTransfers(of=("Server",))
 
 MODEL = SystemModel(
     clusters=(ROLES,),
@@ -53,34 +58,51 @@ MODEL = SystemModel(
         MessageLoss(),
         Duplicates(),
         Delays(),
-        StaleTransfers(of=("Server",)),
+        STALE_TRANSFERS,
     ),
     epoch=("config", "stores"),
     leader=lambda s: None,
     assumptions=(
-        "Safety must not depend on timing. A clerk handles one request at a time, and may be "
-        "lost permanently.",
-        "A reconfiguration may be requested before the previous move has finished. The last "
-        "server never leaves, and Move names a server that has joined.",
-        "Without faults or reconfigurations, and with the controller and all servers up, a "
-        f"request is answered within {PATIENCE:g} s, and moves finish within {SETTLED:g} s. After "
-        f"the adversary's faults, both bounds are {RECOVERY:g} s.",
-        "From then on, an old owner has deleted its copy, and a request needs no server other "
-        "than the shard's owner. A clerk that has served the shard since then does not need the "
-        "controller either.",
-        f"A server's disk has room for {rules.COPIES} large values per shard that it currently "
-        "owns.",
-        "While a move is stalled, a request for a shard that stays with a running owner is "
-        f"answered within {SOON:g} s.",
-        f"The controller sends and receives at most {TRAFFIC:,} bytes per second, and a value may "
-        f"be up to {LARGE:,} bytes long. Without reconfiguration, clerks query it at most "
-        f"{rules.QUERIES:g} times per request.",
+        (
+            "Safety must not depend on timing. A clerk handles one request at a time, and may be "
+            "lost permanently."
+        ),
+        (
+            "A reconfiguration may be requested before the previous move has finished. The last "
+            "server never leaves, and Move names a server that has joined."
+        ),
+        (
+            "Without faults or reconfigurations, and with the controller and all servers up, a "
+            f"request is answered within {PATIENCE:g} s, and moves finish within {SETTLED:g} s. "
+            f"After the adversary's faults, both bounds are {RECOVERY:g} s."
+        ),
+        (
+            "From then on, an old owner has deleted its copy, and a request needs no server other "
+            "than the shard's owner. A clerk that has served the shard since then does not need "
+            "the controller either."
+        ),
+        (
+            f"A server's disk has room for {rules.MAX_COPIES} large values per shard that it "
+            "currently owns."
+        ),
+        (
+            "While a move is stalled, a request for a shard that stays with a running owner is "
+            f"answered within {SOON:g} s."
+        ),
+        (
+            f"The controller sends and receives at most {TRAFFIC_LIMIT:,} bytes per second, and a "
+            f"value may be up to {LARGE_VALUE:,} bytes long. Without reconfiguration, clerks query "
+            f"it at most {rules.MAX_QUERY_RATIO:g} times per request."
+        ),
     ),
 )
 
 
 class Store(Administrator):
-    """The administrator, with clients that read and write."""
+    """An administrator, together with users who read and write.
+
+    It begins by letting `servers` servers join.
+    """
 
     def __init__(self, s: Scenario, servers: int):
         super().__init__(s)
@@ -88,78 +110,96 @@ class Store(Administrator):
         self.lose(*SPARES)
         self.join(servers)
 
-    def work(self, pause: float = 0.15) -> None:
-        keys = [*KEYS, *[KEYS[self.hot]] * 10]
+    def start_users(self, pause: float = 0.15) -> None:
+        """Start one user at each regular clerk."""
+        keys = [*KEYS] + [KEYS[self.hot]] * HOT_KEY_WEIGHT
         for name, clerk in CLERKS.items():
             self.clients += self.s.spawn(key_value.client(self.s, name, [clerk], keys, pause=pause))
 
     def ask(self, name: str, clerk: str, kind: str, **fields: str) -> bool:
+        """Let the user `name` make a request, and return whether it is answered."""
         return self.s.call(name, clerk, kind, timeout=RECOVERY + 1, **fields).outcome == "ok"
 
-    def read_back(self, within: float = PATIENCE) -> bool:
-        """End the faults and the workload, and read every key.
+    def other_server(self, shard: int) -> str:
+        """Return one of the first two servers of the pool that does not own this shard."""
+        first, second = self.pool[:2]
+        return second if self.owners[shard] == first else first
 
-        Returns whether all requests were answered.
-        """
+    def read_back(self, within: float = PATIENCE) -> bool:
+        """End the faults and the workload, and read every key. Return whether that succeeded."""
         s = self.s
 
         def reader(name: str, keys: tuple[str, ...]) -> Process:
-            asked = s.cluster.client(name).operations
-            yield Until(
-                lambda: not self.busy and (not asked or asked[-1].outcome != "pending"), math.inf
-            )
+            operations = s.cluster.client(name).operations
+
+            def is_idle() -> bool:
+                return not operations or operations[-1].outcome != "pending"
+
+            yield Until(lambda: not self.busy and is_idle(), math.inf)
             yield from key_value.read_all(s, name, CLERKS[name], keys)
 
         s.repair()
         s.stop(self.clients)
-        return self.complete(
-            s.spawn(*(reader(name, KEYS[n :: len(CLERKS)]) for n, name in enumerate(CLERKS))),
-            within,
-        )
+        readers = [reader(name, KEYS[start :: len(CLERKS)]) for start, name in enumerate(CLERKS)]
+        return self.complete(s.spawn(*readers), within)
 
     def finish(
         self, leaves: bool = True, within: float = PATIENCE, settled: float = SETTLED
     ) -> None:
-        """Show that the owners have the data, by taking away everybody else in turn: the servers
-        that have left, the clerks, the controller, and the other servers.
+        """Show that the owners have the data, by taking away all other nodes in turn.
+
+        It stops at the first request that is not answered, which the rules report.
+
+        Args:
+            leaves: Whether the oldest server leaves first, unless it is the only one.
+            within: The seconds in which a request must be answered.
+            settled: The seconds in which moves must finish.
         """
         s = self.s
         key = KEYS[self.hot]
         if not self.read_back(within):
             return
+
+        # Without the servers that have left, and then without the controller.
         if leaves and len(self.joined) > 1:
             self.order("Leave", server=self.joined[0])
         self.settle(settled)
         if not self.without_controller(key):
             return
+
+        # Without the regular clerks, and then again without the controller.
+        first_spare, second_spare = SPARES
         self.lose(*CLERKS.values())
-        s.restart(SPARES[0])
-        if self.complete(s.spawn(key_value.read_all(s, "dan", SPARES[0], KEYS)), within):
-            s.crash(CONTROLLER)
-            if self.ask("dan", SPARES[0], "Append", key=key, value="dan1 "):
-                self.lose(
-                    SPARES[0], *(id for id in s.running("Server") if id != self.owners[self.hot])
-                )
-                s.restart(CONTROLLER, SPARES[1])
-                self.ask("kim", SPARES[1], "Get", key=key)
+        s.restart(first_spare)
+        if not self.complete(s.spawn(key_value.read_all(s, "dan", first_spare, KEYS)), within):
+            return
+        s.crash(CONTROLLER)
+        if not self.ask("dan", first_spare, "Append", key=key, value="dan1 "):
+            return
+
+        # Now only the key's owner can know of that last write.
+        others = [server for server in s.running("Server") if server != self.owners[self.hot]]
+        self.lose(first_spare, *others)
+        s.restart(CONTROLLER, second_spare)
+        self.ask("kim", second_spare, "Get", key=key)
 
     def without_controller(self, key: str) -> bool:
-        """The regular clerks read a key, and then write to it while the controller is down.
+        """Let the regular clerks read a key, and then write to it while the controller is down.
 
-        Returns whether all requests were answered.
+        Return whether all requests were answered.
         """
-        if not all(self.ask(name, clerk, "Get", key=key) for name, clerk in CLERKS.items()):
-            return False
+        for name, clerk in CLERKS.items():
+            if not self.ask(name, clerk, "Get", key=key):
+                return False
         self.s.crash(CONTROLLER)
-        if not all(
-            self.ask(name, clerk, "Append", key=key, value=f"{name}0 ")
-            for name, clerk in CLERKS.items()
-        ):
-            return False
+        for name, clerk in CLERKS.items():
+            if not self.ask(name, clerk, "Append", key=key, value=f"{name}0 "):
+                return False
         self.s.restart(CONTROLLER)
         return True
 
     def attack(self, model: SystemModel, seconds: float, orders: int, returns: float) -> None:
+        """Inject the model's faults, while giving orders as `churn` does until near the end."""
         self.s.spawn(self.churn(orders, seconds - 0.2, returns))
         self.s.attack(model, seconds)
         self.s.wait(0.05)
@@ -174,7 +214,8 @@ def shares(s: Scenario) -> None:
     admin = Administrator(s)
     admin.join(1)
     for _ in range(5):
-        admin.complete(s.spawn(admin.churn(4, 1.0, returns=0.1)), PATIENCE)
+        admin.complete(s.spawn(admin.churn(count=4, seconds=1.0, returns=0.1)), PATIENCE)
+        # This order changes nothing, like a retry.
         name = s.random.choice(admin.pool)
         admin.order("Join" if name in admin.joined else "Leave", server=name)
         admin.order("GetConfig", number=s.random.choice([None, 1, 2, 3, 5, 8, 99]))
@@ -184,7 +225,7 @@ def shares(s: Scenario) -> None:
 def one(s: Scenario) -> None:
     """One server has all shards, and restarts."""
     store = Store(s, 1)
-    store.work(pause=0.01)
+    store.start_users(pause=0.01)
     s.wait(0.8, 1.0)
     s.crash(store.pool[0])
     s.wait(0.2)
@@ -195,11 +236,9 @@ def one(s: Scenario) -> None:
 
 @scenario
 def slow_moves(s: Scenario) -> None:
-    """A shard is slow on its way there and back, and the clerks hear of each move late, so they ask
-    the old owner.
-    """
+    """A shard moves slowly back and forth, while the clerks still ask its old owner."""
     store = Store(s, 1)
-    store.work()
+    store.start_users()
     s.wait(0.4)
     store.join(2)
     for _ in range(3):
@@ -207,7 +246,7 @@ def slow_moves(s: Scenario) -> None:
         s.cluster.link(*store.pool[:2], clog=True)
         for clerk in CLERKS.values():
             s.cluster.link(CONTROLLER, clerk, one_way=True, clog=True)
-        store.move(store.pool[store.owners[store.hot] == store.pool[0]])
+        store.move(store.other_server(store.hot))
         s.wait(0.4)
         s.repair()
     store.join(3)
@@ -219,9 +258,8 @@ def stalled_moves(s: Scenario) -> None:
     """Some shards cannot move because a server is down. The others must remain available."""
     store = Store(s, 2)
     for shard in store.stalls():
-        if not store.ask(
-            PROBE, CLERKS["ann"], "Append", key=KEYS[shard], value=f"{PROBE}{s.now:.0f} "
-        ):
+        value = f"{PROBE}{s.now:.0f} "
+        if not store.ask(PROBE, CLERKS["ann"], "Append", key=KEYS[shard], value=value):
             return
     store.finish(leaves=False)
 
@@ -233,16 +271,21 @@ def large_values(s: Scenario) -> None:
     For a while, the first owner keeps just one.
     """
     store = Store(s, 1)
-    for key in (*KEYS, "salt"):
-        value = b85encode(s.random.randbytes(LARGE * 4 // 5 if key in KEYS else 4)).decode()
+    # Random values cannot be compressed. Base 85 makes five characters of four bytes.
+    sizes = dict.fromkeys(KEYS, LARGE_VALUE * 4 // 5) | {"salt": 4}
+    for key, size in sizes.items():
+        value = b85encode(s.random.randbytes(size)).decode()
         if not store.ask("ann", CLERKS["ann"], "Put", key=key, value=value):
             return
+
     store.join(2)
-    for shard in [shard for shard in rules.SHARDS if store.owners[shard] == store.pool[0]][1:]:
-        store.order("Move", shard=shard, to=store.pool[1])
+    first, second = store.pool[:2]
+    remaining = [shard for shard in rules.SHARDS if store.owners[shard] == first]
+    for shard in remaining[1:]:
+        store.order("Move", shard=shard, to=second)
         s.wait(0.5)
     s.wait(SETTLED)
-    store.order("Leave", server=store.pool[0])
+    store.order("Leave", server=first)
     store.settle(SETTLED)
     store.finish()
 
@@ -256,11 +299,12 @@ def lost_replies(s: Scenario) -> None:
     store = Store(s, 2)
     first, second = store.pool[:2]
     store.move(first)
-    store.work()
+    store.start_users()
     for old, new in ((first, second), (second, first)):
         s.wait(0.7)
-        for link in ((new, old), *((old, clerk) for clerk in CLERKS.values())):
-            s.cluster.link(*link, one_way=True, cut=True)
+        s.cluster.link(new, old, one_way=True, cut=True)
+        for clerk in CLERKS.values():
+            s.cluster.link(old, clerk, one_way=True, cut=True)
         s.wait(0.15)
         store.move(new)
         s.wait(0.6)
@@ -270,13 +314,11 @@ def lost_replies(s: Scenario) -> None:
 
 @scenario
 def returning_shard(s: Scenario) -> None:
-    """A shard moves back and forth, and the messages of each move are replayed during the later
-    ones.
-    """
+    """A shard moves back and forth, and the messages of each move are replayed in later ones."""
     store = Store(s, 2)
-    store.work()
+    store.start_users()
     s.wait(0.4)
-    store.attack(replace(MODEL, faults=MODEL.faults[-1:]), 3.0, orders=5, returns=1.0)
+    store.attack(replace(MODEL, faults=(STALE_TRANSFERS,)), seconds=3.0, orders=5, returns=1.0)
     store.finish()
 
 
@@ -289,26 +331,29 @@ def crashes(s: Scenario) -> None:
     lose.
     """
     store = Store(s, 0)
-    s.crash_at(store.pool[0], "write", s.random.randint(1, 6), within=0.3)
+    s.crash_at(store.pool[0], "write", count=s.random.randint(1, 6), within=0.3)
     store.join(2)
     s.wait(0.3)
     s.repair()
-    store.work()
+    store.start_users()
     s.wait(0.7)
-    s.stop(store.clients if s.cluster.seed % 4 else [])
-    moments = [
+    if s.cluster.seed % 4 != 0:
+        s.stop(store.clients)
+
+    crash_points = [
         ("write", 1),
         ("write", 2),
         ("disk", 1),
         ("disk", 2),
-        ("send", 99),
+        ("send", 99),  # never reached, so the server restarts only after the move
         ("send", s.random.randint(2, 5)),
     ]
-    for shard, (event, count) in enumerate(s.random.sample(moments, len(moments))):
+    for shard, (event, count) in enumerate(s.random.sample(crash_points, len(crash_points))):
         victim, other = s.others(among=store.pool[:2])
-        s.crash(other if s.random.random() < 0.3 else None)
+        if s.random.random() < 0.3:
+            s.crash(other)  # so the victim crashes while the move is stalled
         s.crash_at(victim, event, count, within=0.3)
-        store.order("Move", shard=shard, to=store.pool[store.owners[shard] == store.pool[0]])
+        store.order("Move", shard=shard, to=store.other_server(shard))
         s.wait(0.3)
         s.restart(victim)
         s.repair()
@@ -320,16 +365,17 @@ def crashes(s: Scenario) -> None:
 def controller(s: Scenario) -> None:
     """The controller crashes at each order, and what it said before arrives much later."""
     store = Store(s, 2)
-    store.work()
+    store.start_users()
     for _ in range(4):
+        # The controller's messages are slow for a moment, so later ones overtake them.
         for latency in ((0.2, 0.6), None):
             s.wait(0.2)
             for node in (*SERVERS, *CLERKS.values()):
                 s.cluster.link(CONTROLLER, node, one_way=True, latency=latency)
-        s.crash_at(
-            CONTROLLER, s.random.choice(["write", "disk"]), s.random.randint(1, 2), within=0.1
-        )
-        s.spawn(store.churn(1, 0.01, returns=0.7))
+
+        event = s.random.choice(["write", "disk"])
+        s.crash_at(CONTROLLER, event, count=s.random.randint(1, 2), within=0.1)
+        s.spawn(store.churn(count=1, seconds=0.01, returns=0.7))
         s.wait(0.04, 0.1)
         s.restart(CONTROLLER)
         s.wait(0.1)
@@ -339,92 +385,131 @@ def controller(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    store = Store(s, s.random.choice([1, 2, 2, 3]))
-    store.pool = store.pool[: s.random.choice([2, 3, 4, 4]) + (len(store.joined) == 3)]
-    store.work(pause=s.random.choice([0.05, 0.2, 0.8]))
+    """Random faults strike while users work and shards move."""
+    store = Store(s, servers=s.random.choice([1, 2, 2, 3]))
+    # With a small pool, shards return to their former owners more often.
+    pool_size = s.random.choice([2, 3, 4, 4])
+    if len(store.joined) == 3:
+        pool_size += 1  # the pool must include all that have joined
+    store.pool = store.pool[:pool_size]
+
+    store.start_users(pause=s.random.choice([0.05, 0.2, 0.8]))
     store.attack(
-        MODEL, s.random.choice([2.0, 3.0]), s.random.randint(3, 8), s.random.choice([0.2, 0.6, 0.9])
+        MODEL,
+        seconds=s.random.choice([2.0, 3.0]),
+        orders=s.random.randint(3, 8),
+        returns=s.random.choice([0.2, 0.6, 0.9]),
     )
-    if s.random.random() < 0.2:
-        store.finish(s.random.random() < 0.5, RECOVERY, RECOVERY + 0.5)
+    if s.random.random() < FULL_FINISH_PROBABILITY:
+        store.finish(leaves=s.random.random() < 0.5, within=RECOVERY, settled=RECOVERY + 0.5)
     else:
         store.read_back(RECOVERY)
 
 
 def moves(cluster: Cluster) -> None:
-    [slow_moves, stalled_moves][cluster.seed % 2](cluster)
+    """Run one of the two scenarios with delayed moves, chosen by the seed."""
+    scenarios = [slow_moves, stalled_moves]
+    scenarios[cluster.seed % len(scenarios)](cluster)
 
 
 def lost(cluster: Cluster) -> None:
-    [lost_replies, returning_shard][cluster.seed % 2](cluster)
+    """Run one of the two scenarios with lost and repeated messages, chosen by the seed."""
+    scenarios = [lost_replies, returning_shard]
+    scenarios[cluster.seed % len(scenarios)](cluster)
 
 
 def store_rules(within: float, settled: float) -> tuple[Rule, ...]:
+    """Return the store's rules, given the seconds allowed for a reply and for the moves."""
     return (
-        *CONTROL,
-        key_value.linearizability(diagnose.wrong_reply),
-        rules.progress(within, settled, diagnose.no_reply),
+        *CONTROLLER_RULES,
+        key_value.linearizability(diagnose.why_wrong),
+        rules.progress(within, settled, diagnose.why_unanswered),
         rules.garbage_collection(settled, diagnose.unfinished_move),
     )
 
 
-CONTROL = (
+CONTROLLER_RULES = (
     rules.configurations,
     clients_served(
         PATIENCE, kinds=(*rules.ORDERS, "GetConfig"), able=lambda past: CONTROLLER in past.up
     ),
 )
 RULES = store_rules(PATIENCE, SETTLED)
-NO_DATA = traffic_limit(
-    lambda past: round(TRAFFIC * max(past.now, 1.0)),
+CONTROLLER_TRAFFIC = traffic_limit(
+    lambda past: round(TRAFFIC_LIMIT * max(past.now, 1.0)),
     lambda node: node == CONTROLLER,
-    statement=f"The controller sends and receives at most {TRAFFIC:,} bytes per second.",
+    statement=f"The controller sends and receives at most {TRAFFIC_LIMIT:,} bytes per second.",
     hint="Do values pass through the controller, or is it queried too often?",
 )
 part = partial(Part, roles=ROLES)
 
 exercise = Exercise(
-    "A store that outgrows its server",
-    ("Controller", "Server", "Clerk"),
-    (
+    title="A store that outgrows its server",
+    nodes=("Controller", "Server", "Clerk"),
+    parts=(
         part(
             "shares",
             "Shards are balanced with as few moves as possible",
-            1.5,
-            shares,
-            CONTROL,
+            points=1.5,
+            drive=shares,
+            properties=CONTROLLER_RULES,
             roles={CONTROLLER: "Controller"} | dict.fromkeys(SERVERS, "Node"),
             runs=8,
         ),
         part(
-            "one", "One server owns every shard, and restarts", 1, one, (*RULES, rules.few_queries)
+            "one",
+            "One server owns every shard, and restarts",
+            points=1,
+            drive=one,
+            properties=(*RULES, rules.few_queries),
         ),
         part(
             "moves",
             "Shards move while clients read and write",
-            2,
-            moves,
-            (*RULES, rules.unaffected_shards(diagnose.no_reply)),
+            points=2,
+            drive=moves,
+            properties=(*RULES, rules.unaffected_shards(diagnose.why_unanswered)),
             runs=6,
         ),
         part(
             "large",
             "Large values move without passing through the controller",
-            1,
-            large_values,
-            (*RULES, NO_DATA),
+            points=1,
+            drive=large_values,
+            properties=(*RULES, CONTROLLER_TRAFFIC),
             defended=False,
             runs=2,
         ),
-        part("lost", "Messages are lost, duplicated and reordered", 2, lost, RULES, runs=8),
-        part("crashes", "Servers crash in the middle of a move", 2, crashes, RULES, runs=8),
+        part(
+            "lost",
+            "Messages are lost, duplicated and reordered",
+            points=2,
+            drive=lost,
+            properties=RULES,
+            runs=8,
+        ),
+        part(
+            "crashes",
+            "Servers crash in the middle of a move",
+            points=2,
+            drive=crashes,
+            properties=RULES,
+            runs=8,
+        ),
         part(
             "controller",
             "The controller crashes, and its stale replies arrive late",
-            1,
-            controller,
-            RULES,
+            points=1,
+            drive=controller,
+            properties=RULES,
         ),
-        Adversary(3.5, MODEL, adversary, store_rules(RECOVERY, RECOVERY), runs=220, strict_runs=8),
+        Adversary(
+            points=3.5,
+            model=MODEL,
+            drive=adversary,
+            properties=store_rules(RECOVERY, RECOVERY),
+            runs=220,
+            strict_runs=8,
+        ),
     ),
 )

@@ -6,278 +6,337 @@ The lab sharded-store uses them too; there, an owner is a group of servers.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
 from hashlib import sha256
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.authoring import Call, Envelope, Fields, Finding, Past, Rule, id_list
 
 CONTROLLER = "controller"
-ADMIN = "admin"
-PROBE = "lou"
+ADMIN = "admin"  # the client that gives the controller orders
+PROBE = "lou"  # the client that asks for shards that stay, while other shards move
 ORDERS = ("Join", "Leave", "Move")
 SHARDS = range(10)
-# one per shard
+# The key at each position belongs to the shard with that number.
 KEYS = ("pears", "juice", "figs", "apples", "grapes", "carrots", "lemons", "plums", "honey", "nuts")
-NOBODY = Fields(number=0, servers=[], owners=[None] * len(SHARDS))
-SOON = 0.9  # seconds in which a shard that does not move answers
-POLL = 0.1  # seconds between two evaluations of a deferred condition
-QUERIES = 0.8  # messages from clerks to the controller for each request
-LARGE = 20_000  # bytes in a large value
-COPIES = 5  # of a large value that its owner's disk may hold, saved replies included
-Explain = Callable[[Past, Call], tuple[str, str]]  # gives a diagnosis and a hint
+NOBODY = Fields(number=0, servers=[], owners=[None] * len(SHARDS))  # the initial configuration
+SOON = 0.9  # seconds in which a request for a shard that does not move is answered
+POLL_INTERVAL = 0.1  # seconds between two evaluations of a deferred condition
+# Messages from clerks to the controller for each request. It is below 1, so that a clerk cannot ask
+# every time. A few more are allowed for the clerks' first requests.
+MAX_QUERY_RATIO = 0.8
+INITIAL_QUERIES = 5
+LARGE_VALUE = 20_000  # bytes
+MAX_COPIES = 5  # of a large value on its owner's disk, saved replies included
+Explain = Callable[[Past, Call], tuple[str, str]]  # returns a diagnosis and a hint
 
 
 def shard_of(key: str) -> int:
-    """The same as in the notebook."""
+    """Return the shard of a key, as the notebook's function of this name does."""
     return int.from_bytes(sha256(key.encode()).digest()[:8]) % len(SHARDS)
 
 
 def shards_of(call: Call) -> list[int]:
-    """The shards that a request or a transaction needs."""
-    return sorted(
-        {shard_of(command["key"]) for command in call.request["commands"] or [call.request]}
-    )
+    """Return the shards that a request or a transaction needs."""
+    commands = call.request["commands"] or [call.request]
+    return sorted({shard_of(command["key"]) for command in commands})
 
 
 def is_server(node: str) -> bool:
+    """Return whether a node is a server. Only their ids, such as n1 or a1, have two characters."""
     return len(node) == 2
 
 
 def owner_name(server: str) -> str:
-    """What configurations call a server: n1 is itself, and a1 is part of group a."""
+    """Return what configurations call a server: n1 is itself, and a1 is part of group a."""
     return server if server.startswith("n") else server[0]
 
 
 def orders(past: Past) -> list[Call]:
+    """Return the administrator's requests to change the configuration."""
     return [call for call in past.calls if call.kind in ORDERS]
 
 
 def owner(past: Past, shard: int) -> Any:
-    """The owner of a shard in the last configuration that the administrator was told."""
-    return next((call.reply for call in reversed(orders(past)) if call.reply), NOBODY)["owners"][
-        shard
-    ]
+    """Return the owner of a shard in the last configuration that the administrator received."""
+    configs = [call.reply for call in orders(past) if call.reply]
+    latest = configs[-1] if configs else NOBODY
+    return latest["owners"][shard]
 
 
 # --- the controller
 
+
+@dataclass
+class Configurations:
+    """The memory of the rule on configurations.
+
+    Attributes:
+        history: The configurations that the administrator has received, by their numbers.
+        announced: For each number, the owners in the first Config that the controller sent.
+    """
+
+    history: list[Fields] = field(default_factory=lambda: [NOBODY])
+    announced: dict[str, Any] = field(default_factory=dict)
+
+
+class Flaw(NamedTuple):
+    """What is wrong with a reply of the controller."""
+
+    text: str  # continues a sentence whose subject is the reply
+    diagnosis: str
+    hint: str
+
+
 configurations = Rule(
     "Configurations",
     "Each change creates the next configuration: balanced, with the fewest moves, and immutable.",
-    memory=lambda: {"known": [NOBODY], "told": {}},
+    memory=Configurations,
 )
-DURABLE = "Is a configuration on disk before it is announced?"
+DURABILITY_HINT = "Is a configuration on disk before it is announced?"
 
 
 def is_config(reply: Fields) -> bool:
-    lists = all(isinstance(reply[name], list) for name in ("servers", "owners")) and len(
-        reply["owners"]
-    ) == len(SHARDS)
+    """Return whether a reply has the fields of a Config, with the right types."""
     return (
-        lists
-        and isinstance(reply["number"], int)
-        and all(isinstance(one, str) for one in reply["servers"])
+        isinstance(reply["number"], int)
+        and isinstance(reply["owners"], list)
+        and len(reply["owners"]) == len(SHARDS)
+        and isinstance(reply["servers"], list)
+        and all(isinstance(server, str) for server in reply["servers"])
     )
 
 
 @configurations.on_send("Config")
 def _redefined(past: Past, message: Envelope) -> Finding | None:
+    if message.sender != CONTROLLER:
+        return None
     number = str(message["number"])
     owners = message["owners"]
-    if (
-        message.sender == CONTROLLER
-        and (first := past.memory["told"].setdefault(number, owners)) != owners
-    ):
-        text = (
-            f"the controller tells {message.receiver} that configuration {number} is {owners}, "
-            f"but it was previously {first}"
-        )
-        hint = (
-            DURABLE
-            if CONTROLLER in past.crashed
-            else "Does a new configuration share a list with an old one?"
-        )
-        return Finding(text, [CONTROLLER], hint, "redefined")
-    return None
+    first_owners = past.memory.announced.setdefault(number, owners)
+    if first_owners == owners:
+        return None
+
+    text = (
+        f"the controller tells {message.receiver} that configuration {number} is {owners}, "
+        f"but it was previously {first_owners}"
+    )
+    hint = "Does a new configuration share a list with an old one?"
+    if CONTROLLER in past.crashed:
+        hint = DURABILITY_HINT
+    return Finding(text, [CONTROLLER], hint, "redefined")
 
 
 @configurations.on_reply(*ORDERS, "GetConfig")
-def _answer(past: Past, call: Call) -> Finding | None:
-    known = past.memory["known"]
-    new = Fields(call.reply or {})
-    request = call.request
-    wrong: tuple[str, str, str] | None = None
-    if not is_config(new):
-        wrong = "is not a Config with ten owners", "malformed", "What does the handler return?"
+def _wrong_reply(past: Past, call: Call) -> Finding | None:
+    history = past.memory.history
+    reply = Fields(call.reply or {})
+    flaw: Flaw | None
+    if not is_config(reply):
+        flaw = Flaw("is not a Config with ten owners", "malformed", "What does the handler return?")
     elif call.kind == "GetConfig":
-        right = known[min(request["number"] or len(known), len(known) - 1)]
-        if any(new[name] != right[name] for name in ("number", "owners")) or {*new["servers"]} != {
-            *right["servers"]
-        }:
-            text = f"is not configuration {right['number']}, with the owners {right['owners']}"
-            wrong = (
-                text,
-                "wrong-configuration",
-                "Does the controller keep every configuration, unchanged?",
-            )
-    elif (
-        new["number"] < known[-1]["number"] + (new["owners"] != known[-1]["owners"])
-        and CONTROLLER in past.crashed
+        flaw = _wrong_lookup(history, call.request["number"], reply)
+    else:
+        latest = history[-1]
+        flaw = _reused_number(past, latest, reply) or _wrong_change(call.request, latest, reply)
+        if flaw is None and reply["number"] == len(history):
+            history.append(reply)
+    if flaw is None:
+        return None
+
+    fields = ", ".join(f"{name}={value!r}" for name, value in call.request.items() if name != "$")
+    text = f"the reply to {call.kind}({fields}) {flaw.text}"
+    return Finding(text, [CONTROLLER], flaw.hint, flaw.diagnosis)
+
+
+def _wrong_lookup(history: list[Fields], number: int | None, reply: Fields) -> Flaw | None:
+    """Check the reply to GetConfig. Without a number, or with a future one, it is the latest."""
+    expected = history[number] if number and number < len(history) else history[-1]
+    if (
+        reply["number"] == expected["number"]
+        and reply["owners"] == expected["owners"]
+        and set(reply["servers"]) == set(expected["servers"])
     ):
-        wrong = (
-            f"has number {new['number']}, which was used before the controller restarted",
-            "forgotten",
-            DURABLE,
-        )
-    elif not (wrong := _wrong_change(request, known[-1], new)) and new["number"] == len(known):
-        known.append(new)
-    fields = ", ".join(f"{name}={value!r}" for name, value in request.items() if name != "$")
-    return wrong and Finding(
-        f"the reply to {call.kind}({fields}) {wrong[0]}", [CONTROLLER], wrong[2], wrong[1]
-    )
+        return None
+    text = f"is not configuration {expected['number']}, with the owners {expected['owners']}"
+    hint = "Does the controller keep every configuration, unchanged?"
+    return Flaw(text, "wrong-configuration", hint)
 
 
-def _wrong_change(order: Fields, old: Fields, new: Fields) -> tuple[str, str, str] | None:
-    """What is wrong with the configuration that follows an order: a text, a diagnosis and a hint."""
-    before = old["owners"]
-    after = new["owners"]
-    move = order["$"] == "Move"
-    servers = sorted(
-        {*old["servers"], order["server"]}
-        if order["$"] == "Join"
-        else {*old["servers"]} - {order["server"]}
-    )
-    moved = [shard for shard in SHARDS if before[shard] != after[shard]]
-    changes = before[order["shard"]] != order["to"] if move else servers != sorted(old["servers"])
-    if new["number"] != old["number"] + changes:
+def _reused_number(past: Past, old: Fields, new: Fields) -> Flaw | None:
+    """Detect that the controller has forgotten configurations in a crash."""
+    went_back = new["number"] < old["number"]
+    redefines = new["number"] == old["number"] and new["owners"] != old["owners"]
+    if CONTROLLER in past.crashed and (went_back or redefines):
+        text = f"has number {new['number']}, which was used before the controller restarted"
+        return Flaw(text, "forgotten", DURABILITY_HINT)
+    return None
+
+
+def _wrong_change(order: Fields, old: Fields, new: Fields) -> Flaw | None:
+    """Check the configuration that follows an order."""
+    if order["$"] == "Join":
+        servers = sorted(set(old["servers"]) | {order["server"]})
+    else:
+        servers = sorted(set(old["servers"]) - {order["server"]})
+    expected_owners = list(old["owners"])
+    if order["$"] == "Move":
+        expected_owners[order["shard"]] = order["to"]
+        changes = expected_owners != old["owners"]
+    else:
+        changes = servers != sorted(old["servers"])
+
+    number = old["number"] + 1 if changes else old["number"]
+    if new["number"] != number:
         hint = (
-            "Each change creates one configuration. A request that changes nothing, such as a "
-            "retry, creates none"
+            "Each change creates one configuration. "
+            "A request that changes nothing, such as a retry, creates none"
         )
-        return (
-            f"has number {new['number']} instead of {old['number'] + changes}",
-            "wrong-number",
-            hint,
-        )
+        return Flaw(f"has number {new['number']} instead of {number}", "wrong-number", hint)
     if sorted(new["servers"]) != servers:
-        return (
-            f"lists the servers {new['servers']} instead of {servers}",
-            "wrong-servers",
-            "Which servers have joined and not left?",
-        )
-    if move or not changes:
-        right = [order["to"] if shard == order["shard"] else before[shard] for shard in SHARDS]
+        text = f"lists the servers {new['servers']} instead of {servers}"
+        return Flaw(text, "wrong-servers", "Which servers have joined and not left?")
+
+    if changes and order["$"] != "Move":
+        return _wrong_balance(servers, before=old["owners"], after=new["owners"])
+    if new["owners"] != expected_owners:
+        text = f"has the owners {new['owners']} instead of {expected_owners}"
         hint = (
-            "Only a server that joins or leaves causes rebalancing. Move affects only the shard "
-            "that it names"
+            "Only a server that joins or leaves causes rebalancing. "
+            "Move affects only the shard that it names"
         )
-        return (
-            None
-            if after == right
-            else (f"has the owners {after} instead of {right}", "wrong-move", hint)
+        return Flaw(text, "wrong-move", hint)
+    return None
+
+
+def _wrong_balance(servers: list[str], before: list[Any], after: list[Any]) -> Flaw | None:
+    """Check that the shards are spread evenly over the servers, with the fewest moves."""
+    for shard in SHARDS:
+        if after[shard] not in servers:
+            hint = f"The owner must be one of {id_list(servers)}"
+            return Flaw(f"gives shard {shard} to {after[shard]}", "no-owner", hint)
+
+    emptiest = min(servers, key=after.count)
+    fullest = max(servers, key=after.count)
+    if after.count(fullest) > after.count(emptiest) + 1:
+        text = (
+            f"gives {fullest} {after.count(fullest)} shards and {emptiest} {after.count(emptiest)}"
         )
-    if orphans := [shard for shard in SHARDS if after[shard] not in servers]:
-        return (
-            f"gives shard {orphans[0]} to {after[orphans[0]]}",
-            "no-owner",
-            f"The owner must be one of {id_list(servers)}",
-        )
-    poor = min(servers, key=after.count)
-    rich = max(servers, key=after.count)
-    if after.count(rich) > after.count(poor) + 1:
-        text = f"gives {rich} {after.count(rich)} shards and {poor} {after.count(poor)}"
-        return text, "unbalanced", "No two servers may differ by more than one shard"
-    least, more = divmod(len(SHARDS), len(servers))
-    shares = sorted(map(before.count, servers), reverse=True)
-    needed = len(SHARDS) - sum(
-        min(share, least + (place < more)) for place, share in enumerate(shares)
-    )
-    hint = "Which servers should get the larger shares, and which shards can stay?"
-    return (
-        (f"moves {len(moved)} shards, but {needed} would suffice", "too-many-moves", hint)
-        if len(moved) > needed
-        else None
-    )
+        return Flaw(text, "unbalanced", "No two servers may differ by more than one shard")
+
+    moves = sum(before[shard] != after[shard] for shard in SHARDS)
+    needed = _fewest_moves(servers, before)
+    if moves > needed:
+        hint = "Which servers should get the larger shares, and which shards can stay?"
+        return Flaw(f"moves {moves} shards, but {needed} would suffice", "too-many-moves", hint)
+    return None
+
+
+def _fewest_moves(servers: list[str], owners: list[Any]) -> int:
+    """Return how many shards must move to balance them over these servers.
+
+    The most shards stay if the larger shares go to the servers that already have the most.
+    """
+    share, remainder = divmod(len(SHARDS), len(servers))
+    shares = [share + 1] * remainder + [share] * (len(servers) - remainder)
+    holdings = sorted((owners.count(server) for server in servers), reverse=True)
+    staying = sum(min(held, allowed) for held, allowed in zip(holdings, shares, strict=True))
+    return len(SHARDS) - staying
 
 
 few_queries = Rule(
     "Cached configuration",
-    f"Clerks query the controller at most {QUERIES:g} times per request.",
+    f"Clerks query the controller at most {MAX_QUERY_RATIO:g} times per request.",
     "cost",
 )
 
 
 @few_queries.on_end
-def _too_many(past: Past) -> Finding | None:
+def _too_many_queries(past: Past) -> Finding | None:
     calls = [call for call in past.calls if call.client != ADMIN and call.ended is not None]
-    sent = past.sent(to=CONTROLLER)
+    to_controller = past.sent(to=CONTROLLER)
     queries = sum(
-        one.sender == call.node and call.time <= one.time <= (call.ended or 0)
+        message.sender == call.node and call.time <= message.time <= (call.ended or 0)
         for call in calls
-        for one in sent
+        for message in to_controller
     )
-    if queries > QUERIES * len(calls) + 5:
-        hint = (
-            "Cache the configuration, and query the controller again only occasionally, or when "
-            "a server does not reply"
-        )
-        return Finding(
-            f"the clerks sent the controller {queries} messages during {len(calls)} requests",
-            [CONTROLLER],
-            hint,
-        )
-    return None
+    if queries <= MAX_QUERY_RATIO * len(calls) + INITIAL_QUERIES:
+        return None
+    text = f"the clerks sent the controller {queries} messages during {len(calls)} requests"
+    hint = (
+        "Cache the configuration, and query the controller again only occasionally, "
+        "or when a server does not reply"
+    )
+    return Finding(text, [CONTROLLER], hint)
 
 
 # --- the store
 
 
 def is_available(past: Past, name: str) -> bool:
-    """Whether an owner is running: the server, or a majority of the group."""
-    return bool(
-        past.majority([node for node in past.nodes if is_server(node) and owner_name(node) == name])
-    )
+    """Return whether an owner is running: the server, or a majority of the group."""
+    servers = [node for node in past.nodes if is_server(node) and owner_name(node) == name]
+    return bool(past.majority(servers))
 
 
-def _undisturbed(past: Past, seconds: float) -> bool:
-    """Whether there has been no fault, partition or order for so long."""
-    last = orders(past)[-1:]
-    ordered = max(
-        (past.now if call.reply is None else call.ended or 0.0 for call in last), default=past.now
-    )
-    return not past.period.groups and min(past.stable_for, past.now - ordered) >= seconds
+def _undisturbed_for(past: Past, seconds: float) -> bool:
+    """Return whether the last order was answered, and the last fault ended, `seconds` ago."""
+    all_orders = orders(past)
+    if past.period.groups or not all_orders or all_orders[-1].reply is None:
+        return False
+    since_order = past.now - (all_orders[-1].ended or 0.0)
+    return min(past.stable_for, since_order) >= seconds
 
 
 def _all_available(past: Past) -> bool:
-    return CONTROLLER in past.up and all(
-        is_available(past, owner_name(id)) for id in filter(is_server, past.nodes)
-    )
+    """Return whether the controller and all possible owners are running."""
+    names = {owner_name(node) for node in past.nodes if is_server(node)}
+    return CONTROLLER in past.up and all(is_available(past, name) for name in names)
 
 
 def _when_settled(rule: Rule, seconds: float, then: Callable[[Past], Finding | None]) -> None:
-    """Call `then` when the last order has had `seconds` to take effect, and note that time as
-    `memory["settled"]`.
+    """Make a rule call `then` when the last order has had `seconds` to take effect.
+
+    From then until the next order, the rule's `memory["settled"]` holds that time.
     """
 
-    def check(past: Past, call: Call) -> Finding | None:
-        if orders(past)[-1] is not call:
+    def check(past: Past, order: Call) -> Finding | None:
+        if orders(past)[-1] is not order:
             return None
-        if not (_undisturbed(past, seconds) and _all_available(past)):
-            return past.after(POLL, lambda: check(past, call))  # type: ignore[func-returns-value, no-any-return]
+        if not (_undisturbed_for(past, seconds) and _all_available(past)):
+            past.after(POLL_INTERVAL, partial(check, past, order))
+            return None
         past.memory["settled"] = past.now
         return then(past)
 
     @rule.on_request(*ORDERS)
-    def _ordered(past: Past, call: Call) -> None:
+    def _new_order(past: Past, order: Call) -> None:
         past.memory.pop("settled", None)
-        past.after(seconds, lambda: check(past, call))
+        past.after(seconds, partial(check, past, order))
+
+
+def _has_needed_nodes(past: Past, call: Call) -> bool:
+    """Return whether all nodes are running that a request may depend on."""
+    if "settled" not in past.memory:
+        return _all_available(past)
+    shards = shards_of(call)
+    answered = (
+        earlier
+        for earlier in past.calls
+        if earlier.node == call.node and earlier.reply and earlier.time > past.memory["settled"]
+    )
+    can_find_owners = CONTROLLER in past.up or any(
+        shards_of(earlier) == shards for earlier in answered
+    )
+    return can_find_owners and all(is_available(past, owner(past, shard)) for shard in shards)
 
 
 def progress(within: float, settled: float, explain: Explain) -> Rule:
-    """The rule that requests are answered.
+    """Make the rule that requests are answered `within` so many seconds.
 
-    Once moves have had `settled` seconds, only the owners are needed for that, and the controller
-    by a node that has not yet served these shards.
+    Once moves have had `settled` seconds, a request may depend only on its shards' owners. It may
+    also depend on the controller, if its node has not served these shards since.
     """
     rule = Rule(
         "Progress",
@@ -286,29 +345,19 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
     )
     _when_settled(rule, settled, lambda past: None)
 
-    def able(past: Past, call: Call) -> bool:
-        if "settled" not in past.memory:
-            return _all_available(past)
-        served = (
-            one
-            for one in past.calls
-            if one.node == call.node and one.reply and one.time > past.memory["settled"]
-        )
-        informed = CONTROLLER in past.up or any(shards_of(one) == shards_of(call) for one in served)
-        return informed and all(is_available(past, owner(past, shard)) for shard in shards_of(call))
-
     def overdue(past: Past, first: Call) -> Finding | None:
+        # In the lab sharded-store, a client retries a transaction under the same serial number.
         call = past.last_call(first.client)
-        if call.ended is not None or not (
-            call is first or (first.request["serial"] and call.request == first.request)
-        ):
+        is_retry = first.request["serial"] and call.request == first.request
+        if call.ended is not None or not (call is first or is_retry):
             return None
-        if not (
-            _undisturbed(past, within)
-            and past.up.get(call.node, past.now) <= call.time
-            and able(past, call)
-        ):
-            return past.after(POLL, lambda: overdue(past, first))  # type: ignore[func-returns-value, no-any-return]
+
+        node_has_stayed_up = past.up.get(call.node, past.now) <= call.time
+        is_due = _undisturbed_for(past, within) and node_has_stayed_up
+        if not (is_due and _has_needed_nodes(past, call)):
+            past.after(POLL_INTERVAL, partial(overdue, past, first))
+            return None
+
         diagnosis, hint = explain(past, call)
         text = (
             f"{call.client}'s {call.kind} at {first.time:.3f} s has no reply after {within:g} s "
@@ -317,14 +366,14 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
         return Finding(text, [call.client, call.node], hint, diagnosis)
 
     @rule.on_request("Get", "Put", "Append", "Transact")
-    def _asked(past: Past, call: Call) -> None:
-        past.after(within, lambda: overdue(past, call))
+    def _expect_reply(past: Past, call: Call) -> None:
+        past.after(within, partial(overdue, past, call))
 
     return rule
 
 
 def unaffected_shards(explain: Explain) -> Rule:
-    """The rule for the client `PROBE`, who asks only for shards that have not moved lately."""
+    """Make the rule for the client `PROBE`, who asks only for shards that have not moved lately."""
     rule = Rule(
         "Availability during moves",
         f"A request for a shard that stays with its owner is answered within {SOON:g} s.",
@@ -332,67 +381,59 @@ def unaffected_shards(explain: Explain) -> Rule:
     )
 
     def overdue(past: Past, call: Call) -> Finding | None:
+        if call.ended is not None or past.stable_for < SOON:
+            return None
         shard = shards_of(call)[0]
-        if (
-            call.ended is not None
-            or past.stable_for < SOON
-            or not is_available(past, owner(past, shard))
-        ):
+        if not is_available(past, owner(past, shard)):
             return None
         diagnosis, hint = explain(past, call)
         text = (
-            f"{PROBE} has waited {SOON:g} s for shard {shard}, which stays with "
-            f"{owner(past, shard)} while others move"
+            f"{PROBE} has waited {SOON:g} s for shard {shard}, "
+            f"which stays with {owner(past, shard)} while others move"
         )
         return Finding(text, [PROBE, call.node], hint, diagnosis)
 
     @rule.on_request()
-    def _asked(past: Past, call: Call) -> None:
+    def _expect_reply(past: Past, call: Call) -> None:
         if call.client == PROBE:
-            past.after(SOON, lambda: overdue(past, call))
+            past.after(SOON, partial(overdue, past, call))
 
     return rule
 
 
-def garbage_collection(settled: float, explain: Callable[[Past], tuple[str, str] | None]) -> Rule:
-    """The rule that a server deletes what has moved away.
+def _leftover(past: Past, server: str, owners: list[Any]) -> str | None:
+    """Describe what a server keeps of shards that it does not own, or return None."""
+    foreign_keys = [KEYS[shard] for shard in SHARDS if owners[shard] != server]
+    for where, data in (("on its disk", past.disk[server]), ("in memory", past.state[server])):
+        contents = str(data)
+        for key in foreign_keys:
+            if f"'{key}': " in contents:
+                return f"{server} still has {key!r} {where}, although it no longer owns that shard"
 
-    Its disk has room only for the shards that it owns.
-    """
+    # An encoded copy escapes that search, but not the limit on size. Half of a large value is left
+    # for everything else.
+    owned = owners.count(server)
+    size = past.disk_size(server)
+    if size > LARGE_VALUE * (MAX_COPIES * owned + 0.5):
+        noun = "shards" if owned > 1 else "shard"
+        return f"{server} owns {owned or 'no'} {noun}, but its disk holds {size:,} bytes"
+    return None
+
+
+def garbage_collection(settled: float, explain: Callable[[Past], tuple[str, str] | None]) -> Rule:
+    """Make the rule that a server deletes a shard within `settled` seconds of its move."""
     rule = Rule(
         "Garbage collection", f"A server deletes a shard within {settled:g} s of its move.", "cost"
     )
+    question = "How does it learn that the new owner has the shard, and what does it delete then?"
 
-    def kept(past: Past) -> Finding | None:
+    def keeps_moved_shard(past: Past) -> Finding | None:
         owners = [owner(past, shard) for shard in SHARDS]
-        question = (
-            "How does it learn that the new owner has the shard, and what does it delete then?"
-        )
-        diagnosis, hint = explain(past) or ("kept", question)
         for server in filter(is_server, past.nodes):
-            for place, data in (
-                ("on its disk", str(past.disk[server])),
-                ("in memory", str(past.state[server])),
-            ):
-                if keys := [
-                    key
-                    for key, one in zip(KEYS, owners, strict=True)
-                    if one != server and f"'{key}': " in data
-                ]:
-                    text = (
-                        f"{server} still has {keys[0]!r} {place}, although it no longer owns that "
-                        "shard"
-                    )
-                    return Finding(text, [server], hint, diagnosis)
-            if (size := past.disk_size(server)) > LARGE * (
-                COPIES * (owned := owners.count(server)) + 0.5
-            ):
-                text = (
-                    f"{server} owns {owned or 'no'} shard{'s' * (owned > 1)}, but its disk holds "
-                    f"{size:,} bytes"
-                )
+            if text := _leftover(past, server, owners):
+                diagnosis, hint = explain(past) or ("kept", question)
                 return Finding(text, [server], hint, diagnosis)
         return None
 
-    _when_settled(rule, settled, kept)
+    _when_settled(rule, settled, keeps_moved_shard)
     return rule

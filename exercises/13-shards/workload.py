@@ -9,7 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.authoring import (
     Attack,
@@ -23,137 +23,173 @@ from labkit.authoring import (
     plain,
 )
 
-from .rules import ADMIN, CONTROLLER, NOBODY, POLL, SHARDS, is_config, owner_name
+from .rules import ADMIN, CONTROLLER, NOBODY, POLL_INTERVAL, SHARDS, is_config, owner_name
 
 SETTLED = 2.0  # seconds in which the shards of a configuration reach their owners
 PATIENCE = 3.0  # seconds in which a request is answered
-# both of these after the adversary's faults, when several configurations may be outstanding
+# Replaces both of these after the adversary's faults, when several moves may be outstanding.
 RECOVERY = 8.0
+ORDER_TIMEOUT = 0.2  # seconds after which the administrator repeats an order
+CHECK_INTERVAL = 0.5  # seconds between two looks at whether clients still make progress
+SERVER_IDS = "??"  # a pattern for the ids of servers, which have two characters
+
+# `StaleTransfers` copies the first message of a type in a configuration with this probability, and
+# multiplies it by the decay after each copy. So frequent types do not crowd out rare ones.
+COPY_PROBABILITY = 0.9
+COPY_DECAY = 0.35
+# How many old copies it replays with a new message: of the same type and sender, and of any type.
+SIMILAR_REPLAYS = 3
+OTHER_REPLAYS = 2
 
 
 class Administrator:
     """Gives the controller orders, one at a time.
 
-    pool: the owners that may join, in random order. hot: the shard that is used and moved most.
-    owners: those of the last configuration.
+    Attributes:
+        pool: The owners that may join, in random order.
+        joined: The owners that have joined and not left, oldest first.
+        hot: The shard that is used and moved most.
+        owners: The owner of each shard in the last configuration.
+        busy: Whether an order is waiting for its reply.
     """
 
     def __init__(self, s: Scenario):
-        names = sorted({owner_name(id) for id in s.nodes("??")})
+        names = sorted({owner_name(id) for id in s.nodes(SERVER_IDS)})
         self.s = s
         self.pool = s.others(among=names)
         self.joined: list[str] = []
-        self.hot = s.random.choice([0, *SHARDS])
+        self.hot = s.random.choice([0, *SHARDS])  # shard 0 is favoured, because it is falsy
         self.owners = NOBODY["owners"]
         self.busy = False
 
-    def tell(self, kind: str, **fields: Any) -> Process:
-        """Send a request until it is answered."""
+    def _request(self, kind: str, **fields: Any) -> Process:
+        """Send the controller a request until it is answered, and record its effect."""
         self.busy = True
-        while (
-            asked := (yield self.s.invoke(ADMIN, CONTROLLER, kind, timeout=0.2, **fields))
-        ).outcome != "ok":
-            pass
+        while True:
+            operation = yield self.s.invoke(
+                ADMIN, CONTROLLER, kind, timeout=ORDER_TIMEOUT, **fields
+            )
+            if operation.outcome == "ok":
+                break
         self.busy = False
-        if "server" in fields:
-            self.joined = [one for one in self.joined if one != fields["server"]] + [
-                fields["server"]
-            ] * (kind == "Join")
-        if kind != "GetConfig" and is_config(config := Fields(plain(asked.reply))):
-            self.owners = config["owners"]
+
+        if kind in ("Join", "Leave"):
+            self.joined = [name for name in self.joined if name != fields["server"]]
+        if kind == "Join":
+            self.joined.append(fields["server"])
+        if kind != "GetConfig":
+            reply = Fields(plain(operation.reply))
+            if is_config(reply):
+                self.owners = reply["owners"]
 
     def order(self, kind: str, **fields: Any) -> None:
         """Run until a request is answered. A controller that has ignored one is not asked again."""
         if not self.busy:
-            self.s.join(self.s.spawn(self.tell(kind, **fields)), PATIENCE + 1)
+            self.s.join(self.s.spawn(self._request(kind, **fields)), PATIENCE + 1)
 
     def join(self, count: int) -> None:
-        """Let the first owners of the pool join."""
+        """Let the first `count` owners of the pool join."""
         for name in self.pool[:count]:
             self.order("Join", server=name)
 
     def move(self, to: str) -> None:
+        """Move the hot shard to this owner."""
         self.order("Move", shard=self.hot, to=to)
 
     def churn(self, count: int, seconds: float, returns: float) -> Process:
-        """Give `count` orders in about so many seconds.
+        """Give random orders.
 
-        returns: the share of them that move the hot shard back and forth between two owners.
+        Args:
+            count: The number of orders, at most.
+            seconds: The time over which they are spread.
+            returns: The share of them that move the hot shard back and forth between two owners.
         """
         rng = self.s.rng(f"churn/{self.s.now}")
         end = self.s.now + seconds
         for _ in range(count):
+            # After the shortest pause, the previous move is probably still under way.
             yield seconds / count * rng.choice([0.05, 0.7, 1.0, 1.3])
             if self.busy or not self.joined or self.s.now > end + 0.05:
                 return
+
             name = rng.choice(self.pool)
-            others = [one for one in self.joined if one != self.owners[self.hot]]
-            if others and rng.random() < returns:
-                yield from self.tell("Move", shard=self.hot, to=min(others, key=self.pool.index))
+            non_owners = [other for other in self.joined if other != self.owners[self.hot]]
+            if non_owners and rng.random() < returns:
+                target = min(non_owners, key=self.pool.index)
+                yield from self._request("Move", shard=self.hot, to=target)
             elif name not in self.joined or len(self.joined) == 1:
-                yield from self.tell("Join", server=name)
+                yield from self._request("Join", server=name)
             elif rng.random() < 0.5:
-                yield from self.tell("Leave", server=name)
+                yield from self._request("Leave", server=name)
             else:
-                yield from self.tell("Move", shard=rng.choice(SHARDS), to=name)
+                yield from self._request("Move", shard=rng.choice(SHARDS), to=name)
 
     def complete(self, processes: list[Process], within: float) -> bool:
         """Run until these clients are done, however slowly.
 
-        Returns False if nothing is answered for longer than `within`, which the rules report.
+        Return False if nothing is answered for longer than `within`, which the rules report.
         """
         s = self.s
-        cluster = self.s.cluster
-        began = self.s.now
-        while not s.join(processes, 0.5):
-            last = max(
-                [began, *(one.time for one in (*cluster.faults, *cluster.trace.select("ok")))]
-            )
-            if s.now > last + within + 0.5:
+        start = s.now
+        while not s.join(processes, CHECK_INTERVAL):
+            faults_and_replies = (*s.cluster.faults, *s.cluster.trace.select("ok"))
+            waiting_since = max([start, *(event.time for event in faults_and_replies)])
+            if s.now > waiting_since + within + CHECK_INTERVAL:
                 return False
         return True
 
     def servers(self, *names: str) -> list[str]:
-        """The servers that these owners consist of."""
-        return [id for id in self.s.nodes("??") if owner_name(id) in names]
+        """Return the servers that these owners consist of."""
+        return [id for id in self.s.nodes(SERVER_IDS) if owner_name(id) in names]
 
     def lose(self, *nodes: str) -> None:
+        """Crash these nodes, and keep `repair` from restarting them."""
         self.s.lost.update(nodes)
         self.s.crash(*nodes)
 
     def settle(self, seconds: float) -> None:
-        """Wait for the moves to end, and switch off the owners that are not in the configuration."""
-        self.s.wait(seconds + 2 * POLL)
-        self.lose(*self.servers(*(name for name in self.pool if name not in self.joined)))
+        """Wait for the moves to end, and lose the owners that are not in the configuration."""
+        self.s.wait(seconds + 2 * POLL_INTERVAL)
+        absent = [name for name in self.pool if name not in self.joined]
+        self.lose(*self.servers(*absent))
 
     def stalls(self) -> Iterable[int]:
         """Stall a move to a new owner that is down, and then one from an old owner that is down.
 
-        Yields a shard that stays with the other party of each.
+        During each, yield a shard that stays with the first owner of the pool, if there is one.
         """
         first, second, third, *_ = self.pool
-        for down in (third, second):
+        for kind, down in (("Join", third), ("Leave", second)):
             self.s.wait(SETTLED)
             before = self.owners
             self.s.crash(*self.servers(down))
-            self.order("Join" if down == third else "Leave", server=down)
+            self.order(kind, server=down)
             self.s.wait(0.4)
-            yield from [shard for shard in SHARDS if before[shard] == self.owners[shard] == first][
-                :1
-            ]
+            staying = [shard for shard in SHARDS if before[shard] == self.owners[shard] == first]
+            if staying:
+                yield staying[0]
             self.s.repair()
 
 
-def _sort(message: Envelope) -> str:
-    """The class of a message, and that of a command within it."""
+def _message_type(message: Envelope) -> str:
+    """Return the class of a message, followed by that of a command within it."""
     return " ".join(re.findall(r"[A-Z]\w+", str(message.fields))[:2])
+
+
+class HeldCopy(NamedTuple):
+    """What `StaleTransfers` knows of a copy that it keeps in flight."""
+
+    orders: int  # how many requests the administrator had sent when it was made
+    owners: set[str]  # those of its sender and its receiver
+    message_type: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class StaleTransfers(Nemesis):
-    """Keeps copies of the messages between servers, whatever they are called, and replays them in
-    later configurations: when the same owners talk again, ahead of the new message, and once more
-    when the faults end.
+    """Replays the messages between servers in later configurations, whatever they are called.
+
+    It keeps copies of some messages in flight until the faults end. When the same owners talk in a
+    later configuration, it delivers duplicates of these copies, often ahead of the new message.
 
     The messages of a server's parts, such as its Raft, are left to the other nemeses, and so are
     the classes in `ignored`.
@@ -168,49 +204,76 @@ class StaleTransfers(Nemesis):
             "has returned."
         )
 
-    def run(self, a: Attack) -> Process:
-        s = a.s
-        rng = a.rng
-        harm = a.rng.choice([0.2, 0.5, 0.8])
-        # by id: the orders given until then, the owners, the sort
-        copies: dict[int, tuple[int, set[str], str]] = {}
-        picked = Counter[Any]()
+    def run(self, attack: Attack) -> Process:
+        s = attack.s
+        rng = attack.rng
+        # The probability that the original of a copy is lost or delayed, each equally often.
+        harm = rng.choice([0.2, 0.5, 0.8])
         orders = s.cluster.client(ADMIN).operations
+        held: dict[int, HeldCopy] = {}  # by the id of the copy
+        picked: Counter[tuple[int, str]] = Counter()
 
-        def wanted(message: Envelope) -> bool:
-            """Pick a few messages of each sort in each configuration."""
-            between_servers = message.sender in a.nodes and message.receiver in a.nodes
+        def pick(message: Envelope) -> bool:
+            """Pick a few messages of each type in each configuration."""
+            between_servers = message.sender in attack.nodes and message.receiver in attack.nodes
             if not between_servers or "." in message.kind or message.kind in self.ignored:
                 return False
-            sort = len(orders), _sort(message)
-            picked[sort] += (chosen := rng.random() < 0.9 * 0.35 ** picked[sort])
-            return chosen
+            key = (len(orders), _message_type(message))
+            if rng.random() >= COPY_PROBABILITY * COPY_DECAY ** picked[key]:
+                return False
+            picked[key] += 1
+            return True
 
-        while (message := (yield Until(s.sends(where=wanted), a.left))) and a.left > 0.05:
+        while True:
+            message = yield Until(s.sends(where=pick), attack.left)
+            if not message or attack.left <= 0.05:
+                return
             s.cluster.advance(s.now)
-            pending = in_flight(s.cluster.network)
-            ends = {owner_name(message.sender), owner_name(message.receiver)}
-            channel = [
-                one
-                for one in pending
-                if one[:3] == (message.sender, message.receiver, message.kind)
+            channel = (message.sender, message.receiver, message.kind)
+            on_channel = [
+                pending
+                for pending in in_flight(s.cluster.network)
+                if (pending.sender, pending.receiver, pending.kind) == channel
             ]
-            if not channel or channel[-1].id in copies:
-                continue
-            old = [one for one in pending if one.id in copies and copies[one.id][0] < len(orders)]
-            old = [one for one in old if copies[one.id][1] <= ends]
-            sort = _sort(message)
-            sender = owner_name(message.sender)
-            alike = [
-                one for one in old if copies[one.id][2] == sort and owner_name(one.sender) == sender
-            ]
-            for one in [*rng.sample(alike, min(len(alike), 3)), *rng.sample(old, min(len(old), 2))]:
-                s.cluster.duplicate(
-                    *one[:4], seconds=rng.choice([0.001, rng.uniform(0.001, min(a.left, 0.15))])
-                )
-            s.cluster.duplicate(*channel[-1][:4], seconds=a.left)
-            copies[in_flight(s.cluster.network)[-1].id] = len(orders), ends, sort
-            if (chance := rng.random()) < harm / 2:
-                s.cluster.drop(*channel[-1][:4])
+            if not on_channel or on_channel[-1].id in held:
+                continue  # the message is no longer in flight
+            number = on_channel[-1].number
+
+            owners = {owner_name(message.sender), owner_name(message.receiver)}
+            copy = HeldCopy(len(orders), owners, _message_type(message))
+            _replay_older(attack, held, copy, sender=owner_name(message.sender))
+            s.cluster.duplicate(*channel, number, seconds=attack.left)
+            held[in_flight(s.cluster.network)[-1].id] = copy
+
+            chance = rng.random()
+            if chance < harm / 2:
+                s.cluster.drop(*channel, number)
             elif chance < harm:
-                s.cluster.delay(*channel[-1][:4], seconds=a.duration(2.0))
+                s.cluster.delay(*channel, number, seconds=attack.duration(2.0))
+
+
+def _replay_older(attack: Attack, held: dict[int, HeldCopy], new: HeldCopy, sender: str) -> None:
+    """Replay some copies from earlier configurations that concern the same owners as `new`."""
+    cluster = attack.s.cluster
+    rng = attack.rng
+    older = [
+        pending
+        for pending in in_flight(cluster.network)
+        if pending.id in held
+        and held[pending.id].orders < new.orders
+        and held[pending.id].owners <= new.owners
+    ]
+    similar = [
+        pending
+        for pending in older
+        if held[pending.id].message_type == new.message_type
+        and owner_name(pending.sender) == sender
+    ]
+    replays = rng.sample(similar, min(len(similar), SIMILAR_REPLAYS))
+    replays += rng.sample(older, min(len(older), OTHER_REPLAYS))
+    for pending in replays:
+        # It arrives either before the new message, or soon afterwards.
+        delay = rng.choice([0.001, rng.uniform(0.001, min(attack.left, 0.15))])
+        cluster.duplicate(
+            pending.sender, pending.receiver, pending.kind, pending.number, seconds=delay
+        )

@@ -14,49 +14,49 @@ class Raft(Node):
     def start(self):
         self.term, self.choice = self.disk.get("ballot", (0, None))
         self.role = "follower"
-        self._heard = None
-        self._round = None
-        self._willing = set()
+        self._heard = None  # when it last heard from a leader
+        self._round = None  # identifies the poll in progress
+        self._willing = set()  # the servers that would vote for it
         self._votes = set()
         self._timer = self.after(self.random.uniform(0.150, 0.300), self.ring)
 
-    def wind(self):
+    def reset_timer(self):
         self._timer.reset(self.random.uniform(0.150, 0.300))
 
-    def write(self, term, choice):
+    def persist(self, term, choice):
         self.disk["ballot"] = (term, choice)
         self.term = term
         self.choice = choice
 
     def observe(self, term):
         if term > self.term:
-            self.write(term, None)
+            self.persist(term, None)
             if self.role == "leader":
-                self.wind()
+                self.reset_timer()
             self.role = "follower"
             self._round = None
 
-    def enough(self, servers):
+    def is_majority(self, servers):
         return len(servers) > (len(self.peers) + 1) // 2
 
     def ring(self):
+        """The timer has expired: a leader sends heartbeats, and any other server starts a poll."""
         if self.role == "leader":
             self.broadcast(AppendEntries(term=self.term, leader=self.id))
             self._timer.reset(0.050)
             return
-        self.wind()
-        self._round, self._willing = self.random.getrandbits(48), {self.id}
+        self.reset_timer()
+        self._round = self.random.getrandbits(48)
+        self._willing = {self.id}
         self.broadcast(Poll(round=self._round, current=self.term))
         self.maybe_stand()
 
     @on(Poll)
     def poll(self, msg, sender):
-        content = self.role == "leader" or (
-            self._heard is not None and self.now - self._heard < 0.120
-        )
-        return PollAnswer(
-            round=msg.round, current=self.term, willing=not content and msg.current >= self.term
-        )
+        heard_recently = self._heard is not None and self.now - self._heard < 0.120
+        has_leader = self.role == "leader" or heard_recently
+        willing = not has_leader and msg.current >= self.term
+        return PollAnswer(round=msg.round, current=self.term, willing=willing)
 
     @on(PollAnswer)
     def poll_answer(self, msg, sender):
@@ -66,15 +66,17 @@ class Raft(Node):
             self.maybe_stand()
 
     def maybe_stand(self):
-        if self.enough(self._willing):
-            self.write(self.term + 1, self.id)
-            self.role, self._round, self._votes = "candidate", None, {self.id}
-            self.wind()
+        if self.is_majority(self._willing):
+            self.persist(self.term + 1, self.id)
+            self.role = "candidate"
+            self._round = None
+            self._votes = {self.id}
+            self.reset_timer()
             self.broadcast(RequestVote(term=self.term, candidate=self.id))
             self.maybe_lead()
 
     def maybe_lead(self):
-        if self.enough(self._votes):
+        if self.is_majority(self._votes):
             self.role = "leader"
             self._round = None
             self.ring()
@@ -84,9 +86,9 @@ class Raft(Node):
         self.observe(msg.term)
         if msg.term < self.term or self.choice not in (None, msg.candidate):
             return Vote(term=self.term, granted=False)
-        self.write(self.term, msg.candidate)
+        self.persist(self.term, msg.candidate)
         self._round = None
-        self.wind()
+        self.reset_timer()
         return Vote(term=self.term, granted=True)
 
     @on(Vote)
@@ -100,8 +102,10 @@ class Raft(Node):
     def heartbeat(self, msg, sender):
         self.observe(msg.term)
         if msg.term == self.term:
-            self.role, self._round, self._heard = "follower", None, self.now
-            self.wind()
+            self.role = "follower"
+            self._round = None
+            self._heard = self.now
+            self.reset_timer()
         return Appended(term=self.term, success=msg.term == self.term)
 
     @on(Appended)

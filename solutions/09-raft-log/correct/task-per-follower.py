@@ -1,6 +1,6 @@
-# One task per follower, with self.call and no pipelining. No empty entry at election: only a leader
-# that is left with an unfinished tail of older terms and gets no command for 0.1 s adds one (else
-# that tail would never be final).
+# The leader runs one task per follower, with self.call and no pipelining. It appends no no-op when
+# it is elected. It does so only if its log still ends in uncommitted entries of older terms 0.1 s
+# later, because those could otherwise never be committed.
 import asyncio
 
 
@@ -13,22 +13,23 @@ class Raft(Node):
         self.commit_index = 0
         self.applied = []
         self._tasks = []
-        self._wake = {}
+        self._wake = {}  # follower -> the event that tells its task about new entries
         self._votes = set()
         self._next = {}
         self._match = {}
-        self._silent = {}
+        self._silent = {}  # follower -> how many messages in a row it has not answered
         self._timer = self.after(self.random.uniform(0.150, 0.300), self.campaign)
 
     def spawn(self, coroutine):
         task = asyncio.create_task(coroutine)
-        self._tasks = [*(one for one in self._tasks if not one.done()), task]
+        self._tasks = [other for other in self._tasks if not other.done()]
+        self._tasks.append(task)
         return task
 
-    def wind(self):
+    def reset_timer(self):
         self._timer.reset(self.random.uniform(0.150, 0.300))
 
-    def write(self, term, choice):
+    def persist(self, term, choice):
         self.disk["ballot"] = (term, choice)
         self.term = term
         self.choice = choice
@@ -39,16 +40,16 @@ class Raft(Node):
 
     def observe(self, term):
         if term > self.term:
-            self.write(term, None)
+            self.persist(term, None)
             if self.role == "leader":
-                self.wind()
+                self.reset_timer()
             self.role = "follower"
             self.leader = None
 
     def term_of(self, index):
         return self.log[index - 1].term if index > 0 else 0
 
-    def enough(self, count):
+    def is_majority(self, count):
         return count > (len(self.peers) + 1) // 2
 
     def leads(self, term):
@@ -71,7 +72,7 @@ class Raft(Node):
     def on_propose(self, msg, sender):
         return Proposed(index=self.propose(msg.command))
 
-    def finalize(self, index):
+    def commit_up_to(self, index):
         while self.commit_index < index:
             self.commit_index += 1
             command = self.log[self.commit_index - 1].command
@@ -79,9 +80,11 @@ class Raft(Node):
                 self.apply(self.commit_index, command)
 
     def campaign(self):
-        self.write(self.term + 1, self.id)
-        self.role, self.leader, self._votes = "candidate", None, {self.id}
-        self.wind()
+        self.persist(self.term + 1, self.id)
+        self.role = "candidate"
+        self.leader = None
+        self._votes = {self.id}
+        self.reset_timer()
         last = len(self.log)
         self.broadcast(
             RequestVote(
@@ -96,8 +99,8 @@ class Raft(Node):
         behind = (msg.last_term, msg.last_index) < (self.term_of(len(self.log)), len(self.log))
         if msg.term < self.term or behind or self.choice not in (None, msg.candidate):
             return Vote(term=self.term, granted=False)
-        self.write(self.term, msg.candidate)
-        self.wind()
+        self.persist(self.term, msg.candidate)
+        self.reset_timer()
         return Vote(term=self.term, granted=True)
 
     @on(Vote)
@@ -108,8 +111,9 @@ class Raft(Node):
             self.maybe_lead()
 
     def maybe_lead(self):
-        if self.enough(len(self._votes)):
-            self.role, self.leader = "leader", self.id
+        if self.is_majority(len(self._votes)):
+            self.role = "leader"
+            self.leader = self.id
             self._timer.cancel()
             for peer in self.peers:
                 self._next[peer] = len(self.log) + 1
@@ -124,6 +128,7 @@ class Raft(Node):
             Raft.propose(self, None)
 
     async def feed(self, peer, term, wake):
+        """Keep sending to a follower: at once if it lacks entries, and otherwise every 50 ms."""
         while self.leads(term):
             began = self.now
             exchange = self.spawn(self.exchange(peer, term))
@@ -139,6 +144,7 @@ class Raft(Node):
         if not self.leads(term):
             return
         previous = self._next[peer] - 1
+        # A follower that has stopped answering gets only heartbeats.
         entries = self.log[previous : previous + 100] if self._silent[peer] < 3 else []
         self._silent[peer] += 1
         msg = AppendEntries(
@@ -172,8 +178,8 @@ class Raft(Node):
         for index in range(len(self.log), self.commit_index, -1):
             if self.term_of(index) != self.term:
                 return
-            if self.enough(1 + sum(match >= index for match in self._match.values())):
-                return self.finalize(index)
+            if self.is_majority(1 + sum(match >= index for match in self._match.values())):
+                return self.commit_up_to(index)
 
     @on(AppendEntries)
     def on_append_entries(self, msg, sender):
@@ -182,18 +188,20 @@ class Raft(Node):
             return Appended(term=self.term, success=False, index=0)
         self.role = "follower"
         self.leader = msg.leader
-        self.wind()
+        self.reset_timer()
         previous = msg.previous_index
         if previous > len(self.log):
             return Appended(term=self.term, success=False, index=len(self.log))
-        if (mine := self.term_of(previous)) != msg.previous_term:
-            before = next(place for place, entry in enumerate(self.log) if entry.term == mine)
-            return Appended(term=self.term, success=False, index=max(before, self.commit_index))
+        own_term = self.term_of(previous)
+        if own_term != msg.previous_term:
+            before_term = [entry.term for entry in self.log].index(own_term)
+            index = max(before_term, self.commit_index)
+            return Appended(term=self.term, success=False, index=index)
         for offset, entry in enumerate(msg.entries):
-            place = previous + offset
-            if place == len(self.log) or self.log[place].term != entry.term:
-                self.set_log([*self.log[:place], *msg.entries[offset:]])
+            position = previous + offset
+            if position == len(self.log) or self.log[position].term != entry.term:
+                self.set_log([*self.log[:position], *msg.entries[offset:]])
                 break
-        same = previous + len(msg.entries)
-        self.finalize(min(same, msg.commit_index))
-        return Appended(term=self.term, success=True, index=same)
+        matched = previous + len(msg.entries)
+        self.commit_up_to(min(matched, msg.commit_index))
+        return Appended(term=self.term, success=True, index=matched)

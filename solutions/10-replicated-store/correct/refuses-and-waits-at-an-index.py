@@ -1,9 +1,9 @@
-class Leads(Message):  # a server to a client: this one leads, as far as I know
+class Leads(Message):  # from a server to a clerk: the leader, as far as the server knows
     server: str | None
 
 
 class Server(Node):
-    """Refuses what it can't do, and waits at the index that Raft has given it."""
+    """A follower refuses requests. The leader waits for the index that Raft gives each one."""
 
     def start(self):
         self.store = Store()
@@ -16,8 +16,9 @@ class Server(Node):
         self.send(sender, Leads(server=self.raft.leader))
         if index is None:
             return None
-        self.asked[index] = msg, self.later()
-        return self.asked[index][1]
+        later = self.later()
+        self.asked[index] = (msg, later)
+        return later
 
     def apply(self, index, request):
         reply = self.store.apply(request)
@@ -27,32 +28,36 @@ class Server(Node):
 
 
 class Clerk(Client):
-    """Goes on to the next server after half a second without an answer, even if the last one says
-    that it leads.
-    """
+    """Moves on after half a second without an answer, even from a server that claims to lead."""
 
     def start(self):
         super().start()
-        self.place = 0
-        self.oldest = None
-        self.since = 0.0
-        self.silent = None
+        self.place = 0  # the position of the current server in SERVERS
+        self.oldest = None  # the number of the oldest pending request
+        self.since = 0.0  # since when that request has waited for the current server
+        self.silent = None  # the server that last failed to answer
 
     def server(self):
         if min(self.waiting) != self.oldest:
-            self.oldest, self.since, self.silent = min(self.waiting), self.now, None
+            self.oldest = min(self.waiting)
+            self.since = self.now
+            self.silent = None
         elif self.now > self.since + 0.5:
             self.silent = SERVERS[self.place]
             self.turn_to(self.place + 1)
         return SERVERS[self.place]
 
-    def turn_to(self, place):
-        self.place, self.since = place % 5, self.now
+    def turn_to(self, position):
+        self.place = position % len(SERVERS)
+        self.since = self.now
 
     @on(Leads)
     def leads(self, msg, sender):
-        if sender == SERVERS[self.place] != msg.server:
-            self.turn_to(
-                self.place + 1 if msg.server in (None, self.silent) else SERVERS.index(msg.server)
-            )
-            self.silent = None if msg.server == self.silent else self.silent
+        if sender != SERVERS[self.place] or msg.server == sender:
+            return
+        if msg.server in (None, self.silent):
+            self.turn_to(self.place + 1)
+        else:
+            self.turn_to(SERVERS.index(msg.server))
+        if msg.server == self.silent:
+            self.silent = None

@@ -1,5 +1,5 @@
 class Server(Node):
-    """A coroutine for each request. Whoever doesn't lead asks the leader, as a client would."""
+    """Runs a coroutine for each request. A follower relays it to the leader."""
 
     def start(self):
         self.store = Store()
@@ -15,6 +15,7 @@ class Server(Node):
                 return await self.call(self.raft.leader, msg, timeout=0.15)
             except TimeoutError:
                 return None
+        # Poll for 0.3 s until the request has been applied.
         for _ in range(30):
             await self.sleep(0.01)
             if (msg.client, msg.number) in self.replies:
@@ -27,7 +28,7 @@ class Server(Node):
 
 
 class Clerk(Client):
-    """Any server will do."""
+    """Picks a random server, because every server relays requests."""
 
     def server(self):
         return self.random.choice(SERVERS)

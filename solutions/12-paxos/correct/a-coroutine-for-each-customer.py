@@ -1,6 +1,6 @@
 ASKS = """
 bob asks gamma, alpha.
-CHO asks beta, gamma   # who has promised Bob, but less
+CHO asks beta, gamma   # Gamma has promised Bob a lower number
 """
 
 schedules = {
@@ -34,19 +34,20 @@ import asyncio
 
 
 class Paxos(Node):
-    """A coroutine for each client.
+    """Runs a coroutine for each client's request.
 
-    It asks for promises only if somebody else may have asked since the last time.
+    It repeats phase 1 only if it has promised another server's number since the last time.
     """
 
     def start(self):
-        self.promised, self.accepted = self.disk.get("promised", 0), self.disk.get("accepted", {})
+        self.promised = self.disk.get("promised", 0)
+        self.accepted = self.disk.get("accepted", {})
         self.forgotten = self.disk.get("forgotten", 0)
         self.chosen = {}
         self.n = None
-        self._told = {}
-        self._wishes = {}
-        self._asking = None
+        self._reported = {}  # slot -> the newest proposal that phase 1 has reported
+        self._wishes = {}  # slot -> the value that a client asked for
+        self._preparing = None  # the task that runs phase 1, which all requests share
 
     @on(Propose)
     async def propose(self, msg, sender):
@@ -60,33 +61,32 @@ class Paxos(Node):
 
     async def decide(self, slot):
         if self.n != self.promised:
-            if self._asking is None:
-                self._asking = asyncio.ensure_future(self.ask())
-            if not await self._asking:
+            if self._preparing is None:
+                self._preparing = asyncio.ensure_future(self.prepare())
+            if not await self._preparing:
                 return False
         n = self.n
-        told = self._told.get(slot)
-        value = told.value if told else self._wishes[slot]
+        reported = self._reported.get(slot)
+        value = reported.value if reported else self._wishes[slot]
         if n != self.promised or await self.majority(Accept(slot, n, value)) is None:
             return False
         self.chosen[slot] = value
         self.broadcast(Chosen(slot, value))
         return True
 
-    async def ask(self):
+    async def prepare(self):
         n = self.promised // 100 * 100 + 100 + int(self.id[1:])
         answers = await self.majority(Prepare(n))
         if answers is not None:
-            everything = [one for answer in answers for one in answer.accepted]
-            self._told = {one.slot: one for one in sorted(everything, key=lambda one: one.n)}
+            proposals = [proposal for answer in answers for proposal in answer.accepted]
+            proposals.sort(key=lambda proposal: proposal.n)
+            self._reported = {proposal.slot: proposal for proposal in proposals}
             self.n = n
-        self._asking = None
+        self._preparing = None
         return answers is not None
 
     async def majority(self, question):
-        """What the first three say, this server among them; None if somebody refuses, or too few
-        answer.
-        """
+        """Return a majority's replies, this server's included, or None if that fails."""
         answers = [self.answer_to(question, self.id)]
         peers = () if isinstance(answers[0], Refused) else self.peers
         asked = [asyncio.ensure_future(self.call(peer, question, timeout=0.3)) for peer in peers]
@@ -98,7 +98,8 @@ class Paxos(Node):
             if 2 * len(answers) > len(self.peers) + 1 or isinstance(answers[-1], Refused):
                 break
         if isinstance(answers[-1], Refused):
-            self.promised = self.disk["promised"] = max(self.promised, answers[-1].n)
+            self.promised = max(self.promised, answers[-1].n)
+            self.disk["promised"] = self.promised
             return None
         return answers if 2 * len(answers) > len(self.peers) + 1 else None
 
@@ -106,7 +107,8 @@ class Paxos(Node):
     def answer_to(self, msg, sender):
         if msg.n < self.promised or (msg.n == self.promised and isinstance(msg, Prepare)):
             return Refused(self.promised)
-        self.promised = self.disk["promised"] = msg.n
+        self.promised = msg.n
+        self.disk["promised"] = msg.n
         if isinstance(msg, Prepare):
             return Promise(msg.n, list(self.accepted.values()))
         if msg.slot > self.forgotten:
@@ -121,11 +123,11 @@ class Paxos(Node):
 
     @on(Forget)
     def forget(self, msg, sender):
-        self.forgotten = self.disk["forgotten"] = msg.slot
-        self.accepted = self.disk["accepted"] = {
-            k: v for k, v in self.accepted.items() if k > msg.slot
-        }
-        for known in (self.chosen, self._wishes, self._told):
-            for slot in [slot for slot in known if slot <= msg.slot]:
-                del known[slot]
+        self.forgotten = msg.slot
+        self.disk["forgotten"] = msg.slot
+        self.accepted = {slot: vote for slot, vote in self.accepted.items() if slot > msg.slot}
+        self.disk["accepted"] = self.accepted
+        for table in (self.chosen, self._wishes, self._reported):
+            for slot in [slot for slot in table if slot <= msg.slot]:
+                del table[slot]
         return Forgotten(msg.slot)

@@ -5,15 +5,14 @@ import asyncio
 
 class Paxos(Node):
     async def start(self):
-        self.promised, self.floor = self.disk.get("promised", 0), self.disk.get("floor", 0)
-        self.accepted = {s: (n, v) for s, n, v in self.disk.get("accepted", [])}
-        self.chosen, self.wanted, self.ballot, self.bound, self.seen = (
-            {},
-            {},
-            None,
-            {},
-            self.promised,
-        )
+        self.promised = self.disk.get("promised", 0)
+        self.floor = self.disk.get("floor", 0)  # the highest forgotten slot
+        self.accepted = {slot: (n, value) for slot, n, value in self.disk.get("accepted", [])}
+        self.chosen = {}
+        self.wanted = {}  # slot -> the value that a client asked for
+        self.ballot = None  # the number that a majority has promised this server
+        self.bound = {}  # slot -> the only value that it may propose with that number
+        self.seen = self.promised  # the highest number in a refusal
         self._work = asyncio.Event()
         self._waiting = {}
         rank = sorted([self.id, *self.peers]).index(self.id)
@@ -24,14 +23,15 @@ class Paxos(Node):
                 self.ballot = None
                 promises = await self.quorum(Prepare(n=n), self.prepare)
                 if promises:
-                    found = sorted((a for p in promises for a in p.accepted), key=lambda a: a.n)
+                    votes = [vote for promise in promises for vote in promise.accepted]
+                    votes.sort(key=lambda vote: vote.n)
                     self.ballot = n
-                    self.bound = {a.slot: a.value for a in found}
+                    self.bound = {vote.slot: vote.value for vote in votes}
             if self.ballot is not None:
-                good = await asyncio.gather(
-                    *[self.settle(s, v, self.ballot) for s, v in self.wanted.items()]
-                )
-                if not all(good):
+                attempts = [
+                    self.settle(slot, wish, self.ballot) for slot, wish in self.wanted.items()
+                ]
+                if not all(await asyncio.gather(*attempts)):
                     self.ballot = None
             if self.ballot is None:
                 await self.sleep(self.random.uniform(0.02, 0.25))
@@ -46,48 +46,50 @@ class Paxos(Node):
             return True
 
     async def quorum(self, msg, own):
-        yes = [own(msg, self.id)]
-        if isinstance(yes[0], Refused):
+        """Return a majority's replies to `msg`, or None. `own` is this server's handler for it."""
+        replies = [own(msg, self.id)]
+        if isinstance(replies[0], Refused):
             return None
 
-        async def one(peer):
+        async def ask(peer):
             for _ in range(3):
                 try:
                     return await self.call(peer, msg, timeout=0.1)
                 except TimeoutError:
                     pass
 
-        tasks = [asyncio.create_task(one(p)) for p in self.peers]
+        tasks = [asyncio.create_task(ask(peer)) for peer in self.peers]
         pending = set(tasks)
-        while 2 * len(yes) <= len(self.peers) + 1 and pending:
+        while 2 * len(replies) <= len(self.peers) + 1 and pending:
             done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-            for answer in [t.result() for t in tasks if t in done]:
+            for answer in [task.result() for task in tasks if task in done]:
                 if isinstance(answer, Refused):
                     self.seen = max(self.seen, answer.n)
                     pending = set()
                 elif answer is not None:
-                    yes.append(answer)
+                    replies.append(answer)
         for task in tasks:
             task.cancel()
-        return yes if 2 * len(yes) > len(self.peers) + 1 else None
+        return replies if 2 * len(replies) > len(self.peers) + 1 else None
 
     def save(self):
-        self.disk["accepted"] = [(s, n, v) for s, (n, v) in self.accepted.items()]
+        self.disk["accepted"] = [(slot, n, value) for slot, (n, value) in self.accepted.items()]
 
     @on(Prepare)
     def prepare(self, msg, sender):
         if msg.n < self.promised:
             return Refused(n=self.promised)
-        self.promised = self.disk["promised"] = msg.n
-        return Promise(
-            n=msg.n, accepted=[Accept(slot=s, n=n, value=v) for s, (n, v) in self.accepted.items()]
-        )
+        self.promised = msg.n
+        self.disk["promised"] = msg.n
+        votes = [Accept(slot=slot, n=n, value=value) for slot, (n, value) in self.accepted.items()]
+        return Promise(n=msg.n, accepted=votes)
 
     @on(Accept)
     def accept(self, msg, sender):
         if msg.n < self.promised or msg.slot <= self.floor:
             return Refused(n=self.promised)
-        self.promised = self.disk["promised"] = msg.n
+        self.promised = msg.n
+        self.disk["promised"] = msg.n
         self.accepted[msg.slot] = (msg.n, msg.value)
         self.save()
         return Accepted(slot=msg.slot, n=msg.n)
@@ -105,15 +107,17 @@ class Paxos(Node):
         if msg.slot in self.chosen:
             return Chosen(slot=msg.slot, value=self.chosen[msg.slot])
         self.wanted.setdefault(msg.slot, msg.value)
-        self._waiting.setdefault(msg.slot, []).append(later := self.later())
+        later = self.later()
+        self._waiting.setdefault(msg.slot, []).append(later)
         self._work.set()
         return later
 
     @on(Forget)
     def forget(self, msg, sender):
-        self.floor = self.disk["floor"] = max(self.floor, msg.slot)
+        self.floor = max(self.floor, msg.slot)
+        self.disk["floor"] = self.floor
         for table in (self.accepted, self.chosen, self.bound, self.wanted):
-            for slot in [s for s in table if s <= self.floor]:
+            for slot in [slot for slot in table if slot <= self.floor]:
                 del table[slot]
         self.save()
         return Forgotten(slot=msg.slot)

@@ -1,6 +1,6 @@
-# Keeps its number when messages are lost and repeats them to the silent only; gives up only when
-# outbid. Acceptors repeat a promise, and keep one disk key per slot. (The three schedules are those
-# of the reference.)
+# When messages are lost, a proposer keeps its number and resends them to the servers that have not
+# replied. It gives up only when it is outbid. Acceptors repeat a promise, and use one disk key per
+# slot. The three schedules are those of the model answer.
 schedules = {
     "crash": """
         ann asks alpha and beta
@@ -30,40 +30,42 @@ schedules = {
 
 class Paxos(Node):
     def start(self):
-        self.floor = self.disk.get("floor", -1)
+        self.floor = self.disk.get("floor", -1)  # the highest forgotten slot
         self.promised = self.disk.get("promised", 0)
-        self.taken = {}
-        self.known = {}
+        self.taken = {}  # slot -> the accepted proposal
+        self.known = {}  # slot -> the chosen value
         for key in list(self.disk):
             if key.startswith("slot "):
-                one = self.disk[key]
-                if one.slot > self.floor:
-                    self.taken[one.slot] = one
+                proposal = self.disk[key]
+                if proposal.slot > self.floor:
+                    self.taken[proposal.slot] = proposal
                 else:
                     del self.disk[key]
         self.phase = "idle"
         self.ballot = None
         self.highest = 0
         self.defeats = 0
-        self.backers = set()
-        self.history = {}
+        self.backers = set()  # the servers that have promised this ballot
+        self.history = {}  # slot -> the newest proposal that they have reported
         self.flying = {}  # slot -> (Accept, who has accepted it)
-        self._asked = {}  # slot -> (wish, laters)
+        self._asked = {}  # slot -> (the requested value, the deferred replies)
         self._timer = self.after(1, self.ring)
         self._timer.cancel()
 
-    def quorum(self, servers):
+    def is_majority(self, servers):
         return len(servers) > (len(self.peers) + 1) // 2
 
     # acceptor
 
     def raise_promise(self, n):
         if n > self.promised:
-            self.disk["promised"] = self.promised = n
+            self.disk["promised"] = n
+            self.promised = n
             self.outbid(n)
 
     def keep(self, msg):
-        self.disk[f"slot {msg.slot}"] = self.taken[msg.slot] = msg
+        self.disk[f"slot {msg.slot}"] = msg
+        self.taken[msg.slot] = msg
 
     @on(Prepare)
     def on_prepare(self, msg, sender):
@@ -91,7 +93,8 @@ class Paxos(Node):
         if msg.slot in self.known:
             return Chosen(slot=msg.slot, value=self.known[msg.slot])
         later = self.later()
-        self._asked.setdefault(msg.slot, (msg.value, []))[1].append(later)
+        _, waiting = self._asked.setdefault(msg.slot, (msg.value, []))
+        waiting.append(later)
         if self.phase == "idle":
             self.bid()
         self.launch()
@@ -106,7 +109,8 @@ class Paxos(Node):
         self.flying.pop(msg.slot, None)
         if msg.slot in self._asked:
             self.defeats = 0
-            for later in self._asked.pop(msg.slot)[1]:
+            _, waiting = self._asked.pop(msg.slot)
+            for later in waiting:
                 self.answer(later, msg)
         if not self._asked:
             self._timer.cancel()
@@ -116,7 +120,8 @@ class Paxos(Node):
     @on(Forget)
     def on_forget(self, msg, sender):
         if msg.slot > self.floor:
-            self.disk["floor"] = self.floor = msg.slot
+            self.disk["floor"] = msg.slot
+            self.floor = msg.slot
             for table in (self.taken, self.known, self.history, self.flying, self._asked):
                 for slot in [slot for slot in table if slot <= self.floor]:
                     del table[slot]
@@ -130,9 +135,13 @@ class Paxos(Node):
         names = sorted([self.id, *self.peers])
         n = max(self.promised, self.highest) + 1
         n += (names.index(self.id) - n) % len(names)
-        self.disk["promised"] = self.promised = self.ballot = n
-        self.backers, self.history, self.flying = {self.id}, dict(self.taken), {}
-        self.phase = "leading" if self.quorum(self.backers) else "asking"
+        self.disk["promised"] = n
+        self.promised = n
+        self.ballot = n
+        self.backers = {self.id}
+        self.history = dict(self.taken)
+        self.flying = {}
+        self.phase = "leading" if self.is_majority(self.backers) else "asking"
         self.broadcast(Prepare(n=n))
 
     def outbid(self, n):
@@ -154,17 +163,20 @@ class Paxos(Node):
     def on_promise(self, msg, sender):
         if self.phase == "asking" and msg.n == self.ballot:
             self.backers.add(sender)
-            for one in msg.accepted:
-                if one.slot > self.floor and (
-                    one.slot not in self.history or one.n > self.history[one.slot].n
-                ):
-                    self.history[one.slot] = one
-            if self.quorum(self.backers):
+            for proposal in msg.accepted:
+                is_newest = (
+                    proposal.slot not in self.history or proposal.n > self.history[proposal.slot].n
+                )
+                if proposal.slot > self.floor and is_newest:
+                    self.history[proposal.slot] = proposal
+            if self.is_majority(self.backers):
                 self.phase = "leading"
                 self.launch()
 
     def launch(self):
-        for slot in list(self._asked) if self.phase == "leading" else []:
+        if self.phase != "leading":
+            return
+        for slot in list(self._asked):
             if slot not in self.flying:
                 value = self.history[slot].value if slot in self.history else self._asked[slot][0]
                 msg = Accept(slot=slot, n=self.ballot, value=value)
@@ -178,7 +190,7 @@ class Paxos(Node):
         if msg.n == self.ballot and msg.slot in self.flying:
             proposal, voters = self.flying[msg.slot]
             voters.add(sender)
-            if self.quorum(voters):
+            if self.is_majority(voters):
                 chosen = Chosen(slot=msg.slot, value=proposal.value)
                 self.broadcast(chosen)
                 self.on_chosen(chosen, self.id)

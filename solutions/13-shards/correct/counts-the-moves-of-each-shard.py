@@ -1,5 +1,5 @@
 class Controller(Node):
-    """Works out how many each server may keep, and tells everybody what is new without being asked."""
+    """Computes a quota for each server, and pushes the latest configuration to all of them."""
 
     def start(self):
         self.history = self.disk.get("history", [])
@@ -9,27 +9,31 @@ class Controller(Node):
         for server in sorted({server for config in self.history for server in config.servers}):
             self.send(server, self.history[-1])
 
-    def begin(self, servers, owners):
-        old = self.history[-1] if self.history else NOBODY
+    def latest(self):
+        return self.history[-1] if self.history else NOBODY
+
+    def publish(self, servers, owners):
+        old = self.latest()
         if [*servers] != old.servers or owners != old.owners:
             self.history.append(Config(number=old.number + 1, servers=[*servers], owners=owners))
             self.disk["history"] = self.history
             self.tell()
-        return self.history[-1] if self.history else NOBODY
+        return self.latest()
 
     @on(Join, Leave)
     def share(self, msg, sender):
-        old = self.history[-1] if self.history else NOBODY
-        servers = [server for server in old.servers if server != msg.server] + [
-            msg.server
-        ] * isinstance(msg, Join)
+        old = self.latest()
+        servers = [server for server in old.servers if server != msg.server]
+        if isinstance(msg, Join):
+            servers.append(msg.server)
         if set(servers) == set(old.servers):
             return old
+
+        # The servers that already have the most shards get the larger quotas.
         servers.sort(key=lambda server: -old.owners.count(server))
-        quota = {
-            server: SHARDS // len(servers) + (n < SHARDS % len(servers))
-            for n, server in enumerate(servers)
-        }
+        quota = dict.fromkeys(servers, SHARDS // len(servers))
+        for server in servers[: SHARDS % len(servers)]:
+            quota[server] += 1
         owners = []
         for owner in old.owners:
             keeps = quota.get(owner, 0) > 0
@@ -37,20 +41,20 @@ class Controller(Node):
             if keeps:
                 quota[owner] -= 1
         free = [server for server in servers for _ in range(quota[server])]
-        return self.begin(servers, [owner or free.pop() for owner in owners])
+        return self.publish(servers, [owner or free.pop() for owner in owners])
 
     @on(Move)
     def move(self, msg, sender):
         old = self.history[-1]
-        return self.begin(
-            old.servers, [*old.owners[: msg.shard], msg.to, *old.owners[msg.shard + 1 :]]
-        )
+        owners = list(old.owners)
+        owners[msg.shard] = msg.to
+        return self.publish(old.servers, owners)
 
     @on(GetConfig)
     def get(self, msg, sender):
-        if not self.history:
-            return NOBODY
-        return self.history[min(msg.number or 1000, len(self.history)) - 1]
+        if msg.number and msg.number <= len(self.history):
+            return self.history[msg.number - 1]
+        return self.latest()
 
 
 class Parcel(Message):
@@ -66,9 +70,10 @@ class Received(Message):
 
 
 class Server(Node):
-    """Whoever holds a shard answers, and passes it on when somebody else should have it.
+    """The holder of a shard serves it, until it learns that another server should have it.
 
-    Each move is counted, so it knows a copy of an earlier one. It may leave configurations out.
+    A shard carries the number of its moves, which exposes a copy from an earlier move. So a server
+    can skip configurations.
     """
 
     def start(self):
@@ -88,18 +93,16 @@ class Server(Node):
         if not self.state["born"]:
             self.send("controller", GetConfig(number=1))
         for shard, to in self.state["leaving"].items():
-            self.send(
-                to,
-                Parcel(
-                    config=self.state["config"].number,
-                    shard=shard,
-                    moves=self.state["moves"][shard] + 1,
-                    store=vars(self.stores[shard]),
-                ),
+            parcel = Parcel(
+                config=self.state["config"].number,
+                shard=shard,
+                moves=self.state["moves"][shard] + 1,
+                store=vars(self.stores[shard]),
             )
+            self.send(to, parcel)
 
     @on(Config)
-    def hear(self, msg, sender):
+    def new_config(self, msg, sender):
         if msg.number == 1 and not self.state["born"]:
             self.state["born"] = True
             for shard in range(SHARDS):
@@ -109,9 +112,9 @@ class Server(Node):
             self.save()
         if msg.number > self.state["config"].number:
             self.state["config"] = msg
-            self.sort_out()
+            self.mark_leaving()
 
-    def sort_out(self):
+    def mark_leaving(self):
         for shard in self.stores:
             if shard not in self.state["leaving"] and self.state["config"].owners[shard] != self.id:
                 self.state["leaving"][shard] = self.state["config"].owners[shard]
@@ -125,11 +128,11 @@ class Server(Node):
             self.stores[msg.shard] = Store()
             vars(self.stores[msg.shard]).update(msg.store)
             self.state["moves"][msg.shard] = msg.moves
-            self.sort_out()
+            self.mark_leaving()
         self.send(sender, Received(shard=msg.shard, moves=msg.moves))
 
     @on(Received)
-    def gone(self, msg, sender):
+    def received(self, msg, sender):
         if msg.shard in self.state["leaving"] and msg.moves == self.state["moves"][msg.shard] + 1:
             del self.state["leaving"][msg.shard], self.stores[msg.shard]
             self.save()
@@ -144,12 +147,12 @@ class Server(Node):
 
 
 class Clerk(Client):
-    """Asks who owns what four times a second, whatever happens."""
+    """Polls the controller four times a second."""
 
     @on(Get, Put, Append)
-    def ask(self, msg, customer):
+    def ask(self, msg, user):
         self.key = msg.key
-        return super().ask(msg, customer)
+        return super().ask(msg, user)
 
     def start(self):
         super().start()
@@ -165,7 +168,7 @@ class Clerk(Client):
         return self.owners[shard_of(self.key)]
 
     @on(Config)
-    def see(self, msg, sender):
+    def new_config(self, msg, sender):
         if msg.number > self.newest:
             self.newest = msg.number
             self.owners = msg.owners

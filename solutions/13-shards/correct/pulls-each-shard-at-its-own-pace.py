@@ -9,31 +9,33 @@ class Controller(Node):
 
     def publish(self, servers, owners):
         config = Config(number=self.newest.number + 1, servers=servers, owners=owners)
-        self.disk[config.number] = self.newest = config
+        self.disk[config.number] = config
+        self.newest = config
         return config
 
     def balance(self, servers):
         old = self.newest.owners
         owners = [None] * SHARDS
         ranked = sorted(servers, key=lambda server: (-old.count(server), server))
-        left = {
-            server: SHARDS // len(ranked) + (rank < SHARDS % len(ranked))
-            for rank, server in enumerate(ranked)
-        }
+        quota = {server: SHARDS // len(ranked) for server in ranked}
+        if ranked:
+            for server in ranked[: SHARDS % len(ranked)]:
+                quota[server] += 1
         for shard, owner in enumerate(old):
-            if left.get(owner):
+            if quota.get(owner):
                 owners[shard] = owner
-                left[owner] -= 1
-        free = [server for server in ranked for _ in range(left[server])]
-        return self.publish(servers, [owner or (free.pop() if free else None) for owner in owners])
+                quota[owner] -= 1
+        free = [server for server in ranked for _ in range(quota[server])]
+        for shard, owner in enumerate(owners):
+            if owner is None and free:
+                owners[shard] = free.pop()
+        return self.publish(servers, owners)
 
     @on(Join)
     def join(self, msg, sender):
-        return (
-            self.newest
-            if msg.server in self.newest.servers
-            else self.balance([*self.newest.servers, msg.server])
-        )
+        if msg.server in self.newest.servers:
+            return self.newest
+        return self.balance([*self.newest.servers, msg.server])
 
     @on(Leave)
     def leave(self, msg, sender):
@@ -45,10 +47,8 @@ class Controller(Node):
     def move(self, msg, sender):
         if msg.to not in self.newest.servers or self.newest.owners[msg.shard] == msg.to:
             return self.newest
-        owners = [
-            msg.to if shard == msg.shard else owner
-            for shard, owner in enumerate(self.newest.owners)
-        ]
+        owners = list(self.newest.owners)
+        owners[msg.shard] = msg.to
         return self.publish(list(self.newest.servers), owners)
 
     @on(GetConfig)
@@ -69,7 +69,7 @@ class Content(Message):
     content: dict
 
 
-class Offer(Message):  # I still keep it for you
+class Offer(Message):  # from the old owner: pull this shard, or confirm that you have it
     shard: int
     config: int
 
@@ -81,10 +81,10 @@ class Got(Message):
 
 class Server(Node):
     def start(self):
-        # by configuration; an orphan stays put
+        # For each configuration, the holder of each shard. A shard without an owner does not move.
         self._holders = list(self.disk.get("holders", [[None] * SHARDS]))
         self.stores = {}
-        self._since = {}
+        self._since = {}  # shard -> the configuration in which this server last received it
         for shard in range(SHARDS):
             self._since[shard], content = self.disk.get(shard, (0, None))
             if content is not None:
@@ -104,24 +104,21 @@ class Server(Node):
     def later_configs(self, shard):
         return range(self._since[shard] + 1, len(self._holders))
 
-    def leaves(self, shard):
-        """The configuration in which the copy that is here stops being mine."""
+    def next_departure(self, shard):
+        """Return the configuration in which this server must give up its copy, or None."""
         if shard in self.stores:
-            return next(
-                (c for c in self.later_configs(shard) if self._holders[c][shard] != self.id), None
-            )
+            for config in self.later_configs(shard):
+                if self._holders[config][shard] != self.id:
+                    return config
+        return None
 
-    def comes(self, shard):
-        """The next configuration in which I am to get it."""
-        holders = self._holders
-        return next(
-            (
-                c
-                for c in self.later_configs(shard)
-                if holders[c][shard] == self.id != holders[c - 1][shard]
-            ),
-            None,
-        )
+    def next_arrival(self, shard):
+        """Return the next configuration in which this server is to receive a shard, or None."""
+        for config in self.later_configs(shard):
+            previous = self._holders[config - 1][shard]
+            if self._holders[config][shard] == self.id and previous != self.id:
+                return config
+        return None
 
     def tick(self):
         self.send("controller", GetConfig(number=len(self._holders)))
@@ -129,21 +126,19 @@ class Server(Node):
             self.work(shard)
 
     def work(self, shard):
-        if config := self.comes(shard):
+        if config := self.next_arrival(shard):
             if source := self._holders[config - 1][shard]:
                 self.send(source, Pull(shard=shard, config=config))
             else:
                 self.install(shard, config, vars(Store()))
-        if config := self.leaves(shard):
+        if config := self.next_departure(shard):
             self.send(self._holders[config][shard], Offer(shard=shard, config=config))
 
     @on(Config)
     def config(self, msg, sender):
         if msg.number == len(self._holders):
-            self._holders = [
-                *self._holders,
-                [new or old for new, old in zip(msg.owners, self._holders[-1])],
-            ]
+            holders = [new or old for new, old in zip(msg.owners, self._holders[-1])]
+            self._holders = [*self._holders, holders]
             self.disk["holders"] = self._holders
             self.tick()
 
@@ -151,19 +146,18 @@ class Server(Node):
     def offer(self, msg, sender):
         if self._since[msg.shard] >= msg.config:
             return Got(shard=msg.shard, config=msg.config)
-        if self.comes(msg.shard) == msg.config:
+        if self.next_arrival(msg.shard) == msg.config:
             return Pull(shard=msg.shard, config=msg.config)
 
     @on(Pull)
     def pull(self, msg, sender):
-        if self.leaves(msg.shard) == msg.config:
-            return Content(
-                shard=msg.shard, config=msg.config, content=deepcopy(vars(self.stores[msg.shard]))
-            )
+        if self.next_departure(msg.shard) == msg.config:
+            content = deepcopy(vars(self.stores[msg.shard]))
+            return Content(shard=msg.shard, config=msg.config, content=content)
 
     @on(Content)
     def content(self, msg, sender):
-        if self.comes(msg.shard) == msg.config:
+        if self.next_arrival(msg.shard) == msg.config:
             self.install(msg.shard, msg.config, msg.content)
             self.work(msg.shard)
         if self._since[msg.shard] >= msg.config:
@@ -171,14 +165,14 @@ class Server(Node):
 
     @on(Got)
     def got(self, msg, sender):
-        if self.leaves(msg.shard) == msg.config:
+        if self.next_departure(msg.shard) == msg.config:
             self.disk[msg.shard] = (self._since[msg.shard], None)
             del self.stores[msg.shard]
 
     @on(Request)
     def request(self, msg, sender):
         shard = shard_of(msg.command.key)
-        if shard in self.stores and self.leaves(shard) is None:
+        if shard in self.stores and self.next_departure(shard) is None:
             reply = self.stores[shard].apply(msg)
             self.disk[shard] = (self._since[shard], vars(self.stores[shard]))
             return reply
@@ -191,9 +185,9 @@ class Clerk(Client):
         self._fresh_until = None
 
     @on(Get, Put, Append)
-    def ask(self, msg, customer):
+    def ask(self, msg, user):
         self.key = msg.key
-        return super().ask(msg, customer)
+        return super().ask(msg, user)
 
     def server(self):
         if self._fresh_until is None or self.now >= self._fresh_until:

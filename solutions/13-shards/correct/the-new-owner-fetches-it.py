@@ -1,5 +1,5 @@
 class Controller(Node):
-    """Counts what everybody has, and moves one shard after the other."""
+    """Moves one shard at a time from the fullest server to the emptiest."""
 
     def start(self):
         self.all = self.disk.get("all", {0: NOBODY})
@@ -14,22 +14,21 @@ class Controller(Node):
                 owners[shard] = to
             case Join(server) if server not in servers:
                 servers.append(server)
-                self.level(servers, owners)
+                self.balance(servers, owners)
             case Leave(server) if server in servers:
                 servers.remove(server)
                 for shard in range(SHARDS):
                     if owners[shard] == server:
                         owners[shard] = min(servers, key=owners.count) if servers else None
-                self.level(servers, owners)
+                self.balance(servers, owners)
         if (servers, owners) == (old.servers, old.owners):
             return old
-        new = self.all[old.number + 1] = Config(
-            number=old.number + 1, servers=servers, owners=owners
-        )
+        new = Config(number=old.number + 1, servers=servers, owners=owners)
+        self.all[new.number] = new
         self.disk["all"] = self.all
         return new
 
-    def level(self, servers, owners):
+    def balance(self, servers, owners):
         for shard in range(SHARDS):
             if owners[shard] is None and servers:
                 owners[shard] = min(servers, key=owners.count)
@@ -44,7 +43,7 @@ class Controller(Node):
         return self.all.get(msg.number, self.all[max(self.all)])
 
 
-class Fetch(Message):  # the new owner to the old one: give me this shard
+class Fetch(Message):  # from the new owner to the old one: send me this shard
     config: int
     shard: int
 
@@ -53,7 +52,7 @@ class Contents(Message):
     store: dict
 
 
-class Have(Message):  # the new owner to the old one: I have it, forget it
+class Have(Message):  # from the new owner to the old one: I have the shard, so delete your copy
     config: int
     shard: int
 
@@ -66,36 +65,33 @@ class Server(Node):
 
     async def start(self):
         self.stores = {}
-        stores, self.config, self.before, self.copies, self.thanks = self.disk.get(
-            "all", [{}, NOBODY, NOBODY, {}, []]
-        )
+        # `before` is the previous configuration, `copies` holds the shards that others may still
+        # fetch, and `thanks` holds the Have messages that are not yet confirmed.
+        saved = self.disk.get("all", [{}, NOBODY, NOBODY, {}, []])
+        stores, self.config, self.before, self.copies, self.thanks = saved
         for shard, data in stores.items():
             self.open(shard, data)
         while True:
-            missing = [
-                n
-                for n in range(SHARDS)
-                if self.config.owners[n] == self.id and n not in self.stores
-            ]
-            await gather(
-                *(self.fetch(shard) for shard in missing),
-                *(self.thank(one) for one in list(self.thanks)),
-            )
+            owned = [shard for shard in range(SHARDS) if self.config.owners[shard] == self.id]
+            missing = [shard for shard in owned if shard not in self.stores]
+            fetches = [self.fetch(shard) for shard in missing]
+            confirmations = [self.thank(receipt) for receipt in self.thanks]
+            await gather(*fetches, *confirmations)
             if not missing:
-                await self.go_on()
+                await self.next_config()
             await self.sleep(0.04)
 
     def open(self, shard, data):
         self.stores[shard] = Store()
         vars(self.stores[shard]).update(data)
 
-    async def ask(self, whom, msg):
+    async def ask(self, node, msg):
         try:
-            return await self.call(whom, msg, timeout=0.1)
+            return await self.call(node, msg, timeout=0.1)
         except TimeoutError:
             return None
 
-    async def go_on(self):
+    async def next_config(self):
         new = await self.ask("controller", GetConfig(number=self.config.number + 1))
         if new is not None and new.number == self.config.number + 1:
             for shard in range(SHARDS):
@@ -103,11 +99,12 @@ class Server(Node):
                     self.open(shard, {})
                 if shard in self.stores and new.owners[shard] != self.id:
                     self.copies[new.number, shard] = vars(self.stores.pop(shard))
-            self.config, self.before = new, self.config
+            self.before = self.config
+            self.config = new
             self.save()
 
     def save(self):
-        """All in one write, or a crash could come in between."""
+        """Save everything in one write, so that a crash cannot leave it inconsistent."""
         stores = {shard: vars(store) for shard, store in self.stores.items()}
         self.disk["all"] = [stores, self.config, self.before, self.copies, self.thanks]
 
@@ -119,9 +116,10 @@ class Server(Node):
             self.thanks.append((old, self.config.number, shard))
             self.save()
 
-    async def thank(self, one):
-        if await self.ask(one[0], Have(config=one[1], shard=one[2])):
-            self.thanks.remove(one)
+    async def thank(self, receipt):
+        old_owner, config, shard = receipt
+        if await self.ask(old_owner, Have(config=config, shard=shard)):
+            self.thanks.remove(receipt)
             self.save()
 
     @on(Fetch)
@@ -148,10 +146,10 @@ class Clerk(Client):
     """Asks the controller when a server hasn't answered."""
 
     @on(Get, Put, Append)
-    def ask(self, msg, customer):
+    def ask(self, msg, user):
         self.key = msg.key
         self.tries = 0
-        return super().ask(msg, customer)
+        return super().ask(msg, user)
 
     def start(self):
         super().start()
