@@ -1,4 +1,4 @@
-"""The exercise failure-detector: what heartbeats to all are worth, and a failure can be had again."""
+"""The lab failure-detector: how all-to-all heartbeats score, and that failures are reproducible."""
 
 import pytest
 
@@ -8,7 +8,7 @@ DETECTOR = lab_suite("failure-detector")
 
 HEARTBEATS = '''
 class Detector(Node):
-    """Chandra and Toueg's: everybody sends to everybody, and waits longer after a mistake."""
+    """Chandra and Toueg's detector: all-to-all heartbeats, and longer timeouts after mistakes."""
 
     TIMEOUT, GROWTH = 0.7, 2.0
 
@@ -34,28 +34,28 @@ class Detector(Node):
 '''
 
 
-def judged(source, part, seeds=3, shrinking=1):
+def judge_part(source, part, seeds=3, shrinking=1):
     (result,) = DETECTOR.judge(source, range(seeds), {part}, shrinking=shrinking).parts
     return result
 
 
-def test_heartbeats_to_all_that_adapt_are_quick_and_dear():
-    assert judged(HEARTBEATS, "dead").passed and judged(HEARTBEATS, "slow").passed
-    few = judged(HEARTBEATS, "few", seeds=1)
-    link = judged(HEARTBEATS, "link", seeds=1)
+def test_adaptive_heartbeats_detect_crashes_but_fail_on_load_and_cut_links():
+    assert judge_part(HEARTBEATS, "dead").passed and judge_part(HEARTBEATS, "slow").passed
+    few = judge_part(HEARTBEATS, "few", seeds=1)
+    link = judge_part(HEARTBEATS, "link", seeds=1)
     assert few.points == 0 and "times the reference's" in few.message
     assert link.points == 0 and link.cause == ("Mistake duration", "others-trust")
 
 
-def test_heartbeats_with_a_fixed_timeout_are_told_to_wait_longer():
-    result = judged(HEARTBEATS.replace("0.7, 2.0", "0.7, 1.0"), "slow", seeds=1)
+def test_short_fixed_timeout_violates_the_mistake_rate():
+    result = judge_part(HEARTBEATS.replace("0.7, 2.0", "0.7, 1.0"), "slow", seeds=1)
     assert result.points == 0 and result.cause == ("Mistake rate", "repeated")
 
 
-def test_a_long_timeout_that_never_changes_is_no_answer():
+def test_long_fixed_timeout_loses_points():
     slow_and_sure = HEARTBEATS.replace("0.7, 2.0", "3.5, 1.0")
-    assert not judged(slow_and_sure, "slow").passed
-    assert 0 <= judged(slow_and_sure, "dead").points < 1
+    assert not judge_part(slow_and_sure, "slow").passed
+    assert 0 <= judge_part(slow_and_sure, "dead").points < 1
 
 
 @pytest.mark.parametrize(
@@ -68,17 +68,17 @@ def test_a_long_timeout_that_never_changes_is_no_answer():
         ("self.suspects = 'n2'", "wrong-type"),
     ],
 )
-def test_nothing_is_won_by_doing_nothing(start, diagnosis):
+def test_trivial_detector_scores_zero(start, diagnosis):
     source = f"class Detector(Node):\n    def start(self):\n        {start}\n"
     result = DETECTOR.judge(source, range(1), shrinking=1)
     assert result.score == 0
     assert result.parts[0].cause[1] == diagnosis
 
 
-def test_a_failure_is_a_test_that_gives_the_same_violation_again():
-    alone = DETECTOR.wrong("asks-nobody-else")
-    failure = judged(alone, "link", seeds=1, shrinking=20).failure
+def test_exported_test_reproduces_the_violation():
+    mutant = DETECTOR.wrong("asks-nobody-else")
+    failure = judge_part(mutant, "link", seeds=1, shrinking=20).failure
     with pytest.raises(AssertionError) as raised:
-        exec(failure.test, DETECTOR.namespace(alone))
+        exec(failure.test, DETECTOR.namespace(mutant))
     assert failure.message in str(raised.value)
     exec(failure.test, DETECTOR.namespace(DETECTOR.solution))  # without the bug it passes

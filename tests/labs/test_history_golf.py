@@ -1,4 +1,4 @@
-"""History golf: what the lab says about the shortest histories, and about the map, is true."""
+"""The lab history-golf: its claims about the shortest histories and about the map are true."""
 
 import re
 from itertools import product
@@ -20,10 +20,10 @@ UNIT = Path(__file__).parents[2] / "solutions" / "07-what-may-a-reader-see.ipynb
 
 
 def shapes(count, done=()):
-    """Who does what to which key, up to the names of clients and keys.
+    """Yield all sequences of `count` (client, key, function) triples, up to renaming.
 
-    What overlaps matters to one model alone, which it only makes more generous; so one operation
-    after the other is enough.
+    Only linearizability depends on whether operations overlap, and overlap only makes it allow more. So
+    sequential histories are enough.
     """
     if len(done) == count:
         yield done
@@ -35,8 +35,8 @@ def shapes(count, done=()):
             yield from shapes(count, (*done, (client, key, f)))
 
 
-def every(count):
-    """Every history of so many operations, in which each write has a value of its own."""
+def all_histories(count):
+    """Yield every history of `count` operations in which each write has a unique value."""
     for shape in shapes(count):
         values = [
             [n]
@@ -52,22 +52,22 @@ def every(count):
             yield History(events)
 
 
-def test_no_shorter_history_would_do():
+def test_each_par_is_the_minimum_length():
     def forbidden(history, models):
         return {model for model in models if consistent(history, "kv", model).outcome == "violated"}
 
-    short = [forbidden(history, MODELS) for count in (1, 2, 3) for history in every(count)]
+    short = [forbidden(history, MODELS) for count in (1, 2, 3) for history in all_histories(count)]
     strong = {"linearizable", "sequential", "causal"}
     assert strong | {"monotonic-reads"} in short
     assert not any({"monotonic-writes"} <= found for found in short), "four operations for “order”"
     assert {"linearizable", "sequential"} not in short, "four for “views”"
     assert strong not in short, "four for “together”"
-    assert not any(forbidden(history, ["writes-follow-reads"]) for history in every(4)), (
+    assert not any(forbidden(history, ["writes-follow-reads"]) for history in all_histories(4)), (
         "five for the last two"
     )
 
 
-def test_our_histories_fill_the_map_and_nobody_can_fill_more():
+def test_model_answer_fills_the_map_and_meets_every_par():
     assert show_map(histories).text == f"{SQUARES} of {SQUARES} squares filled"
     result = exercise.evaluate(builder({"histories": histories}.get, "histories"), [0])
     assert all("which is the minimum" in part.message for part in result.parts)
@@ -76,7 +76,7 @@ def test_our_histories_fill_the_map_and_nobody_can_fill_more():
 @pytest.mark.parametrize(
     "answer", [None, "Ann: W(x)1", [1, 2], ["Ann: W(x)1"] * 13, ["Ann: " + "W(x)1 " * 2000]]
 )
-def test_what_is_no_list_of_small_histories_is_refused_in_words(answer):
+def test_malformed_answer_is_rejected_with_a_reason(answer):
     result = exercise.evaluate(builder({"histories": answer}.get, "histories"), [0])
     assert result.score == 0
     assert any(
@@ -85,7 +85,7 @@ def test_what_is_no_list_of_small_histories_is_refused_in_words(answer):
     )
 
 
-def test_nothing_that_is_drawn_for_learners_plays_a_hole():
+def test_example_histories_in_the_unit_solve_no_part():
     text = "\n".join(cell.source for cell in nbformat.read(UNIT, as_version=4).cells)
     drawings = re.findall(r'draw_history\("""(.*?)"""\)', text, re.DOTALL)
     assert drawings
@@ -93,7 +93,7 @@ def test_nothing_that_is_drawn_for_learners_plays_a_hole():
     assert result.score == 0
 
 
-WRONG = {
+WRONG_CITIES = {
     "answers at once": ("fresh", "pass", "Ann had written pizza, but Tokyo says 'nothing'"),
     "waits for something newer still": (
         "fresh",
@@ -127,13 +127,13 @@ WRONG = {
 }
 
 
-@pytest.mark.parametrize("name", WRONG)
-def test_a_wrong_city_is_told_what_its_customers_saw(name):
-    step, body, says = WRONG[name]
+@pytest.mark.parametrize("name", WRONG_CITIES)
+def test_feedback_on_a_wrong_city_reports_what_clients_saw(name):
+    step, body, expected = WRONG_CITIES[name]
     (given,) = [
         cell.source for cell in nbformat.read(UNIT, as_version=4).cells if cell.id == "city"
     ]
     notebook = {"__name__": "__main__"}
     exec(given + "\n\nclass Patient(City):\n    pass", notebook)
     exec(f"class {find_step(step).writes[0]}(City):\n    {body.strip()}", notebook)
-    assert says in check_step(find_step(step), notebook).text
+    assert expected in check_step(find_step(step), notebook).text

@@ -1,24 +1,22 @@
-"""The lab paxos: what it says about the shortest schedules is true, and nobody can break the right
-Paxos.
-"""
+"""The lab paxos: its shortest schedules are minimal, and no schedule breaks correct Paxos."""
 
 import pytest
 from labkit.labs.paxos.checks import BROKEN, exercise
 
 from labkit.authoring.exercise import builder
 
-NOBODY = ((0, 0, 0),) * 3, (((), 0, frozenset()),) * 3
+INITIAL_STATE = ((0, 0, 0),) * 3, (((), 0, frozenset()),) * 3
 
 
 def replaced(all, place, one):
     return (*all[:place], one, *all[place + 1 :])
 
 
-def steps(acceptors, proposers, mistake):
-    """What one letter, or one restart, can lead to.
+def successors(acceptors, proposers, mistake):
+    """Yield the states that one delivery or one restart can lead to.
 
-    An acceptor is what it has promised, and the number and value of what it has accepted; a
-    proposer, what it has heard, what it proposes, and who has accepted that.
+    An acceptor's state is its promised number, and the number and value that it has accepted. A
+    proposer's state is the promises that it has received, its value, and the acceptors of that value.
     """
     for a, (promised, n, value) in enumerate(acceptors):
         if mistake == "crash":
@@ -48,15 +46,13 @@ def steps(acceptors, proposers, mistake):
 
 
 def fewest(mistake):
-    """How many steps it takes until two signs contradict each other; None if no schedule can do
-    that.
-    """
-    seen = {NOBODY}
-    last = {NOBODY}
+    """Return the fewest steps after which two values are chosen, or None if that is impossible."""
+    seen = {INITIAL_STATE}
+    last = {INITIAL_STATE}
     count = 0
     while last:
         count += 1
-        last = {each for state in last for each in steps(*state, mistake)} - seen
+        last = {each for state in last for each in successors(*state, mistake)} - seen
         seen |= last
         if any(
             len({value for _, value, votes in proposers if len(votes) > 1}) > 1
@@ -67,11 +63,11 @@ def fewest(mistake):
 
 
 @pytest.mark.parametrize("mistake", BROKEN)
-def test_no_shorter_schedule_would_do(mistake):
-    assert fewest(mistake) == BROKEN[mistake][2]
+def test_stated_schedule_length_is_the_minimum(mistake):
+    assert fewest(mistake) == BROKEN[mistake].fewest_steps
 
 
-def test_no_schedule_breaks_the_right_paxos():
+def test_no_schedule_breaks_correct_paxos():
     assert fewest("") is None
 
 
@@ -83,8 +79,8 @@ def test_no_schedule_breaks_the_right_paxos():
         ({"crash": "beta restarts\n" * 41}, "41 lines"),
     ],
 )
-def test_what_is_no_schedule_is_refused_in_words(answer, says):
+def test_malformed_schedule_is_rejected_with_a_reason(answer, expected):
     part = exercise.parts[0].judge(
         exercise.judge(builder({"schedules": answer}.get, "schedules")), [0]
     )
-    assert not part.passed and says in part.message
+    assert not part.passed and expected in part.message

@@ -1,4 +1,4 @@
-"""The exercise raft-election: a failure can be had again, and `check` explains itself."""
+"""The lab raft-election: failures are small and reproducible, and `check` explains its errors."""
 
 import json
 
@@ -12,18 +12,18 @@ from labkit.protocols.raft.invariants import election_safety
 from tests.harness.suites import lab_suite
 
 RAFT = lab_suite("raft-election")
-HANDLERS = RAFT.node(RAFT.solution)
+MODEL_ANSWER = RAFT.node(RAFT.solution)
 FORGETFUL = RAFT.node(RAFT.wrong("forgets-its-term-and-vote-in-a-crash"))
-FICKLE = RAFT.node(RAFT.wrong("votes-twice-in-a-term"))
+VOTES_TWICE = RAFT.node(RAFT.wrong("votes-twice-in-a-term"))
 
 
-def judged(program, seeds=4):
+def judge_lab(program, seeds=4):
     return load("raft-election").evaluate(
         lambda **options: Cluster(program, **options), range(seeds)
     )
 
 
-def memory(program):
+def judge_memory_part(program):
     return (
         RAFT.only(["memory"])
         .evaluate(lambda **options: Cluster(program, **options), range(10))
@@ -31,31 +31,31 @@ def memory(program):
     )
 
 
-def test_the_protocol_of_the_notebook_gets_full_marks():
-    result = judged(Reference)
+def test_reference_protocol_gets_full_marks():
+    result = judge_lab(Reference)
     assert (result.score, result.max) == (10, 10), result_text(result)
 
 
-def test_a_failure_is_a_test_that_gives_the_same_violation_again():
-    failure = memory(FORGETFUL).failure
+def test_exported_test_reproduces_the_violation():
+    failure = judge_memory_part(FORGETFUL).failure
     with pytest.raises(AssertionError) as raised:
         exec(failure.test, {"Raft": FORGETFUL, "__name__": "__main__"})
     assert failure.message in str(raised.value)
-    exec(failure.test, {"Raft": HANDLERS, "__name__": "__main__"})  # without the bug it passes
+    exec(failure.test, {"Raft": MODEL_ANSWER, "__name__": "__main__"})  # without the bug it passes
     marks = failure.document["marks"]
     assert marks[0]["label"] == failure.message
     assert marks[0]["seq"] == len(failure.document["events"]["time"]) - 1
 
 
-def test_a_failure_is_made_small():
-    failure = memory(FORGETFUL).failure
+def test_failure_is_shrunk_to_a_few_steps():
+    failure = judge_memory_part(FORGETFUL).failure
     assert len([fault for fault in failure.faults if fault.action == "restart"]) <= 1
     assert len(failure.steps) <= min(8, failure.before)
     assert any("restarts" in what for _, _, what, fault in failure.steps if fault)
 
 
-def test_a_mistake_has_one_picture_though_it_loses_many_parts():
-    first, *others = [part for part in judged(FORGETFUL, seeds=6).parts if not part.passed]
+def test_parts_that_fail_alike_share_one_counterexample():
+    first, *others = [part for part in judge_lab(FORGETFUL, seeds=6).parts if not part.passed]
     assert first.failure is not None and others
     assert all(
         "An earlier part fails in the same way" in part.message for part in others if part.cause
@@ -63,24 +63,24 @@ def test_a_mistake_has_one_picture_though_it_loses_many_parts():
 
 
 def test_a_failure_is_announced_before_any_further_run():
-    trial = lab_suite("raft-election")
-    made = []
-    heard = []
-    build = trial.build(trial.wrong("never-times-out"))
+    suite = lab_suite("raft-election")
+    seeds_run = []
+    alerts = []
+    build = suite.build(suite.wrong("never-times-out"))
 
     def counted(**options):
-        made.append(options["seed"])
+        seeds_run.append(options["seed"])
         return build(**options)
 
-    trial.only(["quiet"]).evaluate(
-        counted, alert=lambda violation: heard.append((violation.property, len(made)))
+    suite.only(["quiet"]).evaluate(
+        counted, alert=lambda violation: alerts.append((violation.property, len(seeds_run)))
     )
-    assert heard[0] == ("Stable leader", 1) and len(made) > 1
+    assert alerts[0] == ("Stable leader", 1) and len(seeds_run) > 1
 
 
-def test_results_are_the_same_every_time_and_are_plain_data():
-    first = judged(FICKLE, seeds=5)
-    second = judged(FICKLE, seeds=5)
+def test_results_are_deterministic_and_serializable():
+    first = judge_lab(VOTES_TWICE, seeds=5)
+    second = judge_lab(VOTES_TWICE, seeds=5)
     assert first.to_json() == second.to_json()
     json.dumps(first.to_json())
     bundle = first._repr_mimebundle_()
@@ -92,7 +92,7 @@ def test_results_are_the_same_every_time_and_are_plain_data():
 
 
 def test_check_takes_the_class_from_the_notebook():
-    namespace = {"check": check, "Raft": HANDLERS}
+    namespace = {"check": check, "Raft": MODEL_ANSWER}
     exec("result = check('raft-election', seeds=2)", namespace)
     assert namespace["result"].score == 10
     exec("result = check('raft-election', part='memory', seeds=2)", namespace)
@@ -105,7 +105,7 @@ def test_check_takes_the_class_from_the_notebook():
         exec("check('raft-election', part='memories')", namespace)
 
 
-def test_who_does_not_wait_for_the_leader_is_told_so_in_a_few_steps():
+def test_ignored_heartbeat_is_diagnosed_with_a_short_run():
     (part,) = RAFT.judge(
         RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["memory"], shrinking=60
     ).parts

@@ -1,6 +1,4 @@
-"""The exercise rpc: each part stands for itself, a failure can be had again, and the referee judges
-as `check` does.
-"""
+"""The lab rpc: its parts are independent, and its failures are small and reproducible."""
 
 import pytest
 
@@ -12,20 +10,20 @@ from tests.harness.suites import COURSE, lab_suite
 RPC = lab_suite("rpc")
 
 
-def judged(program, part, seeds=4, shrinking=4):
+def judge_part(program, part, seeds=4, shrinking=4):
     return RPC.judge(program, range(seeds), [part], shrinking=shrinking).parts[0]
 
 
-def test_a_part_is_won_by_who_masters_only_that():
-    """A server that does everything twice still answers everybody."""
-    assert judged(RPC.wrong("does-what-comes-twice-twice"), "retries").passed
+def test_retries_part_does_not_require_deduplication():
+    """A server that executes duplicates still answers every request."""
+    assert judge_part(RPC.wrong("does-what-comes-twice-twice"), "retries").passed
 
 
 @pytest.mark.parametrize(
     "name", ["keeps-nothing-on-the-disk", "knows-a-request-by-its-number-alone"]
 )
-def test_a_failure_is_a_test_that_gives_the_same_violation_again(name):
-    failure = judged(RPC.wrong(name), next(iter(RPC.mutants[name].loses)), shrinking=20).failure
+def test_exported_test_reproduces_the_violation(name):
+    failure = judge_part(RPC.wrong(name), next(iter(RPC.mutants[name].loses)), shrinking=20).failure
     with pytest.raises(AssertionError) as raised:
         exec(failure.test, RPC.namespace(RPC.wrong(name)))
     assert failure.message in str(raised.value)
@@ -45,7 +43,7 @@ def test_a_class_is_checked_before_the_later_cells_are_written(part, cells):
 
 
 def test_a_server_may_inherit_all_of_its_methods():
-    assert judged(RPC.solution + "\nclass Server(Server):\n    pass", "server", seeds=1).passed
+    assert judge_part(RPC.solution + "\nclass Server(Server):\n    pass", "server", seeds=1).passed
 
 
 @pytest.mark.parametrize(
@@ -54,13 +52,13 @@ def test_a_server_may_inherit_all_of_its_methods():
 )
 def test_the_reference_passes_the_shrunk_run_of_a_part_without_a_client(name, part):
     exec(
-        judged(RPC.wrong(name), part, seeds=1, shrinking=60).failure.test,
+        judge_part(RPC.wrong(name), part, seeds=1, shrinking=60).failure.test,
         RPC.namespace(RPC.solution),
     )
 
 
-def test_a_failure_is_made_small():
-    failure = judged(RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=60).failure
+def test_failure_is_shrunk_to_one_restart():
+    failure = judge_part(RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=60).failure
     assert [fault.action for fault in failure.faults] == ["restart"]
     assert len(failure.steps) < failure.before
 
@@ -75,21 +73,19 @@ def test_check_takes_the_class_from_the_notebook():
     assert namespace["result"].score == 10
 
 
-def test_results_are_the_same_every_time():
+def test_results_are_deterministic():
     program = RPC.wrong("does-what-comes-twice-twice")
-    first = judged(program, "order", 3)
-    second = judged(program, "order", 3)
+    first = judge_part(program, "order", 3)
+    second = judge_part(program, "order", 3)
     assert first.to_json() == second.to_json()
     assert first.failure.document == second.failure.document
 
 
 @pytest.mark.parametrize("name", ["does-not-reply-to-what-comes-twice", "never-asks-again"])
-def test_who_is_never_answered_is_told_why_by_a_short_run(name):
-    """Nobody is blamed for messages that never arrive: the reference answer passes the run that is
-    handed out.
-    """
+def test_missing_reply_is_diagnosed_with_a_short_run(name):
+    """The shrunk run is fair: the reference answer passes it, despite its lost messages."""
     mistake = RPC.wrong(name)
-    result = judged(mistake, "retries", shrinking=60)
+    result = judge_part(mistake, "retries", shrinking=60)
     assert RPC.mutants[name].is_expected("retries", result.cause)
     assert [what for _, _, what, _ in result.failure.steps if "is lost" in what] and len(
         result.failure.steps
@@ -97,7 +93,7 @@ def test_who_is_never_answered_is_told_why_by_a_short_run(name):
     exec(result.failure.test, RPC.namespace(RPC.solution))
 
 
-def test_a_store_can_be_written_down_and_read_again():
+def test_store_can_be_copied_through_its_attributes():
     """Later labs send it to other servers."""
     names = RPC.namespace(RPC.solution)
     store = names["Store"]()

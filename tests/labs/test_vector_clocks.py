@@ -1,6 +1,4 @@
-"""The exercise vector-clocks: nothing is won by doing nothing, and a failure is small and can be
-had again.
-"""
+"""The lab vector-clocks: trivial programs score zero, and failures are small and reproducible."""
 
 import re
 
@@ -21,14 +19,14 @@ CHAT = lab_suite("vector-clocks")
     ],
     ids=["says nothing", "tells nobody", "shows nothing"],
 )
-def test_nothing_is_won_by_doing_nothing(body):
+def test_trivial_member_scores_zero(body):
     result = CHAT.judge(
         f"class Member(Chatter):\n    def say(self, text):\n        {body}", range(2)
     )
     assert result.score == 0, result_text(result)
 
 
-def test_parts_without_the_comparison_count_before_it_is_written():
+def test_other_parts_pass_before_compare_is_written():
     source = CHAT.solution
     start = source.index("        smaller = any(")
     end = source.index("\n    @on(Said)", start)
@@ -42,7 +40,7 @@ def test_parts_without_the_comparison_count_before_it_is_written():
     }
 
 
-def test_a_failure_is_made_small_and_can_be_had_again():
+def test_failure_is_shrunk_and_reproducible():
     forgetful = CHAT.wrong("forgets-what-waits")
     (part,) = CHAT.judge(forgetful, range(6), {"restart"}, shrinking=60).parts
     failure = part.failure
@@ -54,5 +52,5 @@ def test_a_failure_is_made_small_and_can_be_had_again():
     exec(failure.test, CHAT.namespace(CHAT.solution))  # without the bug it passes
 
 
-def test_the_given_cell_holds_what_the_text_promises():
+def test_given_message_has_the_documented_fields():
     assert CHAT.namespace("")["Said"].__struct_fields__ == ("origin", "text", "vt")
