@@ -27,7 +27,17 @@ GENERATED = "exercises/*/given.py"
 # same limit for definitions, but does not see the constructors that dataclasses generate.
 MAX_POSITIONAL_ARGUMENTS = 5
 # The arguments of these all mean the same, so their positions do not matter.
-VARIADIC_FUNCTIONS = {"print", "zip", "max", "min", "chain", "product", "add_row", "joinpath"}
+VARIADIC_FUNCTIONS = {
+    "earlier",
+    "print",
+    "zip",
+    "max",
+    "min",
+    "chain",
+    "product",
+    "add_row",
+    "joinpath",
+}
 # Enough for two loops and a filter.
 MAX_COMPREHENSION_CLAUSES = 3
 
