@@ -16,7 +16,7 @@ def successors(acceptors, proposers, mistake):
     """Yield the states that one delivery or one restart can lead to.
 
     An acceptor's state is its promised number, and the number and value that it has accepted. A
-    proposer's state is the promises that it has received, its value, and the acceptors of that value.
+    proposer's state is the promises that it has received, its value, and who has accepted it.
     """
     for a, (promised, n, value) in enumerate(acceptors):
         if mistake == "crash":
