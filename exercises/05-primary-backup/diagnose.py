@@ -10,9 +10,8 @@ from labkit.authoring.key_value import Anomaly, describe
 from ..rpc.diagnose import GAVE_UP, Explanation, arrivals, attempts
 
 SERVICE = "views"
-MAX_PING_GAP = (
-    0.12  # seconds without a ping after which a server may be suspected: one ping is missing
-)
+# Seconds without a ping after which a server may be suspected, because a ping is missing.
+MAX_PING_GAP = 0.12
 SUSPICION_LIFETIME = 0.5  # seconds for which such a silence justifies a new view
 
 

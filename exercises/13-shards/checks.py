@@ -61,7 +61,7 @@ MODEL = SystemModel(
         STALE_TRANSFERS,
     ),
     epoch=("config", "stores"),
-    leader=lambda s: None,
+    leader=lambda s: None,  # this system has no leader for the adversary to aim at
     assumptions=(
         (
             "Safety must not depend on timing. A clerk handles one request at a time, and may be "

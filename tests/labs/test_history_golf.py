@@ -22,7 +22,7 @@ UNIT = Path(__file__).parents[2] / "solutions" / "07-what-may-a-reader-see.ipynb
 def shapes(count, done=()):
     """Yield all sequences of `count` (client, key, function) triples, up to renaming.
 
-    Only linearizability depends on whether operations overlap, and overlap only makes it allow more.
+    Only linearizability depends on whether operations overlap, and overlap makes it allow more.
     So sequential histories are enough.
     """
     if len(done) == count:
