@@ -72,7 +72,7 @@ def test_no_schedule_breaks_correct_paxos():
 
 
 @pytest.mark.parametrize(
-    ("answer", "says"),
+    ("answer", "expected"),
     [
         (None, "must be a dict of strings"),
         ({"crash": 3}, "must be a string of at most"),
