@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from labkit import Operation
 from labkit.authoring import (
     Adversary,
     Crashes,
@@ -28,7 +29,6 @@ from labkit.authoring import (
     key_value,
     scenario,
 )
-from labkit.client import Operation
 
 from .diagnose import SERVER
 from .rules import (

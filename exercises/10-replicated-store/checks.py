@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from itertools import product
 from string import ascii_lowercase
 
-from labkit import Trace
+from labkit import Operation, Trace
 from labkit.authoring import (
     Adversary,
     Call,
@@ -34,7 +34,6 @@ from labkit.authoring import (
     requests_answered,
     scenario,
 )
-from labkit.client import Operation
 
 from .diagnose import SERVERS, why_unanswered, why_wrong
 

@@ -16,7 +16,7 @@ from functools import partial
 from itertools import combinations, count
 from typing import Any, NamedTuple
 
-from labkit import Cluster, LabkitError, Message, Node, on
+from labkit import Cluster, LabkitError, Message, Node, Operation, on
 from labkit.authoring import (
     Adversary,
     Build,
@@ -40,7 +40,6 @@ from labkit.authoring import (
     initial_state,
     scenario,
 )
-from labkit.client import Operation
 
 from .rules import PROGRESS, consensus, forgetting, invariants, messages_per_decision, progress
 
