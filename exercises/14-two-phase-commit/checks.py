@@ -1,12 +1,12 @@
-"""Checks for the two-phase commit lab: atomic transfers between banks, with logging, recovery and
-cooperative termination (Bernstein, Hadzilacos and Goodman 1987, chapter 7), and presumed abort
-(Mohan, Lindsay and Obermarck 1986).
+"""Checks for the two-phase commit lab: atomic transfers between banks.
+
+The lab covers logging, recovery and cooperative termination (Bernstein, Hadzilacos and Goodman
+1987, chapter 7), and presumed abort (Mohan, Lindsay and Obermarck 1986).
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 from typing import Any
 
 from labkit.authoring import (
@@ -27,11 +27,16 @@ from labkit.authoring import (
 )
 
 from . import rules
-from .rules import ANSWER, COORDINATOR, QUIET, RESOLVE, Changes
+from .rules import COORDINATOR, QUIET_PERIOD, REPLY_DEADLINE, RESOLVE_DEADLINE, Changes
 
 BANKS = ("oslo", "rome", "lima")
 OWNERS = tuple(rules.OPENING)
 ROLES = {COORDINATOR: "Coordinator", **dict.fromkeys(BANKS, "Participant")}
+
+# Each account opens with 500. Two withdrawals of these amounts cannot both be covered.
+LARGE_AMOUNT = 300
+OTHER_LARGE_AMOUNT = 310
+UNAFFORDABLE_AMOUNT = 2000  # more than an owner has at all banks together
 
 MODEL = SystemModel(
     clusters=(ROLES,),
@@ -50,191 +55,205 @@ MODEL = SystemModel(
         "Messages between clients and the coordinator are never lost or delayed.",
         rules.answered.statement,
         rules.termination.statement,
-        f"A transfer must commit if there is enough money and, for {QUIET:g} s, there has been no "
-        "fault and no other transfer or undecided transaction on its accounts.",
+        (
+            f"A transfer must commit if there is enough money and, for {QUIET_PERIOD:g} s, there "
+            "has been no fault and no other transfer or undecided transaction on its accounts."
+        ),
     ),
 )
 
 
 class Clients:
-    """The clients of one run. No two transfers have the same changes."""
+    """The clients of one run.
+
+    No two transfers have the same changes, so the rules can identify a transfer by its changes.
+    """
 
     def __init__(self, s: Scenario):
         self.s = s
         self.rng = s.rng("transfers")
-        self.made: list[Changes] = []
+        self.requested: list[Changes] = []
 
     def balance(self, bank: str, owner: str) -> int:
-        """An account's balance, or 0 if the bank does not show it."""
+        """Return an account's balance, or 0 if the bank does not show it."""
         accounts = self.s.state(bank)["accounts"]
-        return (
-            amount
-            if isinstance(accounts, dict) and type(amount := accounts.get(owner)) is int
-            else 0
-        )
+        if isinstance(accounts, dict) and type(accounts.get(owner)) is int:
+            return accounts[owner]
+        return 0
+
+    def richest_first(self, owner: str, banks: Sequence[str]) -> list[str]:
+        """Sort banks by the owner's balance, largest first."""
+        return sorted(banks, key=lambda bank: -self.balance(bank, owner))
 
     def send(
         self, payer: str = "", banks: Sequence[str] = (), amount: int = 0, payee: str = ""
     ) -> Any:
-        """Request a transfer from an account at the first bank to accounts at the others; by
-        default a small one.
+        """Request a transfer from an account at the first bank to accounts at the others.
+
+        By default, a random payer moves a small amount from the bank where they have the most.
         """
-        rng = self.rng
         payer = payer or self.rng.choice(OWNERS)
-        source, *others = banks or sorted(BANKS, key=lambda bank: -self.balance(bank, payer))
-        amount = max(amount or rng.randint(2, 40), 2)
+        source, *targets = banks or self.richest_first(payer, BANKS)
+        amount = max(amount or self.rng.randint(2, 40), 2)  # at least 1 for each of two targets
         while True:
-            part = rng.randint(1, amount - 1)
-            shares = zip(
-                others, [amount] if len(others) == 1 else [part, amount - part], strict=True
-            )
-            changes = {source: {payer: -amount}} | {
-                bank: {payee or rng.choice(OWNERS): n} for bank, n in shares
-            }
-            if changes not in self.made:
-                self.made.append(changes)
-                return self.s.invoke(
-                    self.s.idle_client(),
-                    COORDINATOR,
-                    "Transfer",
-                    timeout=ANSWER + 0.1,
-                    changes=changes,
-                )
+            first_share = self.rng.randint(1, amount - 1)
+            shares = [amount] if len(targets) == 1 else [first_share, amount - first_share]
+            changes = {source: {payer: -amount}}
+            for bank, share in zip(targets, shares, strict=True):
+                changes[bank] = {payee or self.rng.choice(OWNERS): share}
+            if changes not in self.requested:
+                break
             amount += 1
 
-    def wait(self, *operations: Any) -> None:
-        """Run until these requests have ended."""
-        self.s.wait_until(lambda: all(one.outcome != "pending" for one in operations), ANSWER + 0.2)
+        self.requested.append(changes)
+        client = self.s.idle_client()
+        return self.s.invoke(
+            client, COORDINATOR, "Transfer", timeout=REPLY_DEADLINE + 0.1, changes=changes
+        )
 
-    def work(self, pause: float) -> list[Process]:
-        """Start making transfers. Some take most of a balance, all of it, or more."""
+    def wait(self, *operations: Any) -> None:
+        """Run until these requests have been answered or have timed out."""
+        self.s.wait_until(
+            lambda: all(operation.outcome != "pending" for operation in operations),
+            REPLY_DEADLINE + 0.2,
+        )
+
+    def work(self, max_pause: float) -> list[Process]:
+        """Start making transfers, with a random pause before each."""
 
         def transfers() -> Process:
             rng = self.rng
             while True:
-                yield rng.uniform(0, pause)
+                yield rng.uniform(0, max_pause)
                 payer = rng.choice(OWNERS)
                 banks = rng.sample(BANKS, rng.choice([2, 2, 3]))
                 balance = self.balance(banks[0], payer)
+                # 0 asks `send` for a small amount. The other amounts test the balance check.
+                amounts = [0, 0, 0, 0, balance * 2 // 3, balance, balance + 1]
                 if self.s.cluster.up(COORDINATOR):
-                    self.send(
-                        payer,
-                        banks,
-                        rng.choice([0, 0, 0, 0, balance * 2 // 3, balance, balance + 1]),
-                    )
+                    self.send(payer, banks, rng.choice(amounts))
 
         return self.s.spawn(transfers())
 
     def finish(self, processes: Sequence[Process] = ()) -> None:
-        """Repair all faults, let the doubts resolve, and make transfers that nothing stands in the
-        way of.
-        """
+        """Repair all faults, wait for the banks to decide, and make transfers that must commit."""
         s = self.s
         s.stop(processes)
         s.repair()
-        s.wait(ANSWER + QUIET + 0.1)
+        s.wait(REPLY_DEADLINE + QUIET_PERIOD + 0.1)
         self.resolve()
+
         banks = [bank for bank in BANKS if bank not in s.lost]
         if COORDINATOR not in s.lost:
-            ranked = {
-                owner: sorted(banks, key=lambda bank: -self.balance(bank, owner))
-                for owner in OWNERS
-            }
+            # Each owner pays only themselves, so these transfers do not conflict.
+            ranked = {owner: self.richest_first(owner, banks) for owner in OWNERS}
             self.wait(*(self.send(owner, ranked[owner], payee=owner) for owner in OWNERS))
         self.resolve()
 
-    def resolve(self, seconds: float = RESOLVE + 0.1) -> None:
-        """Run until no bank is in doubt, or none should be."""
+    def resolve(self, timeout: float = RESOLVE_DEADLINE + 0.1) -> None:
+        """Run until no bank is in doubt; by default, at most until the deadline for that."""
         self.s.wait_until(
-            lambda: not any(self.s.state(bank)["in_doubt"] for bank in BANKS), seconds
+            lambda: not any(self.s.state(bank)["in_doubt"] for bank in BANKS), timeout
         )
 
 
 @scenario
 def quiet(s: Scenario) -> None:
-    """No faults. Two transfers want the same money at once, and one takes an account's whole
-    balance.
-    """
-    clients, (a, b, c) = Clients(s), s.others(COORDINATOR)
-    clients.wait(clients.send("ann", [a, b], 300, "ann"), clients.send("ann", [a, c], 310, "ann"))
-    s.wait(QUIET + 0.1)
-    clients.wait(clients.send("bob", [a, b], 500, "bob"), clients.send("eve", [b, c], 501, "eve"))
-    processes = clients.work(0.2)
+    """No faults: transfers compete for the same money, and test the limits of a balance."""
+    clients = Clients(s)
+    first, second, third = s.others(COORDINATOR)
+    clients.wait(
+        clients.send("ann", [first, second], LARGE_AMOUNT, payee="ann"),
+        clients.send("ann", [first, third], OTHER_LARGE_AMOUNT, payee="ann"),
+    )
+    s.wait(QUIET_PERIOD + 0.1)
+    clients.wait(
+        clients.send("bob", [first, second], rules.OPENING["bob"], payee="bob"),
+        clients.send("eve", [second, third], rules.OPENING["eve"] + 1, payee="eve"),
+    )
+    processes = clients.work(max_pause=0.2)
     s.wait(1.5)
     clients.finish(processes)
 
 
 @scenario
 def silent(s: Scenario) -> None:
-    """One bank after the other is unreachable."""
+    """One bank is unreachable for longer than the reply deadline, and then another one briefly."""
     clients = Clients(s)
-    processes = clients.work(0.3)
-    for bank, seconds in zip([None, *s.others(COORDINATOR)], (0.4, 1.5, 0.3), strict=False):
-        s.isolate(bank)
-        s.wait(seconds)
+    processes = clients.work(max_pause=0.3)
+    first, second, _ = s.others(COORDINATOR)
+    s.wait(0.4)
+    s.isolate(first)
+    s.wait(REPLY_DEADLINE + 0.5)
+    s.isolate(second)
+    s.wait(0.3)
     clients.finish(processes)
 
 
 @scenario
 def lost(s: Scenario) -> None:
-    """A Prepare is slower than the other banks' patience; copies arrive after the decision; then
-    messages are lost.
-    """
+    """Messages are delayed, then duplicated, and then lost."""
     clients = Clients(s)
+
+    # One Prepare is so slow that the other banks may ask its receiver for the decision first.
+    # Designs wait for different times before they ask, so there are several delays.
     for delay in (0.27, 0.45, 0.6):
         s.cluster.link(COORDINATOR, s.others(COORDINATOR)[0], one_way=True, latency=delay)
         operation = clients.send()
         s.wait(delay - 0.03)
         s.repair()
         clients.wait(operation)
+
+    # A copy of a message arrives after the transaction has been decided.
     for kind in ("Prepare", "Decision"):
-        operation = clients.send()
+        clients.send()
         if message := s.wait_until(s.sends(kind), 0.2):
             s.cluster.duplicate(message.sender, message.receiver, kind, seconds=0.15)
         s.wait(0.6)
+
     s.cluster.link(loss=0.15, duplicate=0.25, latency=(0.005, 0.05), clients=False)
     for _ in range(14):
         clients.wait(clients.send())
-        clients.resolve(0.5)
+        clients.resolve(timeout=0.5)
     clients.finish()
 
 
 def crash_during_transfers(
-    clients: Clients, victims: Sequence[str], moments: Sequence[tuple[str, int]]
+    clients: Clients, victims: Sequence[str], crash_points: Sequence[tuple[str, int]]
 ) -> None:
-    """Make one transfer for each moment (a kind of event, and its count), at which a node crashes
-    and soon restarts.
+    """Make one transfer for each crash point, at which a victim crashes and soon restarts.
+
+    A crash point is a kind of event and its count: ("send", 2) is the victim's second send.
     """
     s = clients.s
-    for moment in s.random.sample(moments, len(moments)):
+    for event, count in s.random.sample(crash_points, len(crash_points)):
         victim = s.random.choice(victims)
-        s.crash_at(victim, *moment, within=0.15)
+        s.crash_at(victim, event, count, within=0.15)
         clients.send()
-        s.wait(0.16, 0.4)
+        s.wait(0.16, 0.4)  # until the crash can no longer occur
         s.restart(victim)
         s.wait(0.05)
-        clients.resolve(1.0)
+        clients.resolve(timeout=1.0)
 
 
 @scenario
 def banks_crash(s: Scenario) -> None:
     """A bank restarts while it is in doubt, and is asked for the same money again.
 
-    Then banks crash at each point.
+    Then banks crash at each point of a transaction.
     """
-    clients, (a, b, c) = Clients(s), s.others(COORDINATOR)
-    s.isolate(c)
-    clients.send("ann", [a, c], 300)
-    s.wait(0.06)
-    s.restart(a)
-    clients.wait(clients.send("ann", [a, b], 310))
+    clients = Clients(s)
+    source, reachable, unreachable = s.others(COORDINATOR)
+    s.isolate(unreachable)
+    clients.send("ann", [source, unreachable], LARGE_AMOUNT)
+    s.wait(0.06)  # for the source to vote
+    s.restart(source)
+    clients.wait(clients.send("ann", [source, reachable], OTHER_LARGE_AMOUNT))
     s.repair()
     clients.resolve()
-    crash_during_transfers(
-        clients,
-        BANKS,
-        [*(("write", n) for n in range(1, 7)), ("send", 1), ("send", 2), ("deliver", 2)],
-    )
+
+    writes = [("write", count) for count in range(1, 7)]
+    crash_during_transfers(clients, BANKS, [*writes, ("send", 1), ("send", 2), ("deliver", 2)])
     clients.finish()
 
 
@@ -243,42 +262,40 @@ def coordinator_crashes(s: Scenario) -> None:
     """The coordinator crashes at each point, while the banks cannot reach each other."""
     clients = Clients(s)
     s.cluster.partition(*([COORDINATOR, bank] for bank in BANKS))
-    crash_during_transfers(
-        clients, [COORDINATOR], [("write", 1), ("deliver", 3), *(("send", n) for n in range(1, 8))]
-    )
+    sends = [("send", count) for count in range(1, 8)]  # three Prepares, three Decisions, a reply
+    crash_during_transfers(clients, [COORDINATOR], [("write", 1), ("deliver", 3), *sends])
     clients.finish()
 
 
 @scenario
 def coordinator_gone(s: Scenario) -> None:
-    """The coordinator stays down after it has sent some or all of the Prepares, or one of the
-    decisions.
+    """The coordinator stays down, so the banks must learn decisions from each other."""
+    clients = Clients(s)
+    first, second, absent = s.others(COORDINATOR)
 
-    Then a bank misses a decision and many later transfers, and returns when only the other banks
-    can tell it.
-    """
-    clients, (a, b, c) = Clients(s), s.others(COORDINATOR)
-    for size, sends in s.random.sample([(3, 2), (2, 2), (3, 4), (2, 3)], 4):
+    # Each case is the number of banks, and the send at which the coordinator crashes: after some
+    # of the Prepares, after all of them, or after the first Decision.
+    cases = [(3, 2), (2, 2), (3, 4), (2, 3)]
+    for bank_count, sends in s.random.sample(cases, len(cases)):
         s.crash_at(COORDINATOR, "send", sends, within=0.2)
-        clients.send(banks=s.others(COORDINATOR)[:size])
+        clients.send(banks=s.others(COORDINATOR)[:bank_count])
         s.wait(0.25)
-        clients.resolve(RESOLVE + 0.3)
+        clients.resolve(RESOLVE_DEADLINE + 0.3)
         s.repair()
         clients.resolve()
+
+    # A bank misses a decision and many later transfers. When it returns, only the other banks can
+    # tell it, so they must remember more than their latest outcomes.
     operation = clients.send()
     s.wait_until(s.sends("Decision"), 0.2)
-    s.crash(c)
+    s.crash(absent)
     clients.wait(operation)
     for number in range(20):
-        clients.resolve(0.1)
-        clients.wait(
-            *(
-                clients.send(owner, [a, b] if number % 2 else [b, a], payee=owner)
-                for owner in OWNERS
-            )
-        )
+        clients.resolve(timeout=0.1)
+        banks = [first, second] if number % 2 else [second, first]
+        clients.wait(*(clients.send(owner, banks, payee=owner) for owner in OWNERS))
     s.crash(COORDINATOR)
-    s.restart(c)
+    s.restart(absent)
     s.wait(0.01)
     clients.resolve()
     clients.finish()
@@ -289,20 +306,19 @@ def busy(s: Scenario) -> None:
     """Many transfers without faults or conflicts. Every fourth lacks the money."""
     clients = Clients(s)
     for number in range(60):
-        clients.wait(
-            *(clients.send(owner, (), 2000 * (number % 4 == 3), owner) for owner in OWNERS)
-        )
-        clients.resolve(0.1)
+        amount = UNAFFORDABLE_AMOUNT if number % 4 == 3 else 0
+        clients.wait(*(clients.send(owner, amount=amount, payee=owner) for owner in OWNERS))
+        clients.resolve(timeout=0.1)
     clients.finish()
 
 
 @scenario
 def adversary(s: Scenario) -> None:
     clients = Clients(s)
-    processes = clients.work(s.random.choice([0.1, 0.25, 0.4]))
-    s.attack(MODEL, s.random.choice([0.8, 1.6]))
+    processes = clients.work(max_pause=s.random.choice([0.1, 0.25, 0.4]))
+    s.attack(MODEL, seconds=s.random.choice([0.8, 1.6]))
     clients.finish(processes)
-    s.restart(*s.running())
+    s.restart(*s.running())  # exposes a commit that is not on the disk
     s.wait(0.01)
 
 
@@ -317,26 +333,26 @@ RULES = (
 MESSAGES = Measure(
     "messages per committed transfer",
     "messages",
-    partial(rules.per_commit, "messages"),
-    13.6,
-    1.4,
-    3.0,
+    rules.messages_per_commit,
+    reference=13.6,
+    full=1.4,
+    none=3.0,
 )
 WRITES = Measure(
     "forced writes per committed transfer",
     "writes",
-    partial(rules.per_commit, "writes"),
-    7.6,
-    1.6,
-    3.0,
+    rules.writes_per_commit,
+    reference=7.6,
+    full=1.6,
+    none=3.0,
 )
-TRIES = Measure(
+REQUESTS = Measure(
     "requests per committed transfer",
     "requests",
-    partial(rules.per_commit, "requests"),
-    1.4,
-    2.0,
-    4.0,
+    rules.requests_per_commit,
+    reference=1.4,
+    full=2.0,
+    none=4.0,
 )
 
 exercise = Exercise(
@@ -360,7 +376,7 @@ exercise = Exercise(
             lost,
             RULES,
             roles=ROLES,
-            measure=TRIES,
+            measure=REQUESTS,
         ),
         Part("banks", "Banks crash at any point", 2, banks_crash, RULES, roles=ROLES),
         Part(

@@ -1,5 +1,6 @@
-"""Atomicity, liveness and cost of transfers between banks (Bernstein, Hadzilacos and Goodman 1987,
-section 7.3).
+"""Atomicity, liveness and cost of transfers between banks.
+
+The rules follow Bernstein, Hadzilacos and Goodman 1987, section 7.3.
 
 A transaction's outcome is read from its effects: a bank commits it by changing its accounts, and
 aborts it by taking it out of `in_doubt` without that change. The coordinator's reply to the client
@@ -18,19 +19,25 @@ from itertools import combinations
 from labkit import Trace
 from labkit.authoring import Call, Envelope, Fields, Finding, Past, Rule, Step
 
-from .diagnose import COORDINATOR, contradiction, decisions, unexplained, unresolved
+from .diagnose import COORDINATOR, about, contradiction, decisions, unexplained, unresolved
 
 OPENING = {"ann": 500, "bob": 500, "eve": 500}
-ANSWER = 1.0  # seconds in which the coordinator answers, whatever the banks do
-RESOLVE = 2.5  # seconds of a stable period after which no bank is in doubt without need
-# seconds after a fault or a conflicting transfer in which a transfer may still be aborted
-QUIET = 0.5
-KEPT = 600  # bytes on the coordinator's disk when it is idle
-Changes = dict[str, dict[str, int]]  # bank, account: the amount to add
+REPLY_DEADLINE = 1.0  # seconds in which the coordinator replies, whatever the banks do
+RESOLVE_DEADLINE = (
+    2.5  # seconds of a stable period in which a bank must learn an available decision
+)
+# For this many seconds after a fault or a conflicting transfer, a transfer may still be aborted.
+QUIET_PERIOD = 0.5
+MAX_IDLE_DISK = 600  # the bytes that an idle coordinator may have on its disk
+# A change of accounts is compared with every subset of the pending transactions up to this size.
+# The limit keeps the search from growing exponentially.
+MAX_SUBSET_SIZE = 4
+
+Changes = dict[str, dict[str, int]]  # bank -> account -> amount to add
 
 
 def in_doubt(state: Fields) -> list[str]:
-    """The names of the transactions that a bank shows as in doubt."""
+    """Return the names of the transactions that a bank shows as in doubt."""
     return [str(name) for name in state["in_doubt"] or ()]
 
 
@@ -42,27 +49,18 @@ attributes = Rule(
 
 @attributes.on_boot
 @attributes.on_change("accounts", "in_doubt")
-def _shows(past: Past, step: Step) -> Finding | None:
-    node = step.node
-    accounts = step.after["accounts"]
-    if node == COORDINATOR or step.interrupted:
+def _check_attribute_types(past: Past, step: Step) -> Finding | None:
+    bank = step.node
+    if bank == COORDINATOR or step.interrupted:
         return None
-    if not isinstance(accounts, dict) or not all(
-        type(amount) is int for amount in accounts.values()
-    ):
-        return Finding(
-            f"{node}'s accounts are {accounts!r}",
-            [node],
-            "Start with a copy of OPENING",
-            "accounts",
-        )
-    if not isinstance(doubt := step.after["in_doubt"], dict | list):
-        return Finding(
-            f"{node}'s in_doubt is {doubt!r}",
-            [node],
-            "Make it a dict or a list of names",
-            "in_doubt",
-        )
+    accounts = step.after["accounts"]
+    if not isinstance(accounts, dict) or any(type(value) is not int for value in accounts.values()):
+        text = f"{bank}'s accounts are {accounts!r}"
+        return Finding(text, [bank], "Start with a copy of OPENING", "accounts")
+    doubt = step.after["in_doubt"]
+    if not isinstance(doubt, dict | list):
+        text = f"{bank}'s in_doubt is {doubt!r}"
+        return Finding(text, [bank], "Make it a dict or a list of names", "in_doubt")
     return None
 
 
@@ -71,10 +69,16 @@ def _shows(past: Past, step: Step) -> Finding | None:
 
 @dataclass(eq=False)
 class Transaction:
-    """A transfer under one name.
+    """One attempt at a transfer.
 
-    votes: the banks that have voted yes. applied: those whose accounts include it. dropped: those
-    that have aborted it. outcomes: the first step that committed it (True), and that aborted it.
+    Attributes:
+        name: The id that the coordinator gave it.
+        changes: What it adds to each account at each bank.
+        seq: The event number of its first Prepare.
+        votes: The banks that have voted yes.
+        applied: The banks whose accounts include it.
+        dropped: The banks that have aborted it.
+        outcomes: The first step that committed it (key True) and that aborted it (key False).
     """
 
     name: str
@@ -90,23 +94,36 @@ class Ledger:
     """The transactions of a run, and each bank's balances and unfinished transactions."""
 
     def __init__(self) -> None:
-        self.all: dict[str, Transaction] = {}
+        self.transactions: dict[str, Transaction] = {}
         self.balances: dict[str, dict[str, int]] = defaultdict(lambda: OPENING)
-        # voted yes, and neither applied nor dropped
-        self.open: dict[str, dict[str, Transaction]] = defaultdict(dict)
+        # For each bank, the transactions that it has voted yes on, but not applied or aborted.
+        self.pending: dict[str, dict[str, Transaction]] = defaultdict(dict)
 
     def attempts(self, changes: Changes) -> list[Transaction]:
-        """The transactions for one transfer: a coordinator may try again under a new name."""
-        return [one for one in self.all.values() if one.changes == changes]
+        """Return the transactions for one transfer. A coordinator may retry under a new name."""
+        return [txn for txn in self.transactions.values() if txn.changes == changes]
+
+    def record_commits(
+        self, bank: str, committed: Iterable[Transaction], undone: Iterable[Transaction]
+    ) -> None:
+        """Record that a bank has applied some transactions, and is in doubt again about others."""
+        for txn in undone:
+            txn.applied.remove(bank)
+            self.pending[bank][txn.name] = txn
+        for txn in committed:
+            txn.applied.add(bank)
+            self.pending[bank].pop(txn.name, None)
 
 
-def _total(
-    bank: str, added: Iterable[Transaction], undone: Iterable[Transaction] = ()
+def _net_change(
+    bank: str, applied: Iterable[Transaction], undone: Iterable[Transaction]
 ) -> dict[str, int]:
-    total = Counter[str]()
-    for sign, transactions in ((1, added), (-1, undone)):
-        for one in transactions:
-            total.update({account: sign * amount for account, amount in one.changes[bank].items()})
+    """Return how a bank's accounts change if it applies some transactions and undoes others."""
+    total: Counter[str] = Counter()
+    for txn in applied:
+        total.update(txn.changes[bank])
+    for txn in undone:
+        total.subtract(txn.changes[bank])
     return {account: amount for account, amount in total.items() if amount}
 
 
@@ -119,185 +136,196 @@ atomicity = Rule(
 
 
 @atomicity.on_send("Prepare")
-def _begins(past: Past, prepare: Envelope) -> Finding | None:
+def _record_transaction(past: Past, prepare: Envelope) -> Finding | None:
     name = str(prepare["transaction"])
     changes = prepare["changes"]
-    known = past.memory.all.get(name)
-    if known is None and not any(
-        call.request["changes"] == changes for call in reversed(past.calls)
-    ):
-        text = (
-            f"{prepare.sender} asks {prepare.receiver} about changes that no client has requested"
-        )
-        return Finding(
-            text, [prepare.sender], "A Prepare carries the changes at all banks", "unknown-changes"
-        )
+    known = past.memory.transactions.get(name)
     if known is None:
-        past.memory.all[name] = Transaction(name, changes, prepare.seq)
+        if not any(call.request["changes"] == changes for call in reversed(past.calls)):
+            sender = prepare.sender
+            text = f"{sender} asks {prepare.receiver} about changes that no client has requested"
+            hint = "A Prepare carries the changes at all banks"
+            return Finding(text, [sender], hint, "unknown-changes")
+        past.memory.transactions[name] = Transaction(name, changes, prepare.seq)
     elif known.changes != changes:
         text = f"two different transfers are both named {name}"
         if past.boots(COORDINATOR)[-1].seq > known.seq:
-            return Finding(
-                text,
-                [COORDINATOR],
-                "It has restarted. How does it know which names it has used?",
-                "name-reused",
-            )
-        return Finding(
-            text, [COORDINATOR], "How does the coordinator choose a new name?", "same-name"
-        )
+            hint = "It has restarted. How does it know which names it has used?"
+            return Finding(text, [COORDINATOR], hint, "name-reused")
+        hint = "How does the coordinator choose a new name?"
+        return Finding(text, [COORDINATOR], hint, "same-name")
     return None
+
+
+def _record_yes_votes(ledger: Ledger, step: Step) -> None:
+    bank = step.node
+    for message in step.sent:
+        if message.kind != "Vote" or not message["yes"]:
+            continue
+        txn = ledger.transactions.get(str(message["transaction"]))
+        if txn is not None and bank in txn.changes:
+            txn.votes.add(bank)
+            if bank not in txn.applied | txn.dropped:
+                ledger.pending[bank][txn.name] = txn
 
 
 @atomicity.on_step
-def _bank_step(past: Past, step: Step) -> Finding | None:
+def _check_bank_step(past: Past, step: Step) -> Finding | None:
+    """Infer what a bank votes on, commits and aborts in this step, and check each decision."""
     ledger = past.memory
     bank = step.node
-    for vote in step.sent:
-        one = (
-            ledger.all.get(str(vote["transaction"]))
-            if vote.kind == "Vote" and vote["yes"]
-            else None
-        )
-        if one is not None and bank in one.changes:
-            one.votes.add(bank)
-            if bank not in one.applied | one.dropped:
-                ledger.open[bank][one.name] = one
+    _record_yes_votes(ledger, step)
     if bank == COORDINATOR or step.interrupted:
         return None
-    if step.after["accounts"] != ledger.balances[bank] and (found := _applies(past, step)):
-        return found
-    for name in [name for name in ledger.open[bank] if name not in in_doubt(step.after)]:
-        one = ledger.open[bank].pop(name)
-        one.dropped.add(bank)
-        if found := _decides(past, step, one, False) or _unilateral(past, step, one):
-            return found
+
+    accounts_changed = step.after["accounts"] != ledger.balances[bank]
+    if accounts_changed and (finding := _check_account_change(past, step)):
+        return finding
+
+    aborted = [name for name in ledger.pending[bank] if name not in in_doubt(step.after)]
+    for name in aborted:
+        txn = ledger.pending[bank].pop(name)
+        txn.dropped.add(bank)
+        finding = _check_decision(past, step, txn, commit=False)
+        finding = finding or _check_unilateral_abort(past, step, txn)
+        if finding:
+            return finding
     return None
 
 
-def _applies(past: Past, step: Step) -> Finding | None:
-    """Attribute a change of a bank's accounts to transactions."""
-    ledger = past.memory
+def _possible_commits(
+    ledger: Ledger, step: Step, involved: list[Transaction]
+) -> list[tuple[Transaction, ...]]:
+    """List the sets of transactions that a bank may have applied in a step, likeliest first."""
     bank = step.node
     doubt = in_doubt(step.after)
+    ended = [txn for name, txn in ledger.pending[bank].items() if name not in doubt]
+    ended.sort(key=lambda txn: True not in txn.outcomes)  # those committed elsewhere come first
+
+    candidates: list[tuple[Transaction, ...]] = []
+    for size in range(min(len(ended), MAX_SUBSET_SIZE) + 1):
+        candidates.extend(combinations(ended, size))
+    candidates.append(tuple(ended))
+    candidates.extend((txn,) for txn in reversed(involved) if bank not in txn.applied)
+    return candidates
+
+
+def _commits_lost_in_crash(
+    past: Past, step: Step, involved: list[Transaction]
+) -> list[Transaction]:
+    """Return the commits that a bank may legitimately have lost in the restart `step`.
+
+    A bank may write a commit lazily, if it is in doubt again after a restart and has not
+    acknowledged the commit.
+    """
+    if step.cause != "boot":
+        return []
+    doubt = in_doubt(step.after)
+    acknowledged = [message["transaction"] for message in past.sent(step.node, "Acknowledged")]
+    return [
+        txn
+        for txn in involved
+        if step.node in txn.applied and txn.name in doubt and txn.name not in acknowledged
+    ]
+
+
+def _check_account_change(past: Past, step: Step) -> Finding | None:
+    """Find the transactions that explain a change of a bank's accounts, and check their commits."""
+    ledger = past.memory
+    bank = step.node
     old = ledger.balances[bank]
     new = step.after["accounts"]
-    change = {
-        name: new.get(name, 0) - old.get(name, 0)
-        for name in old | new
-        if new.get(name, 0) != old.get(name, 0)
-    }
     ledger.balances[bank] = new
-    known = [one for one in ledger.all.values() if bank in one.changes]
-    ended = [one for name, one in ledger.open[bank].items() if name not in doubt]
-    ended.sort(key=lambda one: one.outcomes.get(True) is None)
-    groups = [
-        group
-        for size in (*range(min(len(ended), 4) + 1), len(ended))
-        for group in combinations(ended, size)
-    ]
-    groups += [(one,) for one in reversed(known) if bank not in one.applied]
-    # A bank may write a commit lazily, if it is in doubt again after a restart and has not
-    # acknowledged it.
-    lazy = [
-        one for one in known if step.cause == "boot" and bank in one.applied and one.name in doubt
-    ]
-    acknowledged = [one["transaction"] for one in past.sent(bank, "Acknowledged")] if lazy else []
-    for undone in ([], [one for one in lazy if one.name not in acknowledged]):
-        if (
-            group := next(
-                (group for group in groups if _total(bank, group, undone) == change), None
-            )
-        ) is not None:
-            for one in undone:
-                one.applied.remove(bank)
-                ledger.open[bank][one.name] = one
-            for one in group:
-                one.applied.add(bank)
-                ledger.open[bank].pop(one.name, None)
-            return next(filter(None, (_decides(past, step, one, True) for one in group)), None)
-    return unexplained(
-        past, step, change, {one.name: one.changes[bank] for one in known if bank in one.applied}
-    )
+    differences = {account: new.get(account, 0) - old.get(account, 0) for account in old | new}
+    change = {account: amount for account, amount in differences.items() if amount}
+
+    involved = [txn for txn in ledger.transactions.values() if bank in txn.changes]
+    candidates = _possible_commits(ledger, step, involved)
+    for undone in ([], _commits_lost_in_crash(past, step, involved)):
+        for committed in candidates:
+            if _net_change(bank, committed, undone) == change:
+                ledger.record_commits(bank, committed, undone)
+                return _check_decisions(past, step, committed, commit=True)
+
+    applied = {txn.name: txn.changes[bank] for txn in involved if bank in txn.applied}
+    return unexplained(past, step, change, applied)
 
 
-def _decides(past: Past, step: Step, one: Transaction, commit: bool) -> Finding | None:
-    """AC1 and AC3, for a step that commits or aborts a transaction."""
-    first = commit not in one.outcomes
-    one.outcomes.setdefault(commit, step)
-    text = f"{step.node} {'commits' if commit else 'aborts'} transaction {one.name}"
-    if commit and (missing := [bank for bank in one.changes if bank not in one.votes]):
-        text += f", although {missing[0]} has not voted yes"
-        diagnosis, hint = contradiction(past, one.name, one.changes, step, None)
-        return Finding(text, [step.node, missing[0]], hint, diagnosis)
-    if other := one.outcomes.get(not commit):
-        text += (
-            f", although {other.node} {'aborted' if commit else 'committed'} it at "
-            f"{other.time:.3f} s"
-        )
-        diagnosis, hint = contradiction(
-            past, one.name, one.changes, one.outcomes[True], one.outcomes[False]
-        )
-        return Finding(text, [step.node, other.node], hint, diagnosis)
-    if (
-        commit
-        and first
-        and sum(True in each.outcomes for each in past.memory.attempts(one.changes)) > 1
-    ):
-        text += ", and the same transfer is already committed under another name"
-        return Finding(
-            text, [step.node], "When may the coordinator retry a transfer?", "committed-twice"
-        )
+def _check_decisions(
+    past: Past, step: Step, transactions: Iterable[Transaction], *, commit: bool
+) -> Finding | None:
+    for txn in transactions:
+        if finding := _check_decision(past, step, txn, commit=commit):
+            return finding
     return None
 
 
-def _unilateral(past: Past, step: Step, one: Transaction) -> Finding | None:
-    """A bank that has voted yes may not abort by itself.
+def _check_decision(past: Past, step: Step, txn: Transaction, *, commit: bool) -> Finding | None:
+    """Record that a step commits or aborts a transaction, and check that it may.
 
-    A message of the learner's own may carry a decision.
+    All nodes must reach the same decision (AC1), and a commit needs every bank's yes vote (AC3).
     """
+    is_first_commit = commit and True not in txn.outcomes
+    txn.outcomes.setdefault(commit, step)
+    text = f"{step.node} {'commits' if commit else 'aborts'} transaction {txn.name}"
+
+    missing = [bank for bank in txn.changes if bank not in txn.votes]
+    if commit and missing:
+        text += f", although {missing[0]} has not voted yes"
+        diagnosis, hint = contradiction(past, txn.name, txn.changes, commit=step, abort=None)
+        return Finding(text, [step.node, missing[0]], hint, diagnosis)
+
+    if opposite := txn.outcomes.get(not commit):
+        verb = "aborted" if commit else "committed"
+        text += f", although {opposite.node} {verb} it at {opposite.time:.3f} s"
+        diagnosis, hint = contradiction(
+            past, txn.name, txn.changes, commit=txn.outcomes[True], abort=txn.outcomes[False]
+        )
+        return Finding(text, [step.node, opposite.node], hint, diagnosis)
+
+    if is_first_commit:
+        attempts = past.memory.attempts(txn.changes)
+        if any(other is not txn and True in other.outcomes for other in attempts):
+            text += ", and the same transfer is already committed under another name"
+            hint = "When may the coordinator retry a transfer?"
+            return Finding(text, [step.node], hint, "committed-twice")
+    return None
+
+
+def _check_unilateral_abort(past: Past, step: Step, txn: Transaction) -> Finding | None:
+    """Check that a bank that has voted yes does not abort by itself."""
     bank = step.node
-    given = ("Prepare", "Decision", "DecisionRequest")
-    if one.outcomes[False] is not step or decisions(past, bank, one.name, False):
+    if txn.outcomes[False] is not step or decisions(past, bank, txn.name, commit=False):
         return None
-    if any(message.kind not in given for message in past.received(bank)):
-        return None
+    given_kinds = ("Prepare", "Decision", "DecisionRequest")
+    if any(message.kind not in given_kinds for message in past.received(bank)):
+        return None  # a message that the learner defined may have carried the decision
+
     text = (
-        f"{bank} has voted yes on transaction {one.name}, and has neither applied it nor kept it "
+        f"{bank} has voted yes on transaction {txn.name}, and has neither applied it nor kept it "
         "in doubt"
     )
     if step.cause == "boot":
-        return Finding(
-            text,
-            [bank],
-            "It has restarted. What must be on its disk before it votes?",
-            "vote-not-durable",
-        )
-    return Finding(
-        text, [bank], "Nobody has told it to abort. May it abort unilaterally?", "aborts-alone"
-    )
+        hint = "It has restarted. What must be on its disk before it votes?"
+        return Finding(text, [bank], hint, "vote-not-durable")
+    hint = "Nobody has told it to abort. May it abort unilaterally?"
+    return Finding(text, [bank], hint, "aborts-alone")
 
 
 @atomicity.on_reply("Transfer")
-def _tells(past: Past, call: Call) -> Finding | None:
+def _check_reported_outcome(past: Past, call: Call) -> Finding | None:
     assert call.reply is not None and call.answer is not None and call.answer.step is not None
-    attempts = past.memory.attempts(call.request["changes"])
-    commit = bool(call.reply["committed"])
     if call.reply["$"] != "Outcome":
-        return Finding(
-            f"the reply to {call.client}'s Transfer is not an Outcome",
-            [COORDINATOR],
-            "",
-            "wrong-reply",
-        )
-    if commit and not attempts:
+        text = f"the reply to {call.client}'s Transfer is not an Outcome"
+        return Finding(text, [COORDINATOR], diagnosis="wrong-reply")
+
+    attempts = past.memory.attempts(call.request["changes"])
+    if not call.reply["committed"]:
+        return _check_decisions(past, call.answer.step, attempts, commit=False)
+    if not attempts:
         text = f"{call.client} is told that the transfer is committed, although no bank was asked"
         return Finding(text, [COORDINATOR], "Who must agree before a commit?", "no-prepare")
-    findings = (
-        _decides(past, call.answer.step, one, commit)
-        for one in (attempts[-1:] if commit else attempts)
-    )
-    return next(filter(None, findings), None)
+    return _check_decision(past, call.answer.step, attempts[-1], commit=True)
 
 
 no_overdraft = Rule(
@@ -307,145 +335,144 @@ no_overdraft = Rule(
 
 
 @no_overdraft.on_receive("Prepare")
-def _asked(past: Past, step: Step) -> None:
+def _record_requested_changes(past: Past, step: Step) -> None:
     assert step.message is not None
-    past.memory[step.node, str(step.message["transaction"])] = step.message["changes"].get(
-        step.node, {}
-    )
+    name = str(step.message["transaction"])
+    past.memory[step.node, name] = step.message["changes"].get(step.node, {})
 
 
 @no_overdraft.on_change("in_doubt", "accounts")
-def _overdraws(past: Past, step: Step) -> Finding | None:
+def _check_balances(past: Past, step: Step) -> Finding | None:
     bank = step.node
-    doubt = in_doubt(step.after) if step.node != COORDINATOR else []
-    new = (
-        [name for name in doubt if name not in in_doubt(step.before)]
-        if step.cause != "boot"
-        else []
-    )
-    for account, balance in step.after["accounts"].items() if bank != COORDINATOR else ():
+    if bank == COORDINATOR:
+        return None
+    doubt = in_doubt(step.after)
+    just_promised = set() if step.cause == "boot" else set(doubt) - set(in_doubt(step.before))
+
+    for account, balance in step.after["accounts"].items():
         if balance < 0:
-            return Finding(
-                f"{account} has {balance} at {bank}",
-                [bank],
-                "When is the balance checked?",
-                "negative",
-            )
-        debits = {
-            name: -amount
-            for name in doubt
-            if (amount := past.memory.get((bank, name), {}).get(account, 0)) < 0
-        }
-        if sum(debits.values()) > balance and debits.keys() & new:
-            debits = {
-                name: amount
-                for name, amount in debits.items()
-                if not decisions(past, bank, name, False)
-            }
-        if sum(debits.values()) > balance and debits.keys() & new:
-            promised = " and ".join(
-                f"{amount} for transaction {name}" for name, amount in debits.items()
-            )
-            text = f"{account} has {balance} at {bank}, which has promised to withdraw {promised}"
-            if len(debits) == 1:
-                return Finding(text, [bank], "When is the balance checked?", "not-covered")
-            if debits.keys() & in_doubt(past.boots(bank)[-1].after):
-                return Finding(
-                    text,
-                    [bank],
-                    "It restarted in the meantime. Do its locks survive that?",
-                    "locks-lost",
-                )
-            return Finding(
-                text, [bank], "All of these may commit. What reserves the money?", "promised-twice"
-            )
+            text = f"{account} has {balance} at {bank}"
+            return Finding(text, [bank], "When is the balance checked?", "negative")
+        amounts = {name: past.memory.get((bank, name), {}).get(account, 0) for name in doubt}
+        debits = {name: -amount for name, amount in amounts.items() if amount < 0}
+        if sum(debits.values()) <= balance or just_promised.isdisjoint(debits):
+            continue
+        # A transaction that the bank knows to be aborted reserves no money. Finding those is slow,
+        # so it is done only now.
+        for name in list(debits):
+            if decisions(past, bank, name, commit=False):
+                del debits[name]
+        if sum(debits.values()) > balance and not just_promised.isdisjoint(debits):
+            return _describe_overdraft(past, step, account, debits)
     return None
+
+
+def _describe_overdraft(past: Past, step: Step, account: str, debits: dict[str, int]) -> Finding:
+    bank = step.node
+    balance = step.after["accounts"][account]
+    promised = " and ".join(f"{amount} for transaction {name}" for name, amount in debits.items())
+    text = f"{account} has {balance} at {bank}, which has promised to withdraw {promised}"
+    if len(debits) == 1:
+        return Finding(text, [bank], "When is the balance checked?", "not-covered")
+    if debits.keys() & in_doubt(past.boots(bank)[-1].after):
+        hint = "It restarted in the meantime. Do its locks survive that?"
+        return Finding(text, [bank], hint, "locks-lost")
+    hint = "All of these may commit. What reserves the money?"
+    return Finding(text, [bank], hint, "promised-twice")
 
 
 # --- liveness and cost
 
 answered = Rule(
-    "Progress", f"The coordinator replies within {ANSWER:g} s, whatever the banks do.", "liveness"
+    "Progress",
+    f"The coordinator replies within {REPLY_DEADLINE:g} s, whatever the banks do.",
+    "liveness",
 )
 
 
 @answered.on_receive("Transfer")
-def _requested(past: Past, step: Step) -> None:
-    def overdue() -> Finding | None:
+def _expect_reply(past: Past, step: Step) -> None:
+    def check_replied() -> Finding | None:
         client = step.message.sender if step.message else None
-        if past.crashed.get(COORDINATOR, -1.0) >= step.time or past.sent(
-            COORDINATOR, to=client, since=step.time
-        ):
+        crashed_since = past.crashed.get(COORDINATOR, -1.0) >= step.time
+        if crashed_since or past.sent(COORDINATOR, to=client, since=step.time):
             return None
         text = (
             f"{client}'s transfer, which arrived at {step.time:.3f} s, has no reply after "
-            f"{ANSWER:g} s"
+            f"{REPLY_DEADLINE:g} s"
         )
-        return Finding(
-            text,
-            [COORDINATOR],
-            "A vote may never arrive. How long does the coordinator wait?",
-            "no-reply",
-        )
+        hint = "A vote may never arrive. How long does the coordinator wait?"
+        return Finding(text, [COORDINATOR], hint, "no-reply")
 
-    past.after(ANSWER + 0.05, overdue)
+    past.after(REPLY_DEADLINE + 0.05, check_replied)
 
 
-def _changes(past: Past, name: str) -> Changes:
-    """The changes of a transaction, whichever node has sent its Prepare."""
-    prepares = (one for node in (COORDINATOR, None) for one in past.sent(node, "Prepare"))
-    return next((one["changes"] for one in prepares if str(one["transaction"]) == name), {})
+def _changes_of(past: Past, name: str) -> Changes:
+    """Return the changes of a transaction, whichever node has sent its Prepare."""
+    for sender in (COORDINATOR, None):  # None searches the messages of all nodes, which is slower
+        for prepare in past.sent(sender, "Prepare"):
+            if str(prepare["transaction"]) == name:
+                return prepare["changes"]
+    return {}
 
 
 termination = Rule(
     "Termination",
-    f"Once the network is stable, a bank is in doubt for at most {RESOLVE:g} s if it can reach "
-    "the coordinator, or another bank of the transaction that is not in doubt.",
+    f"Once the network is stable, a bank is in doubt for at most {RESOLVE_DEADLINE:g} s if it "
+    "can reach the coordinator, or another bank of the transaction that is not in doubt.",
     "liveness",
 )
 
 
 @termination.on_change("in_doubt")
-def _doubts(past: Past, step: Step) -> Finding | None:
-    before, after = (
-        (in_doubt(step.before), in_doubt(step.after)) if step.node != COORDINATOR else ([], [])
-    )
-    for name in (name for name in before + after if (name in before) != (name in after)):
-        since = past.memory.get((step.node, name), 0.0)
-        if name in after and step.cause != "boot" and not _was_asked(past, step.node, name, since):
-            text = f"{step.node} lists transaction {name} in in_doubt without a new Prepare for it"
+def _expect_resolution(past: Past, step: Step) -> Finding | None:
+    """Set a deadline for each new doubt.
+
+    The memory maps (bank, transaction) to the last time that the bank's doubt began or ended.
+    """
+    bank = step.node
+    if bank == COORDINATOR:
+        return None
+    before = in_doubt(step.before)
+    after = in_doubt(step.after)
+    for name in before:
+        if name not in after:
+            past.memory[bank, name] = past.now
+
+    for name in after:
+        if name in before:
+            continue
+        # A bank that is in doubt need not answer other banks, so it must not feign doubt.
+        since = past.memory.get((bank, name), 0.0)
+        if step.cause != "boot" and not about(name, past.received(bank, "Prepare", since=since)):
+            text = f"{bank} lists transaction {name} in in_doubt without a new Prepare for it"
             hint = "A bank is in doubt only from its yes vote until it learns the decision"
-            return Finding(text, [step.node], hint, "false-doubt")
-        past.memory[step.node, name] = past.now
-        if name in after:
-            past.when_stable(RESOLVE, partial(_blocked, past, step.node, name, past.now))
+            return Finding(text, [bank], hint, "false-doubt")
+        past.memory[bank, name] = past.now
+        past.when_stable(RESOLVE_DEADLINE, partial(_check_resolved, past, bank, name, past.now))
     return None
 
 
-def _was_asked(past: Past, bank: str, name: str, since: float) -> bool:
-    return any(
-        str(one["transaction"]) == name for one in past.received(bank, "Prepare", since=since)
-    )
-
-
-def _blocked(past: Past, bank: str, name: str, since: float) -> Finding | None:
+def _check_resolved(past: Past, bank: str, name: str, since: float) -> Finding | None:
+    """Report a doubt that began at `since`, if another node has long been able to resolve it."""
     if past.memory[bank, name] != since or name not in in_doubt(past.state[bank]):
         return None
-    certain = [id for id in _changes(past, name) if name not in in_doubt(past.state[id])]
-    for other in (COORDINATOR, *certain):
-        if (
-            past.connected(bank, other)
-            and past.memory.get((other, name), 0.0) <= past.now - RESOLVE
-        ):
+    participants = _changes_of(past, name)
+    not_in_doubt = [other for other in participants if name not in in_doubt(past.state[other])]
+    for other in (COORDINATOR, *not_in_doubt):
+        certain_since = past.memory.get((other, name), 0.0)
+        if past.connected(bank, other) and certain_since <= past.now - RESOLVE_DEADLINE:
             text = (
                 f"{bank} is still in doubt about transaction {name}, although it has been able to "
-                f"reach {other}, "
+                f"reach {other}, which can resolve it, for {RESOLVE_DEADLINE:g} s"
             )
-            diagnosis, hint = unresolved(past, bank, other, name, past.now - RESOLVE / 2)
-            return Finding(
-                text + f"which can resolve it, for {RESOLVE:g} s", [bank, other], hint, diagnosis
+            diagnosis, hint = unresolved(
+                past, bank, other, name, since=past.now - RESOLVE_DEADLINE / 2
             )
-    past.when_stable(RESOLVE, partial(_blocked, past, bank, name, since))
+            return Finding(text, [bank, other], hint, diagnosis)
+
+    # The bank is legitimately blocked for now, so check again later.
+    past.when_stable(RESOLVE_DEADLINE, partial(_check_resolved, past, bank, name, since))
     return None
 
 
@@ -456,82 +483,92 @@ non_triviality = Rule(
 )
 
 
-@non_triviality.on_reply("Transfer")
-def _aborted(past: Past, call: Call) -> Finding | None:
+def _conflict(changes: Changes, other: Changes) -> bool:
+    """Return whether two different transfers share an account."""
+    if other == changes:
+        return False
+    return any(changes[bank].keys() & other.get(bank, ()) for bank in changes)
+
+
+def _may_abort(past: Past, call: Call) -> bool:
+    """Return whether a fault, a conflict or a lack of money excuses the abort of a transfer."""
     changes = call.request["changes"]
-    since = call.time - QUIET
+    since = call.time - QUIET_PERIOD
+    if past.stable_for < past.now - since or not past.connected(COORDINATOR, *changes):
+        return True
 
-    def conflicts(other: Changes) -> bool:
-        return other != changes and any(
-            changes[bank].keys() & other.get(bank, ()) for bank in changes
-        )
+    for other in past.calls:
+        is_recent = (other.ended or past.now) >= since and other.time > since - REPLY_DEADLINE
+        if is_recent and _conflict(changes, other.request["changes"]):
+            return True
 
-    if (call.reply and call.reply["committed"]) or past.stable_for < past.now - since:
-        return None
-    rivals = (
-        one for one in past.calls if (one.ended or past.now) >= since and one.time > since - ANSWER
-    )
-    if not past.connected(COORDINATOR, *changes) or any(
-        conflicts(one.request["changes"]) for one in rivals
-    ):
-        return None
     for bank, amounts in changes.items():
-        states = [past.state[bank], *(step.before for step in past.steps(bank, call.time))]
-        if any(
-            state["accounts"].get(name, 0) + amounts[name] < 0
-            for state in states
-            for name in amounts
-        ):
-            return None
-        if any(
-            conflicts(_changes(past, name))
-            for name in {name for state in states for name in in_doubt(state)}
-        ):
-            return None
+        states = [past.state[bank], *(step.before for step in past.steps(bank, since=call.time))]
+        for state in states:
+            balances = state["accounts"]
+            if any(balances.get(account, 0) + amount < 0 for account, amount in amounts.items()):
+                return True
+        undecided = {name for state in states for name in in_doubt(state)}
+        if any(_conflict(changes, _changes_of(past, name)) for name in undecided):
+            return True
+    return False
+
+
+@non_triviality.on_reply("Transfer")
+def _check_needless_abort(past: Past, call: Call) -> Finding | None:
+    if (call.reply and call.reply["committed"]) or _may_abort(past, call):
+        return None
     text = (
         f"{call.client}'s transfer at {call.time:.3f} s was aborted although there was no fault, "
         "no conflict and enough money"
     )
+    changes = call.request["changes"]
     for vote in past.received(COORDINATOR, "Vote", since=call.time):
-        if not vote["yes"] and _changes(past, str(vote["transaction"])) == changes:
+        if not vote["yes"] and _changes_of(past, str(vote["transaction"])) == changes:
             return Finding(text, [vote.sender], f"{vote.sender} voted no. Why?", "voted-no")
-    return Finding(
-        text,
-        [COORDINATOR],
-        "No bank voted no. Did the coordinator ask for their votes and wait for them?",
-        "no-veto",
-    )
+    hint = "No bank voted no. Did the coordinator ask for their votes and wait for them?"
+    return Finding(text, [COORDINATOR], hint, "no-veto")
 
 
 forgetting = Rule(
-    "Garbage collection", f"An idle coordinator has at most {KEPT} bytes on its disk.", "cost"
+    "Garbage collection",
+    f"An idle coordinator has at most {MAX_IDLE_DISK} bytes on its disk.",
+    "cost",
 )
 
 
 @forgetting.on_end
-def _keeps(past: Past) -> Finding | None:
-    if (size := past.disk_size(COORDINATOR)) <= KEPT:
+def _check_disk_size(past: Past) -> Finding | None:
+    size = past.disk_size(COORDINATOR)
+    if size <= MAX_IDLE_DISK:
         return None
     text = f"after {len(past.calls)} transfers, the coordinator's disk still holds {size:,} bytes"
-    return Finding(
-        text,
-        [COORDINATOR],
-        "Can anyone still ask about a decision that all banks have acknowledged?",
-        "too-large",
-    )
+    hint = "Can anyone still ask about a decision that all banks have acknowledged?"
+    return Finding(text, [COORDINATOR], hint, "too-large")
 
 
-def per_commit(what: str, trace: Trace) -> float:
-    """The "messages" between nodes, client "requests" or forced "writes" for each committed
-    transfer.
-    """
+def _per_commit(past: Past, count: int) -> float:
+    commits = [call for call in past.calls if call.reply and call.reply["committed"]]
+    return count / len(commits) if commits else math.inf
+
+
+def messages_per_commit(trace: Trace) -> float:
+    """Return the number of messages between nodes for each committed transfer."""
     past = Past.of(trace)
-    counts = {
-        "messages": sum(one.receiver in past.nodes for one in past.sent()),
-        "requests": len(past.calls),
-        "writes": sum(
-            any(value is not None for value in one.data.values()) for one in trace.select("disk")
-        ),
-    }
-    commits = sum(bool(call.reply and call.reply["committed"]) for call in past.calls)
-    return counts[what] / commits if commits else math.inf
+    return _per_commit(past, sum(message.receiver in past.nodes for message in past.sent()))
+
+
+def requests_per_commit(trace: Trace) -> float:
+    """Return the number of client requests for each committed transfer."""
+    past = Past.of(trace)
+    return _per_commit(past, len(past.calls))
+
+
+def writes_per_commit(trace: Trace) -> float:
+    """Return the number of disk writes for each committed transfer. Deletions are free."""
+    writes = [
+        event
+        for event in trace.select("disk")
+        if any(value is not None for value in event.data.values())
+    ]
+    return _per_commit(Past.of(trace), len(writes))

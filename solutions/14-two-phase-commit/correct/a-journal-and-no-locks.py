@@ -1,22 +1,18 @@
 class Coordinator(Node):
-    """Plain handlers, and a state for each transaction.
+    """Uses plain handlers instead of coroutines, and one disk key for each commit."""
 
-    What is written is a journal, one record at a time.
-    """
-
-    RETRY = 0.2
-    PATIENCE = 0.7
+    RETRY_INTERVAL = 0.2
+    VOTE_TIMEOUT = 0.7
 
     def start(self):
-        # no name is used twice
+        # Each boot takes a new range of numbers, so that no name is used twice.
         self.first = self.disk["first"] = self.disk.get("first", 0) + 100_000
         self.next = self.first
-        # of transactions that are being voted on
-        self.open = {}
+        self.open = {}  # undecided transaction -> the state of its vote
         self._answers = {}
-        # committed -> who must hear of it
+        # committed transaction -> the banks that have not acknowledged it
         self.to_do = {key: self.disk[key] for key in self.disk if key != "first"}
-        self.every(self.RETRY, self.tick)
+        self.every(self.RETRY_INTERVAL, self.tick)
 
     @on(Transfer)
     def transfer(self, msg, client):
@@ -52,21 +48,22 @@ class Coordinator(Node):
 
     def tick(self):
         for name, state in list(self.open.items()):
-            if self.now > state["began"] + self.PATIENCE:
+            if self.now > state["began"] + self.VOTE_TIMEOUT:
                 self.finish(name, False)
-            elif self.now > state["began"] + self.RETRY:
+            elif self.now > state["began"] + self.RETRY_INTERVAL:
                 for bank in state["changes"]:
                     if bank not in state["yes"]:
                         self.send(bank, Prepare(transaction=name, changes=state["changes"]))
-        for name, banks in self.to_do.items():
-            for bank in banks if self.now % 1 < self.RETRY else ():
-                self.send(bank, Decision(transaction=name, commit=True))
+        if self.now % 1 < self.RETRY_INTERVAL:  # once a second
+            for name, banks in self.to_do.items():
+                for bank in banks:
+                    self.send(bank, Decision(transaction=name, commit=True))
 
     @on(Acknowledged)
     def acknowledged(self, msg, bank):
-        left = [one for one in self.to_do.get(msg.transaction, []) if one != bank]
-        if left:
-            self.to_do[msg.transaction] = left
+        remaining = [other for other in self.to_do.get(msg.transaction, []) if other != bank]
+        if remaining:
+            self.to_do[msg.transaction] = remaining
         elif self.to_do.pop(msg.transaction, None):
             del self.disk[msg.transaction]
 
@@ -79,35 +76,36 @@ class Coordinator(Node):
 
 
 class Participant(Node):
-    """No locks: it sets money aside. All it knows follows from its journal."""
+    """Reserves money instead of locking accounts, and rebuilds its state from a journal."""
 
     def start(self):
         self.accounts = dict(OPENING)
         self.in_doubt = []
         self.known = {}
         self.promised = {}
-        self._before = []
+        self._previously_in_doubt = []
         for number in range(len(self.disk)):
-            self.read(*self.disk[number])
+            self.replay(*self.disk[number])
         self.every(0.15, self.ask)
 
     def write(self, *record):
         self.disk[len(self.disk)] = record
-        self.read(*record)
+        self.replay(*record)
 
-    def read(self, name, what, changes=None):
-        """One record of the journal."""
-        if what == "yes":
+    def replay(self, name, action, changes=None):
+        """Apply one record of the journal."""
+        if action == "yes":
             self.promised[name] = changes
             self.in_doubt = [*self.in_doubt, name]
             return
-        self.known[name] = what == "commit"
+        self.known[name] = action == "commit"
         if name in self.in_doubt:
-            self.in_doubt = [one for one in self.in_doubt if one != name]
+            self.in_doubt = [other for other in self.in_doubt if other != name]
             changes = self.promised.pop(name)[self.id]
-            if what == "commit":
+            if action == "commit":
                 self.accounts = {
-                    one: amount + changes.get(one, 0) for one, amount in self.accounts.items()
+                    account: balance + changes.get(account, 0)
+                    for account, balance in self.accounts.items()
                 }
 
     @on(Prepare)
@@ -117,9 +115,10 @@ class Participant(Node):
             for changes in [*self.promised.values(), msg.changes]:
                 for account, amount in changes[self.id].items():
                     free[account] += min(0, amount)
-            self.write(
-                msg.transaction, *(("yes", msg.changes) if min(free.values()) >= 0 else ("abort",))
-            )
+            if min(free.values()) >= 0:
+                self.write(msg.transaction, "yes", msg.changes)
+            else:
+                self.write(msg.transaction, "abort")
         self.send(
             sender, Vote(transaction=msg.transaction, yes=self.known.get(msg.transaction, True))
         )
@@ -132,9 +131,9 @@ class Participant(Node):
             self.send("coordinator", Acknowledged(transaction=msg.transaction))
 
     def ask(self):
-        """Ask about whatever was in doubt the last time already."""
-        old = [name for name in self.in_doubt if name in self._before]
-        self._before = list(self.in_doubt)
+        """Ask about each transaction that was already in doubt at the previous call."""
+        old = [name for name in self.in_doubt if name in self._previously_in_doubt]
+        self._previously_in_doubt = list(self.in_doubt)
         for name in old:
             for other in ["coordinator", *self.promised[name]]:
                 if other != self.id:

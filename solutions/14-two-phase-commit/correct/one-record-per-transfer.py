@@ -1,5 +1,5 @@
-# No coroutines; the first no ends a transfer. A bank keeps one record per transfer, and works its
-# accounts out of them.
+# Uses no coroutines, and aborts at the first no. A bank stores one record for each transfer, and
+# computes its balances from those records.
 class Coordinator(Node):
     def start(self):
         self.life = self.disk["life"] = self.disk.get("life", 0) + 1
@@ -42,7 +42,9 @@ class Coordinator(Node):
         changes, _, later = self._polls.pop(name)
         if commit:
             self.unfinished[name] = list(changes)
-            self.disk["unfinished"] = {one: list(banks) for one, banks in self.unfinished.items()}
+            self.disk["unfinished"] = {
+                pending: list(banks) for pending, banks in self.unfinished.items()
+            }
             self.announce(name)
         else:
             for bank in changes:
@@ -57,9 +59,9 @@ class Coordinator(Node):
 
     @on(Acknowledged)
     def acknowledged(self, msg, bank):
-        rest = [one for one in self.unfinished.pop(msg.transaction, []) if one != bank]
-        if rest:
-            self.unfinished[msg.transaction] = rest
+        remaining = [other for other in self.unfinished.pop(msg.transaction, []) if other != bank]
+        if remaining:
+            self.unfinished[msg.transaction] = remaining
 
     @on(DecisionRequest)
     def asked(self, msg, bank):
@@ -81,11 +83,11 @@ class Participant(Node):
             else:
                 self._ended[name] = state == "committed"
                 if self._ended[name]:
-                    self.book(changes)
+                    self.apply_changes(changes)
 
-    def book(self, changes):
+    def apply_changes(self, changes):
         self.accounts = self.accounts | {
-            who: self.accounts[who] + amount for who, amount in changes[self.id].items()
+            account: self.accounts[account] + amount for account, amount in changes[self.id].items()
         }
 
     def doubt(self, name, changes):
@@ -95,25 +97,26 @@ class Participant(Node):
 
     def inquire(self, name):
         if name in self.in_doubt:
-            for other in [
-                "coordinator",
-                *(bank for bank in self._changes[name] if bank != self.id),
-            ]:
-                self.send(other, DecisionRequest(transaction=name))
+            for other in ["coordinator", *self._changes[name]]:
+                if other != self.id:
+                    self.send(other, DecisionRequest(transaction=name))
             self.after(0.15, self.inquire, name)
 
     @on(Prepare)
     def prepare(self, msg, sender):
         name = msg.transaction
-        mine = msg.changes[self.id]
+        own_changes = msg.changes[self.id]
         if name in self._ended or name in self.in_doubt:
             return Vote(transaction=name, yes=self._ended.get(name, True))
-        busy = any(who in changes[self.id] for changes in self._changes.values() for who in mine)
-        if (
-            name in self._refused
-            or busy
-            or any(self.accounts[who] + amount < 0 for who, amount in mine.items())
-        ):
+        locked = any(
+            account in changes[self.id]
+            for changes in self._changes.values()
+            for account in own_changes
+        )
+        overdrawn = any(
+            self.accounts[account] + amount < 0 for account, amount in own_changes.items()
+        )
+        if name in self._refused or locked or overdrawn:
             self._refused.add(name)
             return Vote(transaction=name, yes=False)
         self.disk[name] = ("yes", msg.changes)
@@ -126,7 +129,7 @@ class Participant(Node):
         if name in self.in_doubt:
             if msg.commit:
                 self.disk[name] = ("committed", self._changes[name])
-                self.book(self._changes[name])
+                self.apply_changes(self._changes[name])
             self.in_doubt.remove(name)
             del self._changes[name]
             self._ended[name] = msg.commit
