@@ -1,19 +1,23 @@
-"""Checks for the lab on transactions over replicated, moving shards: Spanner without its clocks
-(Corbett et al., "Spanner: Google's Globally-Distributed Database", OSDI 2012, section 2.1).
+"""Checks for the lab on transactions over replicated, moving shards.
+
+The design is Spanner without its clocks: Corbett et al., "Spanner: Google's Globally-Distributed
+Database", OSDI 2012, section 2.1.
 """
 
 from __future__ import annotations
 
 import random
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from labkit import Cluster
+from labkit import Cluster, Message
 from labkit.authoring import (
     Adversary,
     Crashes,
     Delays,
     Duplicates,
+    Envelope,
     Exercise,
     Measure,
     MessageLoss,
@@ -32,20 +36,36 @@ from labkit.authoring import (
 from ..shards.rules import CONTROLLER, KEYS, PROBE, SOON, progress, unaffected_shards
 from ..shards.workload import PATIENCE, RECOVERY, SETTLED, Administrator, StaleTransfers
 from . import diagnose, rules
+from .diagnose import group_of
 from .rules import GROUPS
 
 USERS = ("ann", "bob", "eve")
-SEATS = [f"seat{number}" for number in range(6)]
-RETRY = 1.0  # seconds after which a client asks another server
+SEATS = [f"seat{number}" for number in range(6)]  # the keys that clients compete to claim
+RETRY_TIMEOUT = 1.0  # seconds after which a client asks another server
 LATENCY = (0.001, 0.01)  # all servers are in one building
+LAST_SHARD = len(KEYS) - 1
+
+# The mix of random transactions.
+HOT_SHARD_WEIGHT = 6  # extra chances for the hot shard, so that transactions meet its moves
+CLAIM_PROBABILITY = 0.3  # a claim of a taken seat makes a transaction abort
+READ_OWN_WRITE_PROBABILITY = 0.15
+
+Command = tuple[str, str]  # "Get", "Append", "Claim" or "AppendNothing", and a key
 
 
 def layout(groups: str) -> dict[str, str]:
-    return {server: "Server" for group in groups for server in GROUPS[group]} | {
-        CONTROLLER: "Controller"
-    }
+    """Return the roles in a cluster that has one group for each of these letters."""
+    servers = {server: "Server" for group in groups for server in GROUPS[group]}
+    return servers | {CONTROLLER: "Controller"}
 
 
+def some_leader(s: Scenario) -> str | None:
+    """Return the leader of a random group."""
+    server = s.rng(f"leader/{s.now}").choice(s.nodes("Server"))
+    return s.leader(among=GROUPS[group_of(server)])
+
+
+STALE_TRANSFERS = StaleTransfers(of=("Server",), ignored=("Done", "Elsewhere"))
 MODEL = SystemModel(
     clusters=(layout("ab"), layout("ab"), layout("abc")),
     faults=(
@@ -56,120 +76,140 @@ MODEL = SystemModel(
         MessageLoss(rate=0.2),
         Duplicates(),
         Delays(),
-        StaleTransfers(of=("Server",), ignored=("Done", "Elsewhere")),
+        STALE_TRANSFERS,
     ),
     latency=LATENCY,
     epoch=("owns", "raft.role"),
-    leader=lambda s: s.leader(among=GROUPS[s.rng(f"leader/{s.now}").choice(s.nodes("??"))[0]]),
+    leader=some_leader,
     assumptions=(
-        "Safety must not depend on timing. The first part has only group a. Servers may only "
-        "read configurations.",
-        "A reconfiguration may be requested before the previous move has finished. The last "
-        "group never leaves.",
-        "A client runs one transaction at a time, and the reply may be lost. "
-        f"After {RETRY:g} s it retries at any server, or gives up permanently.",
-        "Without faults or reconfigurations, and with the controller and a majority of each "
-        f"group up, a transaction is answered within {PATIENCE:g} s, and moves finish within "
-        f"{SETTLED:g} s. After the adversary's faults, both bounds are {RECOVERY:g} s.",
-        "From then on, a transaction on one shard needs only the controller and a majority of "
-        "the shard's group.",
-        "While a move is stalled, a request for a shard that stays with a running group is "
-        f"answered within {SOON:g} s.",
+        (
+            "Safety must not depend on timing. The first part has only group a. Servers may only "
+            "read configurations."
+        ),
+        (
+            "A reconfiguration may be requested before the previous move has finished. The last "
+            "group never leaves."
+        ),
+        (
+            "A client runs one transaction at a time, and the reply may be lost. "
+            f"After {RETRY_TIMEOUT:g} s it retries at any server, or gives up permanently."
+        ),
+        (
+            "Without faults or reconfigurations, and with the controller and a majority of each "
+            f"group up, a transaction is answered within {PATIENCE:g} s, and moves finish "
+            f"within {SETTLED:g} s. After the adversary's faults, both bounds are "
+            f"{RECOVERY:g} s."
+        ),
+        (
+            "From then on, a transaction on one shard needs only the controller and a majority of "
+            "the shard's group."
+        ),
+        (
+            "While a move is stalled, a request for a shard that stays with a running group is "
+            f"answered within {SOON:g} s."
+        ),
     ),
 )
 
 
 class Store(Administrator):
-    """The administrator, with clients that run transactions. most: the keys in one of them."""
+    """The administrator, with clients that run transactions on up to `max_keys` keys each."""
 
-    def __init__(self, s: Scenario, groups: int, most: int):
+    def __init__(self, s: Scenario, groups: int, max_keys: int):
         super().__init__(s)
-        self.most = most
+        self.max_keys = max_keys
         self.working = True
         self.clients: list[Process] = []
-        self.serials: dict[str, int] = {}
+        self.serials: dict[str, int] = {}  # client -> the number of its last transaction
         self.join(groups)
 
     def leader(self, group: str) -> str:
+        """Return a group's leader, or its first server if it has none."""
         return self.s.leader(among=GROUPS[group]) or GROUPS[group][0]
 
+    def owner(self, shard: int) -> str:
+        """Return the group that owns a shard, or any group if the controller has named none."""
+        return self.owners[shard] or "a"
+
+    def foreign_shard(self) -> int:
+        """Return a shard that has another owner than shard 0."""
+        shards = [shard for shard, group in enumerate(self.owners) if group != self.owners[0]]
+        return shards[0] if shards else LAST_SHARD
+
+    def _message(self, command: Command, word: str) -> Message:
+        kind, key = command
+        if kind == "Get":
+            return self.s.message("Get", key=key)
+        if kind == "AppendNothing":
+            return self.s.message("Append", key=key, value="")
+        return self.s.message(kind, key=key, value=word)
+
     def transact(
-        self, name: str, commands: list[tuple[str, str]], to: str = "", tries: int = 99
+        self, client: str, commands: Sequence[Command], to: str = "", tries: int = 99
     ) -> Process:
-        """Send commands, each a class name and a key, first to `to` and then to any server. "Pad"
-        appends "".
-        """
+        """Send a transaction until it is answered, first to `to` and then to any server."""
         s = self.s
-        serial = self.serials.get(name, 0) + 1
-        rng = s.rng(f"{name}/{serial}")
-        values = {"Get": {}, "Pad": {"value": ""}}
-        messages = [
-            s.message(
-                kind.replace("Pad", "Append"),
-                key=key,
-                **values.get(kind, {"value": f"{name}{serial} "}),
-            )
-            for kind, key in commands
-        ]
-        self.serials[name] = serial
+        serial = self.serials.get(client, 0) + 1
+        self.serials[client] = serial
+        rng = s.rng(f"{client}/{serial}")
+        word = f"{client}{serial} "  # unique, so that a read shows which transactions it has seen
+        messages = [self._message(command, word) for command in commands]
         for _ in range(tries):
             server = to or rng.choice(s.running("Server") or s.nodes("Server"))
             to = ""
-            if (
-                yield s.invoke(
-                    name, server, "Transact", timeout=RETRY, serial=serial, commands=messages
-                )
-            ).reply:
+            operation = yield s.invoke(
+                client, server, "Transact", timeout=RETRY_TIMEOUT, serial=serial, commands=messages
+            )
+            if operation.reply:
                 return
 
-    def visit(self, name: str, server: str, *shards: int, kind: str = "Append") -> None:
-        """A new client runs one transaction on these shards, beginning at this server."""
-        self.clients += self.s.spawn(
-            self.transact(name, [(kind, KEYS[shard]) for shard in shards], server)
-        )
+    def start_client(self, client: str, server: str, *shards: int, kind: str = "Append") -> None:
+        """Start a client that runs one transaction on these shards, beginning at this server."""
+        commands = [(kind, KEYS[shard]) for shard in shards]
+        self.clients += self.s.spawn(self.transact(client, commands, server))
 
-    def commands(self, rng: random.Random) -> list[tuple[str, str]]:
-        """Reads, appends and claims, often on the hot shard.
-
-        Some transactions read their own write.
-        """
-        keys = [
-            *dict.fromkeys(rng.choices([*KEYS, *[KEYS[self.hot]] * 6], k=rng.randint(1, self.most)))
-        ]
-        kinds = rng.choice([["Get"], ["Append"], ["Append"], ["Append", "Append", "Get", "Pad"]])
+    def random_commands(self, rng: random.Random) -> list[Command]:
+        """Return the commands of a random transaction."""
+        weighted_keys = [*KEYS, *[KEYS[self.hot]] * HOT_SHARD_WEIGHT]
+        keys = dict.fromkeys(rng.choices(weighted_keys, k=rng.randint(1, self.max_keys)))
+        mixed = ["Append", "Append", "Get", "AppendNothing"]
+        kinds = rng.choice([["Get"], ["Append"], ["Append"], mixed])
         commands = [(rng.choice(kinds), key) for key in keys]
-        if rng.random() < 0.3:
-            commands = commands[1:] + [
-                ("Claim", seat) for seat in rng.sample(SEATS, rng.randint(1, min(2, self.most)))
-            ]
-        return commands + [("Get", commands[0][1])] * (rng.random() < 0.15)
+        if rng.random() < CLAIM_PROBABILITY:
+            seats = rng.sample(SEATS, rng.randint(1, min(2, self.max_keys)))
+            commands = commands[1:] + [("Claim", seat) for seat in seats]
+        if rng.random() < READ_OWN_WRITE_PROBABILITY:
+            _, first_key = commands[0]
+            commands.append(("Get", first_key))
+        return commands
 
-    def work(self, pause: float = 0.1, guests: int = 0) -> None:
-        """Start the regular clients, and guests, who ask only once and whose coordinator crashes
-        halfway.
+    def work(self, max_pause: float = 0.1, guests: int = 0) -> None:
+        """Start the regular clients, and some guests.
+
+        A guest asks only once and its coordinator crashes halfway, so the servers themselves must
+        finish its transaction.
         """
+        s = self.s
 
         def user(name: str, rng: random.Random) -> Process:
             while self.working:
-                yield from self.transact(name, self.commands(rng))
-                yield rng.uniform(0, pause)
+                yield from self.transact(name, self.random_commands(rng))
+                yield rng.uniform(0, max_pause)
 
         def guest(name: str, rng: random.Random) -> Process:
             yield rng.uniform(0.1, 1.5)
-            server = rng.choice(self.s.nodes("Server"))
-            self.s.crash_at(server, "send", rng.randint(2, 8), within=0.2)
-            self.s.spawn(
-                self.transact(
-                    name, [("Append", key) for key in rng.sample(KEYS, self.most)], server, tries=1
-                )
-            )
+            server = rng.choice(s.nodes("Server"))
+            s.crash_at(server, "send", rng.randint(2, 8), within=0.2)
+            commands = [("Append", key) for key in rng.sample(KEYS, self.max_keys)]
+            s.spawn(self.transact(name, commands, server, tries=1))
             yield 0.25
-            self.s.restart(None if server in self.s.lost or self.s.cluster.up(server) else server)
+            if server not in s.lost and not s.cluster.up(server):
+                s.restart(server)
 
-        self.clients += self.s.spawn(*(user(name, self.s.rng(name)) for name in USERS))
-        self.clients += self.s.spawn(
-            *(guest(f"guest{letter}", self.s.rng(letter)) for letter in "ABCDEFGH"[:guests])
-        )
+        for name in USERS:
+            self.clients += s.spawn(user(name, s.rng(name)))
+        for letter in "ABCDEFGH"[:guests]:
+            self.clients += s.spawn(guest(f"guest{letter}", s.rng(letter)))
 
     def read_back(self, within: float = PATIENCE) -> bool:
         """End the faults and the workload, and read every key.
@@ -178,25 +218,29 @@ class Store(Administrator):
         """
 
         def reader(name: str, keys: list[str]) -> Process:
-            for start in range(0, len(keys), self.most):
-                yield from self.transact(
-                    name, [("Get", key) for key in keys[start : start + self.most]]
-                )
+            for start in range(0, len(keys), self.max_keys):
+                batch = keys[start : start + self.max_keys]
+                yield from self.transact(name, [("Get", key) for key in batch])
 
         self.working = False
         self.s.repair()
-        readers = [
-            reader(name, [*KEYS, *SEATS][place :: len(USERS)]) for place, name in enumerate(USERS)
-        ]
-        return self.complete(self.clients, within) and self.complete(self.s.spawn(*readers), within)
+        if not self.complete(self.clients, within):
+            return False
+        all_keys = [*KEYS, *SEATS]
+        readers = [reader(name, all_keys[index :: len(USERS)]) for index, name in enumerate(USERS)]
+        return self.complete(self.s.spawn(*readers), within)
 
     def finish(
         self, leaves: bool = False, within: float = PATIENCE, settled: float = SETTLED
     ) -> None:
-        """Show that the owners have the data: two groups in turn serve a shard alone, without their
-        leader.
+        """Show that the owners have the data: two groups in turn serve a shard alone.
 
         Then the other servers return, and those writes must still be there.
+
+        Args:
+            leaves: Whether a group first leaves and is switched off.
+            within: The seconds to wait for a reply.
+            settled: The seconds to wait for the shards to reach their owners.
         """
         s = self.s
         if not self.read_back(within):
@@ -204,96 +248,105 @@ class Store(Administrator):
         if leaves and len(self.joined) > 1:
             self.order("Leave", server=self.joined[0])
         self.settle(settled)
-        groups = [name for name in self.pool if name in self.owners][:2]
+
+        groups = [group for group in self.pool if group in self.owners][:2]
         keys = [KEYS[self.owners.index(group)] for group in groups]
         for group, key in zip(groups, keys, strict=True):
-            s.crash(*(id for id in s.running("Server") if id not in GROUPS[group]))
-            s.crash(self.leader(group) if len(s.running(*GROUPS[group])) == 3 else None)
-            s.restart(
-                *[id for id in GROUPS[group] if id not in s.lost][:2]
-                if not s.running(*GROUPS[group])
-                else ()
-            )
-            if not self.complete(
-                s.spawn(self.transact(s.random.choice(USERS), [("Append", key)])), within
-            ):
+            self._keep_only_majority_of(group)
+            write = self.transact(s.random.choice(USERS), [("Append", key)])
+            if not self.complete(s.spawn(write), within):
                 return
+
         s.repair()
-        readers = (
+        reads = [
             self.transact(name, [("Get", key)]) for name, key in zip(USERS, keys, strict=False)
-        )
-        self.complete(s.spawn(*readers), within)
+        ]
+        self.complete(s.spawn(*reads), within)
+
+    def _keep_only_majority_of(self, group: str) -> None:
+        """Leave two servers of this group running, without its leader if possible."""
+        s = self.s
+        members = GROUPS[group]
+        s.crash(*(server for server in s.running("Server") if server not in members))
+        running = s.running(*members)
+        if len(running) == len(members):
+            s.crash(self.leader(group))
+        elif not running:
+            available = [server for server in members if server not in s.lost]
+            s.restart(*available[:2])
 
     def attack(self, model: SystemModel, seconds: float, orders: int, returns: float) -> None:
+        """Inject faults during reconfigurations. `orders` and `returns` are passed to `churn`."""
         self.clients += self.s.spawn(self.churn(orders, seconds - 0.4, returns))
         self.s.attack(model, seconds)
         self.s.wait(0.05)
 
-    def lost_reply(self, group: str, *shards: int) -> None:
-        """A client's first attempt succeeds, but the reply is lost. It retries at any server."""
-        name = f"zoe{len(self.clients)}x"
+    def lose_reply(self, group: str, *shards: int) -> None:
+        """Let a client's first attempt succeed, but lose the reply. It retries at any server."""
+        client = f"zoe{len(self.clients)}x"
         server = self.leader(group)
-        self.visit(name, server, *shards)
-        self.s.wait(0.0)
-        self.s.cluster.link(server, name, one_way=True, cut=True)
+        self.start_client(client, server, *shards)
+        self.s.wait(0.0)  # for the client to send its request
+        self.s.cluster.link(server, client, one_way=True, cut=True)
         self.s.wait(0.15)
 
-    def long_wait(self, move: bool) -> None:
-        """A transaction needs two groups, and one is cut off.
+    def hold_locks(self, move: bool) -> None:
+        """Start a transaction that needs two groups, of which one is cut off.
 
-        So the other must keep its locks for a long time: while somebody reads, or while it gives
-        the shard away.
+        The other must keep its locks for a long time: while it gives the shard away (`move`), or
+        else while another client reads.
         """
         s = self.s
-        shards = (0, next((n for n, group in enumerate(self.owners) if group != self.owners[0]), 9))
-        near, far = (self.owners[shard] or "a" for shard in shards)
+        shards = (0, self.foreign_shard())
+        near, far = (self.owner(shard) for shard in shards)
         s.isolate(*GROUPS[far])
-        self.visit("zoe", self.leader(near), *shards)
+        self.start_client("zoe", self.leader(near), *shards)
         s.wait(0.2)
         if move:
             self.order("Move", shard=0, to=far)
+            s.wait(0.2)
         else:
-            self.visit("kim", self.leader(near), *shards, kind="Get")
-        s.wait(0.2 if move else 1.2)
+            self.start_client("kim", self.leader(near), *shards, kind="Get")
+            s.wait(1.2)
         s.repair()
         s.wait(0.3)
-        self.visit("max", self.leader(near), *shards)
-        self.visit("ivy", self.leader(far), *reversed(shards))
+
+        # These two deadlock if each takes its locks in the order of its commands.
+        self.start_client("max", self.leader(near), *shards)
+        self.start_client("ivy", self.leader(far), *reversed(shards))
 
     def abandon(self, *shards: int) -> None:
-        """A transaction waits for a group that is cut off.
+        """Let a transaction wait for a group that is cut off, and then lose its coordinator.
 
-        Its coordinator is lost, and its client gives up.
+        Its client gives up.
         """
-        s, (near, far) = self.s, (self.owners[shard] or "a" for shard in shards)
+        s = self.s
+        near, far = (self.owner(shard) for shard in shards)
         coordinator = s.others(self.leader(near), among=GROUPS[near])[0]
         s.isolate(*GROUPS[far])
-        s.spawn(
-            self.transact(
-                "guest", [("Append", KEYS[shard]) for shard in shards], coordinator, tries=1
-            )
-        )
+        commands = [("Append", KEYS[shard]) for shard in shards]
+        s.spawn(self.transact("guest", commands, coordinator, tries=1))
         s.wait(0.4)
         self.lose(coordinator)
 
-    def rivals(self) -> None:
-        """Two clients want the same seat, and two keys with it. One of them must leave no trace."""
-        commands = [("Append", KEYS[0]), ("Append", KEYS[9]), ("Claim", "seat9")]
+    def start_rivals(self) -> None:
+        """Let two clients write two keys and claim the same seat. One must leave no trace."""
+        commands = [("Append", KEYS[0]), ("Append", KEYS[LAST_SHARD]), ("Claim", "seat9")]
         self.clients += self.s.spawn(*(self.transact(name, commands) for name in ("pam", "tom")))
 
 
 @scenario
 def one(s: Scenario) -> None:
     """One group has everything. Its leader crashes twice, and restarts."""
-    store = Store(s, 1, most=3)
+    store = Store(s, groups=1, max_keys=3)
     store.work()
     for _ in range(2):
         s.wait(0.4, 0.7)
-        store.lost_reply("a", 9)
+        store.lose_reply("a", LAST_SHARD)
         s.crash(store.leader("a"))
         s.wait(0.2, 0.6)
         s.repair()
-    store.rivals()
+    store.start_rivals()
     store.finish()
 
 
@@ -304,18 +357,18 @@ def unconfirmed_move(s: Scenario) -> None:
     For a while its old owner does not hear that it has arrived, and a third group does not hear
     that it has moved. Clients write to it by way of each.
     """
-    store = Store(s, 2, most=1)
+    store = Store(s, groups=2, max_keys=1)
     old, new, other = store.pool
     store.move(old)
     s.wait(0.8)
-    store.work(pause=0.3)
-    store.lost_reply(old, store.hot)
-    for link in ((store.leader(new), store.leader(old)), (CONTROLLER, store.leader(other))):
-        s.cluster.link(*link, cut=True, one_way=True)
+    store.work(max_pause=0.3)
+    store.lose_reply(old, store.hot)
+    s.cluster.link(store.leader(new), store.leader(old), cut=True, one_way=True)
+    s.cluster.link(CONTROLLER, store.leader(other), cut=True, one_way=True)
     store.move(new)
     s.wait(0.4)
-    for name, group in (("max", other), ("ivy", new)):
-        store.visit(name, store.leader(group), store.hot)
+    store.start_client("max", store.leader(other), store.hot)
+    store.start_client("ivy", store.leader(new), store.hot)
     s.wait(0.5)
     store.finish(leaves=True)
 
@@ -326,13 +379,14 @@ def stalled_moves(s: Scenario) -> None:
 
     The others must remain available. Then the leader that was waiting restarts.
     """
-    store = Store(s, 2, most=1)
-    store.visit("zoe", store.leader(store.pool[0]), store.hot)
+    store = Store(s, groups=2, max_keys=1)
+    group = store.pool[0]
+    store.start_client("zoe", store.leader(group), store.hot)
     for shard in store.stalls():
-        store.visit(PROBE, store.leader(store.pool[0]), shard)
+        store.start_client(PROBE, store.leader(group), shard)
         if not store.complete(store.clients, PATIENCE):
             return
-        s.restart(store.leader(store.pool[0]))
+        s.restart(store.leader(group))
     store.finish()
 
 
@@ -342,21 +396,23 @@ def deposed_leader(s: Scenario) -> None:
 
     It resumes when the shard has moved away and returned.
     """
-    store = Store(s, 2, most=1)
+    store = Store(s, groups=2, max_keys=1)
     old, new, _ = store.pool
+
+    def is_between_owners(message: Envelope) -> bool:
+        return {group_of(message.sender), group_of(message.receiver)} == {old, new}
+
     store.move(old)
-    store.visit("zoe", store.leader(old), store.hot)
+    store.start_client("zoe", store.leader(old), store.hot)
     s.wait(1.0)
     store.move(new)
-    first = s.wait_until(
-        s.sends(where=lambda one: {one.sender[:-1], one.receiver[:-1]} == {old, new}), 0.5
-    )
-    s.isolate(first and first.sender)
-    s.wait(1.0)
-    store.visit("max", store.leader(new), store.hot)
+    if transfer := s.wait_until(s.sends(where=is_between_owners), 0.5):
+        s.isolate(transfer.sender)
+    s.wait(1.0)  # for a new leader to complete the move
+    store.start_client("max", store.leader(new), store.hot)
     store.move(old)
     s.wait(0.8)
-    store.work(pause=0.3)
+    store.work(max_pause=0.3)
     s.repair()
     s.wait(0.6)
     store.finish(leaves=True)
@@ -364,18 +420,18 @@ def deposed_leader(s: Scenario) -> None:
 
 @scenario
 def returning_shard(s: Scenario) -> None:
-    """A shard moves back and forth, and the messages of each move are replayed during the later
-    ones.
-    """
-    store = Store(s, 2, most=1)
-    store.work(pause=0.4)
+    """A shard moves back and forth, and the messages of each move are replayed in later ones."""
+    store = Store(s, groups=2, max_keys=1)
+    store.work(max_pause=0.4)
     s.wait(0.6)
-    store.attack(replace(MODEL, faults=MODEL.faults[-1:]), 2.5, orders=4, returns=1.0)
+    store.attack(replace(MODEL, faults=(STALE_TRANSFERS,)), seconds=2.5, orders=4, returns=1.0)
     store.finish(leaves=True)
 
 
 def moves(cluster: Cluster) -> None:
-    [unconfirmed_move, stalled_moves, deposed_leader, returning_shard][cluster.seed % 4](cluster)
+    """Run one of four scenarios, depending on the seed."""
+    scenarios = [unconfirmed_move, stalled_moves, deposed_leader, returning_shard]
+    scenarios[cluster.seed % 4](cluster)
 
 
 @scenario
@@ -384,13 +440,25 @@ def together(s: Scenario) -> None:
 
     Coordinators crash halfway.
     """
-    store = Store(s, 3, most=3)
+    store = Store(s, groups=3, max_keys=3)
     s.wait(1.0)
-    store.long_wait(move=False)
-    store.rivals()
+    store.hold_locks(move=False)
+    store.start_rivals()
     store.work(guests=6)
     s.wait(1.8)
     store.finish()
+
+
+def replay_commands(s: Scenario) -> Process:
+    """Deliver a copy of each Do 0.8 s later, while its client's next transaction is waiting."""
+    handled: set[int] = set()  # the ids of the originals and of their copies
+    while (yield Until(s.sends("Do"), RECOVERY)):
+        s.cluster.advance(s.now)  # completes the current step, so that its messages are in flight
+        for message in in_flight(s.cluster.network):
+            if message.kind == "Do" and message.id not in handled:
+                s.cluster.duplicate(*message[:4], seconds=0.8)
+                copy = in_flight(s.cluster.network)[-1]
+                handled.update((message.id, copy.id))
 
 
 @scenario
@@ -400,68 +468,66 @@ def late_decisions(s: Scenario) -> None:
     The messages of each arrive again while the next one is prepared in one group and waits for
     another. Then a coordinator is lost for good.
     """
-    store = Store(s, 2, most=2)
+    store = Store(s, groups=2, max_keys=2)
     s.wait(1.0)
-    far = next((shard for shard, group in enumerate(store.owners) if group != store.owners[0]), 9)
-
-    def echo() -> Process:
-        while (yield Until(s.sends("Do"), RECOVERY)):
-            s.cluster.advance(s.now)
-            for copy in in_flight(s.cluster.network):
-                if copy.kind == "Do" and copy.id not in copied:
-                    s.cluster.duplicate(*copy[:4], seconds=0.8)
-                    copied.update((copy.id, in_flight(s.cluster.network)[-1].id))
-
-    copied = set[int]()
-    echoes = s.spawn(echo())
-    for turn, kind in enumerate(("Append", "Claim", "Append")):
-        s.isolate(*GROUPS[store.owners[far] or "a"] if turn else ())
-        commands = [("Append", KEYS[0]), (kind, KEYS[far])]
-        store.clients += s.spawn(
-            store.transact("pam", commands, store.leader(store.owners[0] or "a"))
-        )
-        s.wait(0.9 if turn else 0.0)
+    far_shard = store.foreign_shard()
+    replays = s.spawn(replay_commands(s))
+    for turn, kind in enumerate(("Append", "Claim", "Append")):  # the Claim finds its key taken
+        if turn > 0:
+            s.isolate(*GROUPS[store.owner(far_shard)])
+        commands = [("Append", KEYS[0]), (kind, KEYS[far_shard])]
+        store.clients += s.spawn(store.transact("pam", commands, store.leader(store.owner(0))))
+        s.wait(0.9 if turn > 0 else 0.0)
         s.repair()
         if not store.complete(store.clients, RECOVERY):
             return
-    s.stop(echoes)
-    store.abandon(0, far)
+    s.stop(replays)
+    store.abandon(0, far_shard)
     store.read_back(RECOVERY)
-
-
-def everything(cluster: Cluster) -> None:
-    (late_decisions if cluster.seed % 4 == 3 else lossy_moves)(cluster)
 
 
 @scenario
 def lossy_moves(s: Scenario) -> None:
     """Transactions while shards move, messages are lost, and leaders and the controller restart."""
-    store = Store(s, 2, most=3)
+    store = Store(s, groups=2, max_keys=3)
     s.wait(0.8)
-    store.long_wait(move=True)
+    store.hold_locks(move=True)
     store.work(guests=4)
     store.join(3)
     for _ in range(3):
         s.cluster.link(loss=s.random.choice([0.0, 0.05, 0.1]), clients=False)
         store.clients += s.spawn(store.churn(1, 0.01, returns=0.7))
-        s.wait(0.05, 0.25)
-        s.crash(*(id for id in (*map(store.leader, GROUPS), CONTROLLER) if s.random.random() < 0.4))
+        s.wait(0.05, 0.25)  # so that the crashes interrupt the move
+        candidates = [*(store.leader(group) for group in GROUPS), CONTROLLER]
+        s.crash(*(node for node in candidates if s.random.random() < 0.4))
         s.wait(0.1, 0.4)
         s.repair()
         s.wait(0.2, 0.4)
     store.finish(within=RECOVERY, settled=2 * SETTLED)
 
 
+def everything(cluster: Cluster) -> None:
+    """Run `late_decisions` with one seed in four, and `lossy_moves` with the others."""
+    if cluster.seed % 4 == 3:
+        late_decisions(cluster)
+    else:
+        lossy_moves(cluster)
+
+
 @scenario
 def adversary(s: Scenario) -> None:
-    store = Store(s, s.random.choice([1, 2, 2]), most=s.random.choice([1, 2, 3, 4]))
+    rng = s.random
+    store = Store(s, groups=rng.choice([1, 2, 2]), max_keys=rng.choice([1, 2, 3, 4]))
     s.wait(0.0, 0.4)
-    store.work(pause=s.random.choice([0.1, 0.4]), guests=s.random.choice([0, 0, 3]))
+    store.work(max_pause=rng.choice([0.1, 0.4]), guests=rng.choice([0, 0, 3]))
     store.attack(
-        MODEL, s.random.choice([2.0, 3.0]), s.random.randint(2, 6), s.random.choice([0.3, 0.9])
+        MODEL,
+        seconds=rng.choice([2.0, 3.0]),
+        orders=rng.randint(2, 6),
+        returns=rng.choice([0.3, 0.9]),
     )
-    if s.random.random() < 0.1:
-        store.finish(s.random.random() < 0.5, RECOVERY, RECOVERY + 0.5)
+    if rng.random() < 0.1:  # the full ending takes many seconds to simulate
+        store.finish(leaves=rng.random() < 0.5, within=RECOVERY, settled=RECOVERY + 0.5)
     else:
         store.read_back(RECOVERY)
 
@@ -469,12 +535,22 @@ def adversary(s: Scenario) -> None:
 SAFETY = (rules.obeys_controller, rules.outcomes, rules.serializable)
 RULES = (*SAFETY, progress(PATIENCE, SETTLED, diagnose.no_reply))
 FAILOVER = Measure(
-    "Time from a crash to the next reply", "s", rules.time_to_recover, 0.47, full=3.0, none=6.0
+    "Time from a crash to the next reply",
+    "s",
+    rules.time_to_recover,
+    reference=0.47,
+    full=3.0,
+    none=6.0,
 )
 COST = Measure(
-    "Log entries per transaction", "entries", rules.entries_per_transaction, 7.5, full=4.0, none=7.0
+    "Log entries per transaction",
+    "entries",
+    rules.entries_per_transaction,
+    reference=7.5,
+    full=4.0,
+    none=7.0,
 )
-# runs are long, and nearly all show a bug
+# A few runs are enough: each is long, and nearly every run exposes an incorrect program.
 part = partial(Part, roles=layout("abc"), latency=LATENCY, runs=3)
 
 exercise = Exercise(

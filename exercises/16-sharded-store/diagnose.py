@@ -1,6 +1,8 @@
-"""Why a transaction got a wrong reply, or none. These explain violations, and cost no points."""
+"""Explain why a transaction got a wrong reply, or none. Diagnoses cost no points."""
 
 from __future__ import annotations
+
+from itertools import pairwise
 
 from labkit.authoring import Call, Past
 from labkit.check import first_violation
@@ -8,7 +10,9 @@ from labkit.protocols.sharded_store.invariants import one_owner, owned
 
 from ..shards.rules import PROBE, SHARDS, is_server, orders, owner, shard_of, shards_of
 
-LOCKS = "Do its keys stay locked, even against reads, until the group learns the global decision?"
+LOCKS_QUESTION = (
+    "Do its keys stay locked, even against reads, until the group learns the global decision?"
+)
 QUESTIONS = {
     "needless-abort": (
         "Is it aborted because a key is locked or a shard is moving? Does a retry get the first "
@@ -24,7 +28,7 @@ QUESTIONS = {
         "the same decision?"
     ),
     "lost": "Does every read and write go through the log?",
-    "fractured": LOCKS,
+    "fractured": LOCKS_QUESTION,
 }
 AFTER_A_MOVE = {
     "applied-twice": "Does the record of what was executed move with the data?",
@@ -34,89 +38,98 @@ AFTER_A_MOVE = {
     ),
     "fractured": "Do prepared transactions and their locks move with the data?",
 }
+# A move this many seconds before a transaction may still have been in progress during it.
+MOVE_DURATION = 1.0
+RIVAL_QUESTIONS = {
+    "abandoned": "Its client has given up. If its coordinator has crashed, who finishes it?",
+    "contended": "Can two transactions wait for each other's locks?",
+}
+
+
+def group_of(server: str) -> str:
+    """Return the group of a server: "a" for "a1"."""
+    return server[:-1]
+
+
+def _last_move(past: Past, shard: int) -> float | None:
+    """Return when a shard was last given a new owner."""
+    history = [(call.time, call.reply["owners"][shard]) for call in orders(past) if call.reply]
+    moves = [time for (_, old), (time, new) in pairwise(history) if old != new]
+    return moves[-1] if moves else None
 
 
 def anomaly(past: Past, kind: str, write: Call, key: str) -> tuple[str, str]:
-    """The diagnosis and hint for an anomaly that concerns the transaction `write` and one of its
-    keys.
-    """
-    hint = QUESTIONS[kind] + f" {LOCKS}" * (kind == "lost" and len(shards_of(write)) > 1)
+    """Return the diagnosis and hint for an anomaly of the transaction `write` at this key."""
+    lost_prepared_write = kind == "lost" and len(shards_of(write)) > 1
+    hint = QUESTIONS[kind]
+    if lost_prepared_write:
+        hint += f" {LOCKS_QUESTION}"
     if kind not in AFTER_A_MOVE:
         return kind, hint
-    if both := first_violation(past.trace, [one_owner], before=past.seq):
-        return (
-            "two-owners",
-            f"According to the `owns` attribute, {both.message} at {both.time:.3f} s. {both.hint}",
+
+    if violation := first_violation(past.trace, [one_owner], before=past.seq):
+        return "two-owners", (
+            f"According to the `owns` attribute, {violation.message} at {violation.time:.3f} s. "
+            f"{violation.hint}"
         )
     shard = shard_of(key)
-    told = [call for call in orders(past) if call.reply]
-    owners = [call.reply["owners"][shard] for call in told if call.reply]
-    moves = [
-        call.time
-        for call, old, new in zip(told[1:], owners, owners[1:], strict=False)
-        if old != new
-    ]
-    if moves and moves[-1] > write.time - 1.0:
-        prepared = kind == "lost" and len(shards_of(write)) > 1
-        question = f"{AFTER_A_MOVE[kind]} {AFTER_A_MOVE['fractured'] if prepared else hint}"
-        return f"{kind}-in-move", f"Shard {shard} changed owners at {moves[-1]:.3f} s. {question}"
-    return kind, hint
+    moved_at = _last_move(past, shard)
+    if moved_at is None or moved_at <= write.time - MOVE_DURATION:
+        return kind, hint
+    if lost_prepared_write:
+        hint = AFTER_A_MOVE["fractured"]
+    fact = f"Shard {shard} changed owners at {moved_at:.3f} s"
+    return f"{kind}-in-move", f"{fact}. {AFTER_A_MOVE[kind]} {hint}"
 
 
 def no_reply(past: Past, call: Call) -> tuple[str, str]:
-    """What a transaction may be waiting for: a shard, or another transaction."""
+    """Explain what a transaction may be waiting for: a shard, a group or another transaction."""
     if call.client == PROBE:
-        return (
-            "blocked-by-move",
-            "Does its group wait for the other shards before it serves this one?",
+        hint = "Does its group wait for the other shards before it serves this one?"
+        return "blocked-by-move", hint
+
+    served = owned(past)  # group -> the shards that it claims to serve
+    served_anywhere = {shard for shards in served.values() for shard in shards}
+    misplaced = [shard for shard in SHARDS if shard not in served.get(owner(past, shard), ())]
+    if misplaced and served_anywhere:
+        unserved = [shard for shard in misplaced if shard not in served_anywhere]
+        shard = (unserved or misplaced)[0]
+        return "shard-missing", (
+            f"Shard {shard} belongs to group {owner(past, shard)}, whose `owns` attribute does not "
+            "list it. Who resends a transfer if the leader changes, and when is a copy deleted?"
         )
-    shown = owned(past)
-    misplaced = [shard for shard in SHARDS if shard not in shown.get(owner(past, shard), ())]
-    if misplaced and any(shown.values()):
-        shard = min(misplaced, key=lambda shard: any(shard in shards for shards in shown.values()))
-        fact = (
-            f"Shard {shard} belongs to group {owner(past, shard)}, whose `owns` attribute does "
-            "not list it"
-        )
-        return (
-            "shard-missing",
-            f"{fact}. Who resends a transfer if the leader changes, and when is a copy deleted?",
-        )
-    if (
-        len({id[0] for id in past.up if is_server(id)})
-        == 1
-        < len({id[0] for id in past.nodes if is_server(id)})
-    ):
-        return (
-            "needs-others",
+
+    groups = {group_of(node) for node in past.nodes if is_server(node)}
+    running_groups = {group_of(node) for node in past.up if is_server(node)}
+    if len(groups) > 1 and len(running_groups) == 1:
+        return "needs-others", (
             f"Only the group that owns shard {shards_of(call)[0]} is running. Which other nodes "
-            "does it need?",
+            "does it need?"
         )
-    keys = {command["key"] for command in call.request["commands"]}
-    others = {
-        one.client: one
-        for one in past.calls
-        if one.kind == "Transact" and one.client != call.client
-    }
-    rivals = [
-        one
-        for one in others.values()
-        if not one.reply
-        and len(shards_of(one)) > 1
-        and keys & {command["key"] for command in one.request["commands"]}
+
+    question = f"Which group is {call.node} waiting for, and what does apply return there?"
+    return _blame_rivals(past, call) or ("no-reply", question)
+
+
+def _keys(call: Call) -> set[str]:
+    return {command["key"] for command in call.request["commands"]}
+
+
+def _blame_rivals(past: Past, call: Call) -> tuple[str, str] | None:
+    """Blame unanswered transactions on several shards that share a key with this one."""
+    latest = {other.client: other for other in past.calls if other.kind == "Transact"}
+    rivals = {}  # a key of RIVAL_QUESTIONS -> a client
+    for client, other in latest.items():
+        if client == call.client or other.reply:
+            continue
+        if len(shards_of(other)) > 1 and _keys(call) & _keys(other):
+            rivals["abandoned" if other.ended else "contended"] = client
+    if not rivals:
+        return None
+    kinds = sorted(rivals)
+    hints = [
+        f"{rivals[kind]}'s transaction shares a key with it, and has no reply either. "
+        f"{RIVAL_QUESTIONS[kind]}"
+        for kind in kinds
     ]
-    facts = {
-        "abandoned"
-        if one.ended
-        else "contended": f"{one.client}'s transaction shares a key with it, and has no reply"
-        for one in rivals
-    }
-    questions = {
-        "abandoned": "Its client has given up. If its coordinator has crashed, who finishes it?",
-        "contended": "Can two transactions wait for each other's locks?",
-    }
-    if facts:
-        return "-".join(sorted(facts)), " ".join(
-            f"{facts[kind]} either. {questions[kind]}" for kind in sorted(facts)
-        )
-    return "no-reply", f"Which group is {call.node} waiting for, and what does apply return there?"
+    return "-".join(kinds), " ".join(hints)

@@ -99,9 +99,8 @@ class Replica(Node):
         for _ in range(3):
             server = self._leaders.get(group) or self.random.choice(GROUPS[group])
             try:
-                answer = await self.call(
-                    server, Do(command=json.encode(command).decode()), timeout=0.15
-                )
+                request = Do(command=json.encode(command).decode())
+                answer = await self.call(server, request, timeout=0.15)
             except TimeoutError:
                 answer = Elsewhere(leader=None)
             if isinstance(answer, Done):
@@ -110,10 +109,11 @@ class Replica(Node):
 
     @on(Do)
     def do(self, msg, sender):
-        name = f"{self.id}/{self.random.random()}"
+        name = f"{self.id}/{self.random.random()}"  # identifies the entry when it is applied
         if self.raft.propose(f"{name} {msg.command}") is None:
             return Elsewhere(leader=self.raft.leader)
-        self._waiting[name] = later = self.later()
+        later = self.later()
+        self._waiting[name] = later
         return later
 
     def carry_out(self, index, name, command):

@@ -1,4 +1,4 @@
-"""Customers of the sharded store, when it runs for real: `labkit load-test sharded-store`."""
+"""The clients for `labkit load-test sharded-store`, which runs the nodes as real processes."""
 
 import asyncio
 from contextlib import suppress
@@ -14,13 +14,13 @@ from .given import Append, Get, Join, Transact
 # the learner's.
 GROUPS = "abc"
 SERVERS = tuple(f"{group}{number}" for group in GROUPS for number in (1, 2, 3))
-MOST = 20  # requests in one transaction
+MAX_BATCH = 20  # requests in one transaction
 
 
 class Workload(Load):
     """Three groups of three servers, and the controller.
 
-    A client of this store has one transaction open at a time, so the requests that come meanwhile
+    A client of this store has one transaction open at a time, so the requests that arrive meanwhile
     go into the next one together.
     """
 
@@ -32,20 +32,20 @@ class Workload(Load):
 
     async def start(self):
         super().start()
-        self._queue = queue = asyncio.Queue()
+        self._queue = asyncio.Queue()  # pairs of a command and the future for its answer
         for group in GROUPS:
-            await self.insist([CONTROLLER], Join(server=group))
+            await self.call_until_answered([CONTROLLER], Join(server=group))
         for serial in count(1):
-            batch = [await queue.get()]
-            batch += [queue.get_nowait() for _ in range(min(queue.qsize(), MOST - 1))]
-            outcome = await self.insist(
-                SERVERS, Transact(serial=serial, commands=[command for command, _ in batch])
-            )
-            for (_, waiting), answer in zip(batch, outcome.answers, strict=False):
-                if not waiting.done():
-                    waiting.set_result(answer)
+            batch = [await self._queue.get()]
+            while len(batch) < MAX_BATCH and not self._queue.empty():
+                batch.append(self._queue.get_nowait())
+            transaction = Transact(serial=serial, commands=[command for command, _ in batch])
+            outcome = await self.call_until_answered(SERVERS, transaction)
+            for (_, future), answer in zip(batch, outcome.answers, strict=False):
+                if not future.done():
+                    future.set_result(answer)
 
-    async def insist(self, servers, msg):
+    async def call_until_answered(self, servers, msg):
         while True:
             with suppress(TimeoutError):
                 return await self.call(self.random.choice(servers), msg, timeout=1.0)
@@ -55,8 +55,7 @@ class Workload(Load):
         return ("get", key, None) if self.random.random() < 0.5 else ("append", key, f"{number} ")
 
     async def ask(self, f, key, value):
-        waiting = asyncio.get_running_loop().create_future()
-        self._queue.put_nowait(
-            (Get(key=key) if f == "get" else Append(key=key, value=value), waiting)
-        )
-        return await waiting
+        command = Get(key=key) if f == "get" else Append(key=key, value=value)
+        future = asyncio.get_running_loop().create_future()
+        self._queue.put_nowait((command, future))
+        return await future

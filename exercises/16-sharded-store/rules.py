@@ -1,6 +1,6 @@
 """Rules for transactions over replicated shards.
 
-Those on progress and on the controller are the lab shards'.
+The rules on progress are imported from the lab shards.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, field
 from statistics import fmean
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit import Trace
 from labkit.authoring import Call, Envelope, Fields, Finding, Past, Rule, plain
@@ -18,8 +18,7 @@ from ..shards.rules import CONTROLLER, ORDERS
 from . import diagnose
 
 GROUPS = {group: tuple(f"{group}{number}" for number in (1, 2, 3)) for group in "abc"}
-SERVERS = tuple(server for group in GROUPS.values() for server in group)
-IN_FLIGHT = 0.02  # seconds from a leader to a client, by way of another server
+REPLY_LATENCY = 0.02  # seconds from a leader to a client, by way of another server
 
 obeys_controller = Rule(
     "Read-only configuration", "Servers read configurations; only the administrator changes them."
@@ -27,14 +26,11 @@ obeys_controller = Rule(
 
 
 @obeys_controller.on_send(*ORDERS)
-def _gives_orders(past: Past, message: Envelope) -> Finding | None:
-    if message.receiver == CONTROLLER:
-        return Finding(
-            f"{message.sender} sends the controller a {message.kind}",
-            [message.sender],
-            "Send it only GetConfig",
-        )
-    return None
+def _check_order(past: Past, message: Envelope) -> Finding | None:
+    if message.receiver != CONTROLLER:
+        return None
+    text = f"{message.sender} sends the controller a {message.kind}"
+    return Finding(text, [message.sender], "Send it only GetConfig")
 
 
 outcomes = Rule(
@@ -44,36 +40,34 @@ outcomes = Rule(
 
 
 @outcomes.on_reply("Transact")
-def _malformed(past: Past, call: Call) -> Finding | None:
+def _check_outcome(past: Past, call: Call) -> Finding | None:
     reply = call.reply or Fields()
-    count = len(call.request["commands"])
     if reply.get("$") != "Outcome" or not isinstance(reply.get("committed"), bool):
-        return Finding(
-            f"the reply to {call.client}'s transaction is not an Outcome",
-            [call.node],
-            "",
-            "no-outcome",
-        )
+        text = f"the reply to {call.client}'s transaction is not an Outcome"
+        return Finding(text, [call.node], diagnosis="no-outcome")
+    if not reply["committed"]:
+        return None
+
+    count = len(call.request["commands"])
     answers = reply.get("answers")
-    if reply["committed"] and not (
-        isinstance(answers, list) and [*map(type, answers)] == [str] * count
-    ):
-        text = f"{call.client}'s transaction has {count} commands, but its answers are {answers!r}"
-        return Finding(
-            text,
-            [call.node],
-            "Is there one answer for each command, in the same order?",
-            "wrong-answers",
-        )
-    return None
+    if isinstance(answers, list) and [type(answer) for answer in answers] == [str] * count:
+        return None
+    text = f"{call.client}'s transaction has {count} commands, but its answers are {answers!r}"
+    hint = "Is there one answer for each command, in the same order?"
+    return Finding(text, [call.node], hint, "wrong-answers")
 
 
 @dataclass(eq=False)
 class Transaction:
     """All attempts at one transaction.
 
-    word: what it writes, which no other does. written, claims: keys. replied: the first attempt
-    that got a reply. seen: the words in each key after the transaction, if it committed.
+    Attributes:
+        first: Its first attempt.
+        word: What it writes. No other transaction writes the same.
+        written: The keys that it appends to or claims.
+        claims: The keys that it claims.
+        replied: The first attempt that got a reply.
+        seen: The words in each of its keys afterwards, if it committed.
     """
 
     first: Call
@@ -91,140 +85,147 @@ class Transaction:
         return self.replied is not None and not self.seen
 
     def precedes(self, other: Transaction) -> bool:
+        """Return whether it was answered before the other one began."""
         return self.replied is not None and (self.replied.end_seq or 0) < other.first.seq
 
 
-def _meaning(request: Any, reply: Any) -> dict[str, Any] | None:
-    """A transaction as the appends and reads of a history."""
-    asked = plain(request)
+class Anomaly(NamedTuple):
+    """A reply that no serial order explains. `kind` is a key of `diagnose.QUESTIONS`."""
+
+    kind: str
+    text: str
+    transaction: Transaction
+    key: str
+
+
+def _as_operation(request: Any, reply: Any) -> dict[str, Any] | None:
+    """Translate a transaction into the appends and reads of a history of lists."""
+    transaction = plain(request)
     outcome = plain(reply)
-    if asked["$"] != "Transact":
+    if transaction["$"] != "Transact":
         return None
     committed = outcome is not None and outcome["committed"]
-    value: list[Any] = []
-    result: list[Any] = []
-    for place, command in enumerate(asked["commands"]):
-        append = [["append", command["key"], word] for word in command.get("value", "").split()]
-        value += [*append, ["r", command["key"], None]]
-        result += [
-            *append,
-            ["r", command["key"], outcome["answers"][place].split() if committed else []],
-        ]
-    return {"f": "txn", "value": value, "result": result} | (
-        {} if committed or outcome is None else {"type": "fail"}
-    )
+    requested: list[Any] = []
+    results: list[Any] = []
+    for index, command in enumerate(transaction["commands"]):
+        key = command["key"]
+        appends = [["append", key, word] for word in command.get("value", "").split()]
+        words_read = outcome["answers"][index].split() if committed else []
+        requested += [*appends, ["r", key, None]]
+        results += [*appends, ["r", key, words_read]]
+    operation = {"f": "txn", "value": requested, "result": results}
+    if outcome is not None and not committed:
+        operation["type"] = "fail"
+    return operation
 
 
-# the handlers below find the common anomalies sooner, and name them
-serializable = strict_serializability(_meaning)
+# The general checker decides. The handlers below find the common anomalies sooner, and name them.
+serializable = strict_serializability(_as_operation)
 
 
 @serializable.on_request("Transact")
-def _begins(past: Past, call: Call) -> None:
+def _record_transaction(past: Past, call: Call) -> None:
     writes = [command for command in call.request["commands"] if command.get("value")]
-    claims = [command["key"] for command in writes if command["$"] == "Claim"]
-    new = Transaction(
-        call, writes[0]["value"].strip() if writes else "", [one["key"] for one in writes], claims
+    transaction = Transaction(
+        first=call,
+        word=writes[0]["value"].strip() if writes else "",
+        written=[command["key"] for command in writes],
+        claims=[command["key"] for command in writes if command["$"] == "Claim"],
     )
-    past.memory.setdefault((call.client, call.request["serial"]), new)
+    past.memory.setdefault((call.client, call.request["serial"]), transaction)
 
 
 @serializable.on_reply("Transact")
-def _ends(past: Past, call: Call) -> Finding | None:
-    this = past.memory[call.client, call.request["serial"]]
+def _check_transaction(past: Past, call: Call) -> Finding | None:
+    transaction = past.memory[call.client, call.request["serial"]]
+    transaction.replied = transaction.replied or call
     reply = call.reply or Fields()
-    this.replied = this.replied or call
     if reply["committed"]:
         pairs = zip(call.request["commands"], reply["answers"], strict=True)
-        this.seen = {command["key"]: answer.split() for command, answer in pairs}
-    everything = list(past.memory.values())
-    if (found := _anomaly(this, everything) if this.seen else _needless_abort(everything)) is None:
+        transaction.seen = {command["key"]: answer.split() for command, answer in pairs}
+
+    transactions = list(past.memory.values())
+    if transaction.seen:
+        anomaly = _find_read_anomaly(transaction, transactions)
+    else:
+        anomaly = _find_needless_abort(transactions)
+    if anomaly is None:
         return None
-    kind, text, other, key = found
-    diagnosis, hint = diagnose.anomaly(past, kind, other.first, key)
-    return Finding(text, [call.client, call.node], hint, diagnosis)
+    diagnosis, hint = diagnose.anomaly(past, anomaly.kind, anomaly.transaction.first, anomaly.key)
+    return Finding(anomaly.text, [call.client, call.node], hint, diagnosis)
 
 
-# its kind, a text, and the transaction and the key concerned
-Anomaly = tuple[str, str, Transaction, str]
-
-
-def _needless_abort(everything: list[Transaction]) -> Anomaly | None:
-    for one in everything:
-        rivals = (other for other in everything if not other.aborted and not one.precedes(other))
-        if one.aborted and not any({*one.claims} & {*other.written} for other in rivals):
-            return (
-                "needless-abort",
-                f"{one} was aborted, although no other transaction had taken a key that it claims",
-                one,
-                "",
+def _find_needless_abort(transactions: list[Transaction]) -> Anomaly | None:
+    for victim in transactions:
+        if not victim.aborted:
+            continue
+        rivals = (
+            other for other in transactions if not other.aborted and not victim.precedes(other)
+        )
+        if not any(set(victim.claims) & set(rival.written) for rival in rivals):
+            text = (
+                f"{victim} was aborted, although no other transaction had taken a key that it "
+                "claims"
             )
+            return Anomaly("needless-abort", text, victim, key="")
     return None
 
 
-def _anomaly(this: Transaction, everything: list[Transaction]) -> Anomaly | None:
-    """What a committed transaction has seen that no serial order explains."""
-    for key, words in this.seen.items():
-        if key in this.claims and {*words} != {this.word}:
-            return (
-                "claim-ignored",
-                f"{this} committed, although its Claim of {key} returned {words}",
-                this,
-                key,
-            )
-        for other in (one for one in everything if key in one.written):
-            if words.count(other.word) > 1:
-                return (
-                    "applied-twice",
-                    f"{other} appended {other.word!r} to {key} once, but it appears twice",
-                    other,
-                    key,
-                )
-            if other.word in words and other.aborted:
-                return (
-                    "aborted-write",
-                    f"{other} was aborted, but {this} reads its {other.word!r} in {key}",
-                    other,
-                    key,
-                )
-            if other.word in words:
-                continue
-            if other.seen and other.precedes(this):
-                return (
-                    "lost",
-                    f"{other} committed {other.word!r} to {key}, but {this}, which started later, "
-                    "does not see it",
-                    other,
-                    key,
-                )
-            if there := [name for name in other.written if other.word in this.seen.get(name, ())]:
-                return (
-                    "fractured",
-                    f"{this} sees the write by {other} in {there[0]}, but not in {key}",
-                    other,
-                    key,
-                )
+def _find_read_anomaly(reader: Transaction, transactions: list[Transaction]) -> Anomaly | None:
+    """Find something that a committed transaction has seen and no serial order explains."""
+    for key, words in reader.seen.items():
+        if key in reader.claims and set(words) != {reader.word}:
+            text = f"{reader} committed, although its Claim of {key} returned {words}"
+            return Anomaly("claim-ignored", text, reader, key)
+        for writer in transactions:
+            if key in writer.written and (anomaly := _compare(reader, writer, key)):
+                return anomaly
+    return None
+
+
+def _compare(reader: Transaction, writer: Transaction, key: str) -> Anomaly | None:
+    """Check how often one transaction has seen what another wrote to a key."""
+    word = writer.word
+    occurrences = reader.seen[key].count(word)
+    if occurrences > 1:
+        text = f"{writer} appended {word!r} to {key} once, but it appears twice"
+        return Anomaly("applied-twice", text, writer, key)
+    if occurrences == 1:
+        if not writer.aborted:
+            return None
+        text = f"{writer} was aborted, but {reader} reads its {word!r} in {key}"
+        return Anomaly("aborted-write", text, writer, key)
+
+    if writer.seen and writer.precedes(reader):
+        text = (
+            f"{writer} committed {word!r} to {key}, but {reader}, which started later, does not "
+            "see it"
+        )
+        return Anomaly("lost", text, writer, key)
+    for other_key in writer.written:
+        if word in reader.seen.get(other_key, ()):
+            text = f"{reader} sees the write by {writer} in {other_key}, but not in {key}"
+            return Anomaly("fractured", text, writer, key)
     return None
 
 
 def entries_per_transaction(trace: Trace) -> float:
-    """The entries in the logs of all groups, divided by the transactions that were answered."""
+    """Return the entries in the logs of all groups, for each transaction that was answered."""
     past = Past.of(trace)
-    entries = sum(
-        max(len(past.state[id]["raft.log"] or ()) for id in group) for group in GROUPS.values()
-    )
+    entries = 0
+    for servers in GROUPS.values():
+        entries += max(len(past.state[server]["raft.log"] or ()) for server in servers)
     answered = sum(call.kind == "Transact" and call.reply is not None for call in past.calls)
     return entries / answered if answered else math.inf
 
 
 def time_to_recover(trace: Trace) -> float:
-    """The mean time from a crash to the next reply that was not in flight by then."""
+    """Return the mean time from a crash to the next reply that was not in flight by then."""
     past = Past.of(trace)
-    replies = sorted(
-        call.ended or 0.0 for call in past.calls if call.kind == "Transact" and call.reply
-    )
-    crashes = [fault.time for fault in past.faults if fault.kind == "crash"]
-    return fmean(
-        next((time for time in replies if time > crash + IN_FLIGHT), math.inf) - crash
-        for crash in crashes
-    )
+    replies = [call.ended or 0.0 for call in past.calls if call.kind == "Transact" and call.reply]
+    outages = []
+    for fault in past.faults:
+        if fault.kind == "crash":
+            later = [time for time in replies if time > fault.time + REPLY_LATENCY]
+            outages.append(min(later, default=math.inf) - fault.time)
+    return fmean(outages)

@@ -25,14 +25,15 @@ class Drop(Message):
 
 
 class Server(Replica):
-    """Locks by key, taken in shard order. Votes are kept for ever. One shard: one phase."""
+    """Locks keys in shard order, keeps votes forever, and commits on one shard in one phase."""
 
     COMMANDS = Config | Vote | Finish | Install | Drop
 
     async def start(self):
         super().start()
         self.owns = []
-        self.config = self.newest = NOBODY
+        self.config = NOBODY
+        self.newest = NOBODY  # the newest configuration that a coordinator has fetched
         self.shards = {}
         self.outgoing = {}
         self.since = {}
@@ -41,7 +42,9 @@ class Server(Replica):
 
     def settled(self):
         return not self.outgoing and all(
-            s in self.shards for s, g in enumerate(self.config.owners) if g == self.group
+            shard_id in self.shards
+            for shard_id, group in enumerate(self.config.owners)
+            if group == self.group
         )
 
     def tick(self):
@@ -49,9 +52,11 @@ class Server(Replica):
             return
         if self.settled():
             self.after(0, self.once, "config", self.advance)
-        for s, state in self.outgoing.items():
-            parcel = Install(shard=s, number=self.config.number, state=state)
-            self.after(0, self.once, f"push {s}", self.push, self.config.owners[s], parcel)
+        for shard_id, state in self.outgoing.items():
+            install = Install(shard=shard_id, number=self.config.number, state=state)
+            self.after(
+                0, self.once, f"push {shard_id}", self.push, self.config.owners[shard_id], install
+            )
         for shard in self.shards.values():
             for tx, lock in shard["open"].items():
                 if self.now - self.since.setdefault(tx, self.now) > 0.8:
@@ -75,61 +80,69 @@ class Server(Replica):
         if config.number == self.config.number + 1:
             await self.ask(self.group, config)
 
-    async def push(self, to, parcel):
-        if await self.ask(to, parcel):
-            await self.ask(self.group, Drop(shard=parcel.shard, number=parcel.number))
+    async def push(self, to, install):
+        if await self.ask(to, install):
+            await self.ask(self.group, Drop(shard=install.shard, number=install.number))
 
-    def apply(self, c):
-        result = self.change(c)
+    def apply(self, command):
+        result = self.change(command)
         self.owns = sorted(self.shards)
         return result
 
-    def change(self, c):
-        if isinstance(c, Config):
-            if c.number == self.config.number + 1 and self.settled():
-                for s, (old, new) in enumerate(zip(self.config.owners, c.owners)):
+    def change(self, command):
+        if isinstance(command, Config):
+            if command.number == self.config.number + 1 and self.settled():
+                for shard_id, (old, new) in enumerate(zip(self.config.owners, command.owners)):
                     if old is None and new == self.group:
-                        self.shards[s] = {"data": {}, "votes": {}, "open": {}}
+                        self.shards[shard_id] = {"data": {}, "votes": {}, "open": {}}
                     elif old == self.group != new:
-                        self.outgoing[s] = json.encode(self.shards.pop(s)).decode()
-                self.config = c
+                        self.outgoing[shard_id] = json.encode(self.shards.pop(shard_id)).decode()
+                self.config = command
             return True
-        if isinstance(c, Install):
-            if c.number == self.config.number and c.shard not in self.shards:
-                self.shards[c.shard] = json.decode(c.state)
-            return c.number <= self.config.number
-        if isinstance(c, Drop):
-            if c.number == self.config.number:
-                self.outgoing.pop(c.shard, None)
+        if isinstance(command, Install):
+            if command.number == self.config.number and command.shard not in self.shards:
+                self.shards[command.shard] = json.decode(command.state)
+            return command.number <= self.config.number
+        if isinstance(command, Drop):
+            if command.number == self.config.number:
+                self.outgoing.pop(command.shard, None)
             return True
-        shard = self.shards.get(c.shard)
+        shard = self.shards.get(command.shard)
         if shard is None:
             return None
-        if isinstance(c, Finish):
-            lock = shard["open"].pop(c.tx, None)
-            if lock and c.commit:
+        if isinstance(command, Finish):
+            lock = shard["open"].pop(command.tx, None)
+            if lock and command.commit:
                 shard["data"].update(lock["data"])
             return True
-        if c.tx not in shard["votes"]:
-            mine = [x for x in c.commands if shard_of(x.key) == c.shard]
-            if any(x.key in lock["data"] for x in mine for lock in shard["open"].values()):
+        if command.tx not in shard["votes"]:
+            mine = [
+                operation
+                for operation in command.commands
+                if shard_of(operation.key) == command.shard
+            ]
+            if any(
+                operation.key in lock["data"]
+                for operation in mine
+                for lock in shard["open"].values()
+            ):
                 return None
-            data = {x.key: shard["data"].get(x.key, "") for x in mine}
-            shard["votes"][c.tx] = answers = [execute(data, x) for x in mine]
+            data = {operation.key: shard["data"].get(operation.key, "") for operation in mine}
+            shard["votes"][command.tx] = answers = [execute(data, operation) for operation in mine]
             if None not in answers:
-                if len(mine) == len(c.commands):
+                if len(mine) == len(command.commands):
                     shard["data"].update(data)
                 else:
-                    shard["open"][c.tx] = {
+                    shard["open"][command.tx] = {
                         "data": data,
-                        "commands": json.encode(c.commands).decode(),
+                        "commands": json.encode(command.commands).decode(),
                     }
-        return shard["votes"][c.tx]
+        return shard["votes"][command.tx]
 
-    async def insist(self, c):
+    async def ask_owner(self, command):
         while True:
-            if owner := self.newest.owners[c.shard]:
-                if (result := await self.ask(owner, c)) is not None:
+            if owner := self.newest.owners[command.shard]:
+                if (result := await self.ask(owner, command)) is not None:
                     return result
                 await self.sleep(0.05)
             config = await self.fetch()
@@ -137,21 +150,25 @@ class Server(Replica):
                 self.newest = config
 
     async def drive(self, tx, commands):
-        shards = sorted({shard_of(x.key) for x in commands})
+        shards = sorted({shard_of(operation.key) for operation in commands})
         yes = {}
-        for s in shards:
-            answers = await self.insist(Vote(shard=s, tx=tx, commands=commands))
+        for shard_id in shards:
+            answers = await self.ask_owner(Vote(shard=shard_id, tx=tx, commands=commands))
             if None in answers:
                 break
-            yes[s] = iter(answers)
+            yes[shard_id] = iter(answers)
         commit = len(yes) == len(shards)
         if len(shards) > 1:
-            await gather(*(self.insist(Finish(shard=s, tx=tx, commit=commit)) for s in yes))
+            await gather(
+                *(self.ask_owner(Finish(shard=shard_id, tx=tx, commit=commit)) for shard_id in yes)
+            )
         return Outcome(
             committed=commit,
-            answers=[next(yes[shard_of(x.key)]) for x in commands] if commit else [],
+            answers=[next(yes[shard_of(operation.key)]) for operation in commands]
+            if commit
+            else [],
         )
 
     @on(Transact)
-    async def transact(self, msg, customer):
-        return await self.drive(f"{customer}/{msg.serial}", msg.commands)
+    async def transact(self, msg, client):
+        return await self.drive(f"{client}/{msg.serial}", msg.commands)

@@ -2,9 +2,9 @@ from asyncio import gather
 
 
 class Try(Message):
-    """All are asked at once.
+    """Asks a shard for its vote in one attempt. All shards are asked at once.
 
-    Whoever finds a key locked says “busy”, and then there's another attempt.
+    A shard that finds a key locked replies "busy", and the coordinator makes another attempt.
     """
 
     shard: int
@@ -41,9 +41,9 @@ class Server(Replica):
     def start(self):
         self.owns = []
         self.config = NOBODY
-        self._all = {}
+        self._shards = {}
         self._seen = {}
-        self._works = False
+        self._is_working = False
         super().start()
         self.every(0.06, self.work)
         self.every(0.35, self.look_after)
@@ -53,38 +53,41 @@ class Server(Replica):
 
     def apply(self, command):
         answer = getattr(self, type(command).__name__.lower() + "_")(command)
-        self.owns = sorted({*self.mine()} & {*self._all})
+        self.owns = sorted({*self.mine()} & {*self._shards})
         return answer
 
     def config_(self, new):
-        if new.number == self.config.number + 1 and sorted(self._all) == self.mine():
+        if new.number == self.config.number + 1 and sorted(self._shards) == self.mine():
             self.config = new
             if new.number == 1:
-                self._all = {shard: {"data": {}, "last": {}, "held": {}} for shard in self.mine()}
+                self._shards = {
+                    shard: {"data": {}, "last": {}, "held": {}} for shard in self.mine()
+                }
         return True
 
     def give_(self, msg):
         if msg.number > self.config.number:
             return None
         if msg.number == self.config.number:
-            self._all.setdefault(msg.shard, msg.content)
+            self._shards.setdefault(msg.shard, msg.content)
         return True
 
     def gone_(self, msg):
         if msg.number == self.config.number:
-            self._all.pop(msg.shard, None)
+            self._shards.pop(msg.shard, None)
         return True
 
     def try_(self, msg):
         if msg.shard not in self.owns:
             return None
-        shard = self._all[msg.shard]
-        me = [msg.serial, msg.attempt]
-        *before, answers = shard["last"].get(msg.client, [0, 0, "busy"])
-        if msg.serial < before[0]:
-            return "never"  # nobody waits for it any more
-        if me <= before:
-            return answers if me == before else before[1]  # somebody else is further than that
+        shard = self._shards[msg.shard]
+        this_attempt = [msg.serial, msg.attempt]
+        *last_attempt, answers = shard["last"].get(msg.client, [0, 0, "busy"])
+        if msg.serial < last_attempt[0]:
+            return "never"  # its client has moved on to a later transaction
+        if this_attempt <= last_attempt:
+            # Repeat the vote, or else tell this coordinator the number of the newer attempt.
+            return answers if this_attempt == last_attempt else last_attempt[1]
         shard["held"].pop(msg.client, None)  # if there is another attempt, the last one has failed
         keys = [command.key for command in msg.commands if shard_of(command.key) == msg.shard]
         data = dict(shard["data"])
@@ -99,20 +102,20 @@ class Server(Replica):
             else:
                 after = {key: data.get(key, "") for key in keys}
                 shard["held"][msg.client] = {"after": after, "all": json.encode(msg).decode()}
-        shard["last"][msg.client] = [*me, answers]
+        shard["last"][msg.client] = [*this_attempt, answers]
         return answers
 
     def end_(self, msg):
         if msg.shard not in self.owns:
             return None
-        shard = self._all[msg.shard]
+        shard = self._shards[msg.shard]
         if shard["last"].get(msg.client, [])[:2] == [msg.serial, msg.attempt]:
             held = shard["held"].pop(msg.client, {"after": {}})
             if msg.commit:
                 shard["data"].update(held["after"])
         return True
 
-    async def reach(self, shard, msg):
+    async def ask_owner(self, shard, msg):
         while True:
             owner = self.config.owners[shard]
             if owner and (answer := await self.ask(owner, msg)) is not None:
@@ -130,34 +133,41 @@ class Server(Replica):
             attempt += 1
             name = {"client": client, "serial": serial, "attempt": attempt}
             votes = await gather(
-                *(self.reach(s, Try(shard=s, commands=commands, **name)) for s in shards)
+                *(
+                    self.ask_owner(shard, Try(shard=shard, commands=commands, **name))
+                    for shard in shards
+                )
             )
             newer = [vote for vote in votes if isinstance(vote, int)]
             commit = not newer and "busy" not in votes and "never" not in votes
             if len(shards) > 1:
-                await gather(*(self.reach(s, End(shard=s, commit=commit, **name)) for s in shards))
-            if commit:
-                rest = dict(zip(shards, map(list, votes)))
-                return Outcome(
-                    committed=True, answers=[rest[shard_of(one.key)].pop(0) for one in commands]
+                await gather(
+                    *(
+                        self.ask_owner(shard, End(shard=shard, commit=commit, **name))
+                        for shard in shards
+                    )
                 )
+            if commit:
+                remaining = {shard: list(vote) for shard, vote in zip(shards, votes)}
+                answers = [remaining[shard_of(command.key)].pop(0) for command in commands]
+                return Outcome(committed=True, answers=answers)
             if "never" in votes:
                 return Outcome(committed=False, answers=[])
             attempt = max([attempt, *(vote - 1 for vote in newer)])
             await self.sleep(0 if newer else self.random.uniform(0.05, 0.2))
 
     async def work(self):
-        if self._works or self.raft.role != "leader":
+        if self._is_working or self.raft.role != "leader":
             return
-        self._works = True
+        self._is_working = True
         number = self.config.number
-        leaving = {*self._all} - {*self.mine()}
+        leaving = {*self._shards} - {*self.mine()}
         for shard in leaving:
-            if shard not in self._all or self.config.number != number:
+            if shard not in self._shards or self.config.number != number:
                 break  # while we waited, the log has moved on
             if await self.ask(
                 self.config.owners[shard],
-                Give(number=number, shard=shard, content=self._all[shard]),
+                Give(number=number, shard=shard, content=self._shards[shard]),
             ):
                 await self.ask(self.group, Gone(number=number, shard=shard))
         if not leaving:
@@ -167,14 +177,14 @@ class Server(Replica):
                     await self.ask(self.group, new)
             except TimeoutError:
                 pass
-        self._works = False
+        self._is_working = False
 
     async def look_after(self):
-        """What was held at the last look too may have nobody who looks after it."""
-        held = {each["all"] for shard in self._all.values() for each in shard["held"].values()}
+        """Finish the transactions that were already prepared at the previous call."""
+        held = {entry["all"] for shard in self._shards.values() for entry in shard["held"].values()}
         old = held & {*self._seen}
         self._seen = held
         if self.raft.role == "leader":
-            for each in sorted(old):
-                msg = json.decode(each, type=Try)
+            for entry in sorted(old):
+                msg = json.decode(entry, type=Try)
                 await self.run(msg.client, msg.serial, msg.commands)
