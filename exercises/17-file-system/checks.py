@@ -1,5 +1,6 @@
-"""Checks for the lab on replicated write-once files (Ghemawat, Gobioff and Leung 2003, sections
-4.3, 4.4 and 5.2).
+"""Checks for the lab on replicated write-once files.
+
+The design follows Ghemawat, Gobioff and Leung 2003, sections 4.3, 4.4 and 5.2.
 """
 
 from __future__ import annotations
@@ -31,39 +32,44 @@ from labkit.authoring import (
 )
 
 from . import rules
-from .rules import AUDITOR, COPIES, GRACE, HEALED, MASTER, PATIENCE, SUCCESS
+from .rules import (
+    AUDITOR,
+    COPIES,
+    DISCOVERY_TIME,
+    MASTER,
+    PROGRESS_DEADLINE,
+    REPAIR_DEADLINE,
+    SUCCESS_REPLY,
+)
 
-# file and piece: the chunk, for all pieces that are stored and not removed
+# (file, piece) -> chunk number, for all pieces that are stored and not removed.
 Stored = dict[tuple[str, int], int]
-# seconds that a client waits for a reply, and then before it tries again
-TIMEOUT = 0.35
-PAUSE = 0.1
-LARGE = 8_000  # characters of a large piece. They are random, so that compression cannot hide them
-BANDWIDTH = 2_000_000
+
+REQUEST_TIMEOUT = 0.35  # seconds that a client waits for a reply
+RETRY_PAUSE = 0.1  # seconds between a failed attempt and the next one
+# Long enough for a client that is not served to break the Progress rule.
+PROGRESS_WAIT = PROGRESS_DEADLINE + 0.6
+LARGE_PIECE = 8_000  # characters. They are random, so that compression cannot hide them.
+BANDWIDTH = 2_000_000  # bytes per second
+MAX_FILES = 4  # that a regular client keeps at a time
+EMPTY_PIECE_PROBABILITY = 0.1  # An empty text exposes code that takes it for a missing chunk.
+AUDIT_SAMPLE = 3  # The audit reads this many of the newest pieces, and as many older ones.
 WORDS = [
-    "tea",
-    "milk",
-    "bread",
-    "salt",
-    "apples",
-    "rice",
-    "honey",
-    "eggs",
-    "pepper",
-    "oats",
-    "beans",
-    "lemons",
-]
+    "tea", "milk", "bread", "salt", "apples", "rice",
+    "honey", "eggs", "pepper", "oats", "beans", "lemons",
+]  # fmt: skip
 
 
 def corrupt(s: Scenario, server: str, share: float = 0.6) -> None:
-    """Restart a server, and change this share of the values on its disk."""
+    """Restart a server, and silently corrupt this share of the values on its disk."""
     s.cluster.disk(server, rot=share, checksum=False)
     s.restart(server)
     s.cluster.disk(server, rot=0.0)
 
 
 class Corruption(Nemesis):
+    """Corrupts the disks of one or two servers."""
+
     kinds = ("disk",)
 
     def describe(self) -> str:
@@ -71,20 +77,23 @@ class Corruption(Nemesis):
             "When a chunk server restarts, any values on its disk may have been silently corrupted."
         )
 
-    def run(self, a: Attack) -> Process:
-        for _ in range(a.rng.randint(1, 2)):
-            yield a.rng.uniform(0, a.left)
-            if running := a.s.running(*self.of):
-                corrupt(a.s, a.rng.choice(running), a.rng.choice([0.2, 0.6, 1.0]))
+    def run(self, attack: Attack) -> Process:
+        rng = attack.rng
+        for _ in range(rng.randint(1, 2)):
+            yield rng.uniform(0, attack.left)
+            if running := attack.s.running(*self.of):
+                corrupt(attack.s, rng.choice(running), share=rng.choice([0.2, 0.6, 1.0]))
 
 
 class SomeLosses(NodeLoss):
-    """Usually loses fewer servers than it may, because only a large cluster has a choice of where
-    to put a copy.
+    """Usually loses fewer servers than it may.
+
+    Only a cluster with many servers left has a choice of where to put a replica.
     """
 
-    def run(self, a: Attack) -> Process:
-        return NodeLoss.run(replace(self, at_most=a.rng.choice([1, 1, 2, self.at_most])), a)
+    def run(self, attack: Attack) -> Process:
+        at_most = attack.rng.choice([1, 1, 2, self.at_most])
+        return NodeLoss.run(replace(self, at_most=at_most), attack)
 
 
 def roles(servers: int) -> dict[str, str]:
@@ -102,17 +111,26 @@ MODEL = SystemModel(
     epoch=("chunks",),
     leader=lambda s: MASTER,
     assumptions=(
-        f"A piece has 0 to {LARGE:,} characters. The name of a removed file may be reused. A "
-        f"client waits {TIMEOUT:g} s for a reply before it asks the master again, and may stop "
-        "permanently at any time.",
-        f"An acknowledged piece has {COPIES} replicas, or one on each server that has been "
-        f"running for {GRACE:g} s if there are fewer such servers. It must survive the loss or "
-        "corruption of all but one of them.",
-        "While the master and two servers are running, a client must be served within "
-        f"{PATIENCE:g} s if no fault occurs. After {HEALED:g} s without a fault, lost replicas "
-        "must be replaced, and all surplus replicas deleted from the disks.",
-        "A chunk server serves Fetch requests for the chunks that it holds, even if all other "
-        "nodes are down.",
+        (
+            f"A piece has 0 to {LARGE_PIECE:,} characters. The name of a removed file may be "
+            f"reused. A client waits {REQUEST_TIMEOUT:g} s for a reply before it asks the master "
+            "again, and may stop permanently at any time."
+        ),
+        (
+            f"An acknowledged piece has {COPIES} replicas, or one on each server that has been "
+            f"running for {DISCOVERY_TIME:g} s if there are fewer such servers. It must survive "
+            "the loss or corruption of all but one of them."
+        ),
+        (
+            "While the master and two servers are running, a client must be served within "
+            f"{PROGRESS_DEADLINE:g} s if no fault occurs. After {REPAIR_DEADLINE:g} s without a "
+            "fault, lost replicas must be replaced, and all surplus replicas deleted from the "
+            "disks."
+        ),
+        (
+            "A chunk server serves Fetch requests for the chunks that it holds, even if all other "
+            "nodes are down."
+        ),
         rules.master_disk.statement,
         rules.master_traffic.statement,
     ),
@@ -122,235 +140,256 @@ MODEL = SystemModel(
 class Client:
     """Stores, reads and removes files, and retries until it succeeds.
 
-    At the time `lost`, it stops for good.
+    At the time `stops_at` it stops for good, even in the middle of an operation.
     """
 
-    def __init__(self, s: Scenario, name: str, stored: Stored, lost: float = math.inf):
+    def __init__(self, s: Scenario, name: str, stored: Stored, stops_at: float = math.inf):
         self.s = s
         self.name = name
         self.stored = stored
-        self.lost = lost
+        self.stops_at = stops_at
         self.rng = s.rng(name)
 
     def ask(self, to: str, kind: str, **fields: Any) -> Generator[Any, Any, Fields | None]:
-        if self.s.now >= self.lost:
+        """Send one request. Return its reply, or None unless that is of the expected class."""
+        if self.s.now >= self.stops_at:
             yield math.inf
-        operation = yield self.s.invoke(self.name, to, kind, timeout=TIMEOUT, **fields)
+        operation = yield self.s.invoke(self.name, to, kind, timeout=REQUEST_TIMEOUT, **fields)
         reply = Fields(plain(operation.reply) if operation.outcome == "ok" else {})
-        return reply if reply["$"] == SUCCESS.get(kind, "Chunk") else None
+        return reply if reply["$"] == SUCCESS_REPLY.get(kind, "Chunk") else None
 
     def locate(
         self, kind: str, file: str, piece: int
     ) -> Generator[Any, Any, tuple[int, list[str]]]:
+        """Send the master a Place or a Find. Return the chunk number and its servers, if any."""
         reply = yield from self.ask(MASTER, kind, file=file, piece=piece)
-        if (
-            reply is None
-            or type(reply["chunk"]) is not int
-            or not isinstance(reply["servers"], list)
-        ):
+        if reply is None:
             return 0, []
-        return reply["chunk"], [
-            id for id in reply["servers"] if id in self.s.cluster.ids and id != MASTER
-        ]
+        chunk = reply["chunk"]
+        servers = reply["servers"]
+        if type(chunk) is not int or not isinstance(servers, list):
+            return 0, []
+        return chunk, [node for node in servers if node in self.s.cluster.ids and node != MASTER]
 
     def store(self, file: str, piece: int, text: str) -> Process:
         while True:
             chunk, servers = yield from self.locate("Place", file, piece)
-            if servers and (
-                yield from self.ask(servers[0], "Store", chunk=chunk, text=text, others=servers[1:])
-            ):
-                self.stored[file, piece] = chunk
-                return
-            yield PAUSE
+            if servers:
+                first, *others = servers
+                reply = yield from self.ask(first, "Store", chunk=chunk, text=text, others=others)
+                if reply:
+                    self.stored[file, piece] = chunk
+                    return
+            yield RETRY_PAUSE
 
     def read(self, file: str, piece: int) -> Process:
-        """Gives up in the end, because the faults may have destroyed every copy."""
-        end = self.s.now + PATIENCE + 1
+        """Read a piece, but give up eventually: the faults may have destroyed every replica."""
+        end = self.s.now + PROGRESS_DEADLINE + 1
         while self.s.now < end:
             chunk, servers = yield from self.locate("Find", file, piece)
             for server in servers[: COPIES + 1]:
-                if (yield from self.ask(server, "Fetch", chunk=chunk)):
+                reply = yield from self.ask(server, "Fetch", chunk=chunk)
+                if reply:
                     return
-            yield PAUSE
+            yield RETRY_PAUSE
 
     def remove(self, file: str) -> Process:
-        for place in [place for place in self.stored if place[0] == file]:
-            del self.stored[place]
+        for stored_file, piece in list(self.stored):
+            if stored_file == file:
+                del self.stored[file, piece]
         while not (yield from self.ask(MASTER, "Remove", file=file)):
-            yield PAUSE
+            yield RETRY_PAUSE
 
     def work(self, start: float = 0.3, end: float = math.inf) -> Process:
-        """Keeps up to four files of short pieces."""
+        """Create, read and remove a few files with short pieces."""
         rng = self.rng
-        files: dict[str, int] = {}
+        piece_counts: dict[str, int] = {}  # by file
         yield start
         while self.s.now < end:
-            if files and rng.random() < 0.5:
-                file = rng.choice(list(files))
-                yield from self.read(file, rng.randrange(files[file]))
-            elif len(files) > 3:
-                del files[file := rng.choice(list(files))]
+            if piece_counts and rng.random() < 0.5:
+                file = rng.choice(list(piece_counts))
+                yield from self.read(file, rng.randrange(piece_counts[file]))
+            elif len(piece_counts) >= MAX_FILES:
+                file = rng.choice(list(piece_counts))
+                del piece_counts[file]
                 yield from self.remove(file)
             else:
-                # prefixes of each other
+                # The names ann/1, ann/10, ... are prefixes of each other, which exposes a master
+                # that removes files by prefix.
                 names = (f"{self.name}/{10**power}" for power in count(rng.randrange(3)))
-                files[file := next(name for name in names if name not in files)] = rng.randint(1, 3)
-                for piece in range(files[file]):
-                    yield from self.store(
-                        file, piece, " ".join(rng.sample(WORDS, 6)) * (rng.random() > 0.1)
-                    )
+                file = next(name for name in names if name not in piece_counts)
+                piece_counts[file] = rng.randint(1, 3)
+                for piece in range(piece_counts[file]):
+                    yield from self.store(file, piece, self.short_text())
             yield rng.uniform(0, 0.15)
 
+    def short_text(self) -> str:
+        text = " ".join(self.rng.sample(WORDS, 6))
+        return text if self.rng.random() > EMPTY_PIECE_PROBABILITY else ""
+
     def upload(self, start: float, keep: float) -> Process:
-        """Stores one large piece, and after `keep` seconds reads and removes it."""
+        """Store one large piece, and after `keep` seconds read and remove it."""
         yield start
-        yield from self.store(
-            self.name, 0, base64.b64encode(self.rng.randbytes(LARGE * 3 // 4)).decode()
-        )
+        data = self.rng.randbytes(LARGE_PIECE * 3 // 4)  # Base64 makes 4 characters of 3 bytes
+        yield from self.store(self.name, 0, base64.b64encode(data).decode())
         yield keep
         yield from self.read(self.name, 0)
         yield from self.remove(self.name)
 
 
 class Workload:
-    """Three regular clients that work from `start` to `end`, one with a large piece, and some that
-    are lost early.
+    """The clients of a run.
+
+    Three regular clients work from `start` to `end`, and one stores a large piece. Each of the
+    `guests` stops for good soon after it has begun, and may leave a piece half stored.
     """
 
-    def __init__(self, s: Scenario, start: float = 0.3, end: float = math.inf, lost: int = 0):
+    def __init__(self, s: Scenario, start: float = 0.3, end: float = math.inf, guests: int = 0):
         self.s = s
-        self.stored = Stored()
-        self.clients = s.spawn(
-            *(Client(s, name, self.stored).work(start, end) for name in ("ann", "bob", "eve"))
-        )
-        self.clients += s.spawn(Client(s, "ida", self.stored).upload(0.3, s.random.uniform(0, 1.5)))
-        for number in range(lost):
-            begin = s.random.uniform(start, 2.5)
-            s.spawn(
-                Client(s, f"guest{number}", self.stored, begin + s.random.uniform(0, 0.2)).work(
-                    begin
-                )
-            )
+        self.stored: Stored = {}
+        regulars = [Client(s, name, self.stored) for name in ("ann", "bob", "eve")]
+        self.clients = s.spawn(*(client.work(start, end) for client in regulars))
+        uploader = Client(s, "ida", self.stored)
+        self.clients += s.spawn(uploader.upload(start=0.3, keep=s.random.uniform(0, 1.5)))
+        for number in range(guests):
+            starts_at = s.random.uniform(start, 2.5)
+            stops_at = starts_at + s.random.uniform(0, 0.2)
+            s.spawn(Client(s, f"guest{number}", self.stored, stops_at).work(starts_at))
 
     def audit(self, alone: bool = True) -> None:
         """Crash the master, and ask each server for the newest pieces and for some others.
 
-        alone: whether all servers crash too, and each is asked while it is the only node that has
-        restarted.
+        With `alone`, all servers crash too, and each is asked while it is the only running node.
+        It can then answer only from its own disk.
         """
         s = self.s
-        chunks = list(self.stored.values())
-        servers = self.s.running("ChunkServer")
-        chunks = chunks[-3:] + s.random.sample(chunks[:-3], min(3, len(chunks[:-3])))
+        servers = s.running("ChunkServer")
+        stored = list(self.stored.values())
+        older = stored[:-AUDIT_SAMPLE]
+        chunks = stored[-AUDIT_SAMPLE:] + s.random.sample(older, min(AUDIT_SAMPLE, len(older)))
+
         s.stop(self.clients)
-        s.crash(MASTER, *servers * alone)
+        s.crash(MASTER)
+        if alone:
+            s.crash(*servers)
         for server in servers:
             s.wait(0.05)
-            s.restart(*[server] * alone)
+            if alone:
+                s.restart(server)
             s.wait(0.05)
             for number, chunk in enumerate(chunks):
-                s.invoke(f"{AUDITOR}{number}", server, "Fetch", timeout=TIMEOUT, chunk=chunk)
-            s.wait(TIMEOUT + 0.01)
-            s.crash(*[server] * alone)
+                auditor = f"{AUDITOR}{number}"
+                s.invoke(auditor, server, "Fetch", timeout=REQUEST_TIMEOUT, chunk=chunk)
+            s.wait(REQUEST_TIMEOUT + 0.01)
+            if alone:
+                s.crash(server)
 
 
 def power_failure(s: Scenario, corrupted: str | None = None) -> None:
-    """All running chunk servers restart at once, so that none can do without its disk."""
+    """Restart all running chunk servers at once, so that only data on the disks survives."""
     for server in s.running("ChunkServer"):
-        corrupt(s, server) if server == corrupted else s.restart(server)
+        if server == corrupted:
+            corrupt(s, server)
+        else:
+            s.restart(server)
 
 
 @scenario
 def quiet(s: Scenario) -> None:
-    """No faults. One large piece is stored, then many at once, and then the regular clients begin."""
-    clients = Workload(s, start=0.9)
-    clients.clients += s.spawn(
-        *(Client(s, f"c{n}", clients.stored).upload(0.7 + n / 100, 0.0) for n in range(12))
-    )
+    """No faults: one large piece is stored, then many at once, and then regular clients begin."""
+    workload = Workload(s, start=0.9)
+    # In a burst, the master must place pieces before the servers have reported the previous ones.
+    for number in range(12):
+        client = Client(s, f"c{number}", workload.stored)
+        workload.clients += s.spawn(client.upload(start=0.7 + number / 100, keep=0.0))
     s.wait(3.2)
-    clients.audit(alone=False)
+    workload.audit(alone=False)
 
 
-def losses(s: Scenario, number: int) -> None:
-    clients = Workload(s)
+def lose_servers(s: Scenario, number: int) -> None:
+    """Crash servers for good, with enough time between the crashes to replace the replicas."""
+    workload = Workload(s)
     s.wait(1.0, 1.7)
     for server in s.others(MASTER)[:number]:
         s.crash(server)
-        s.wait(PATIENCE + 0.5)
+        s.wait(PROGRESS_DEADLINE + 0.5)
     s.wait(0.6)
-    clients.audit(alone=False)
+    workload.audit(alone=False)
 
 
 @scenario
 def one_lost(s: Scenario) -> None:
     """A server is lost for good."""
-    losses(s, 1)
+    lose_servers(s, 1)
 
 
 @scenario
 def all_but_two(s: Scenario) -> None:
     """Three of five servers are lost, one after the other."""
-    losses(s, 3)
+    lose_servers(s, 3)
 
 
 @scenario
 def comeback(s: Scenario) -> None:
-    """A server is down for long, and another one briefly. Then the power fails."""
-    clients = Workload(s, lost=2)
+    """A server is down until its replicas are replaced, another briefly. Then the power fails."""
+    workload = Workload(s, guests=2)
     s.wait(1.2)
-    for server, down, up in zip(s.others(MASTER), (1.5, 0.3), (1.6, 0.7), strict=False):
+    first, second, *_ = s.others(MASTER)
+    for server, downtime, uptime in ((first, 1.5, 1.6), (second, 0.3, 0.7)):
         s.crash(server)
-        s.wait(down)
+        s.wait(downtime)
         s.restart(server)
-        s.wait(up)
+        s.wait(uptime)
     power_failure(s)
-    s.wait(PATIENCE + 0.6)
-    clients.audit()
+    s.wait(PROGRESS_WAIT)
+    workload.audit()
 
 
 @scenario
 def corruption(s: Scenario) -> None:
     """One disk after the other corrupts data, the last one in a power failure."""
-    clients, (*first, last) = Workload(s), s.others(MASTER)[:3]
+    workload = Workload(s)
+    first, second, third, *_ = s.others(MASTER)
     s.wait(1.2)
-    for server in first:
+    for server in (first, second):
         corrupt(s, server)
-        s.wait(HEALED + 0.2)
-    power_failure(s, last)
-    s.wait(PATIENCE + 0.6)
-    clients.audit()
+        s.wait(REPAIR_DEADLINE + 0.2)
+    power_failure(s, corrupted=third)
+    s.wait(PROGRESS_WAIT)
+    workload.audit()
 
 
 def stale_copies(s: Scenario) -> Process:
-    """The newest file is removed while its servers are down.
+    """Remove the newest file while its servers are down.
 
-    They return after the master has restarted and has placed another piece.
+    They return after the master has restarted and has placed another piece. If the master has
+    reused the chunk number, it takes their stale replicas for the new piece.
     """
-    client = Client(s, "una", {})
+    client = Client(s, "una", stored={})
     yield 0.3
     yield from client.store("old", 0, "removed")
-    holders = [id for id in s.nodes("ChunkServer") if s.state(id)["chunks"]][:COPIES]
+    holders = [server for server in s.nodes("ChunkServer") if s.state(server)["chunks"]][:COPIES]
     s.crash(*holders)
     yield from client.remove("old")
     s.restart(MASTER)
     yield from client.store("new", 0, "kept")
     s.restart(*holders)
-    yield HEALED + 0.1
+    yield REPAIR_DEADLINE + 0.1
     yield from client.read("new", 0)
 
 
 @scenario
 def master_restarts(s: Scenario) -> None:
-    """The master restarts repeatedly, and is down when a server is lost.
+    """The master restarts repeatedly, and is down when a server is lost."""
+    s.join(s.spawn(stale_copies(s)), timeout=4 * PROGRESS_DEADLINE)
+    workload = Workload(s)
 
-    The servers' timers are out of step.
-    """
-    s.join(s.spawn(stale_copies(s)), 4 * PATIENCE)
-    clients = Workload(s)
+    # Put the servers' timers out of step, so that a restarted master hears from them one by one.
     servers = s.others(MASTER)
     for server in servers:
         s.wait(0.02)
         s.restart(server)
+
     for _ in range(5):
         s.wait(0.5, 1.0)
         s.restart(MASTER)
@@ -358,27 +397,28 @@ def master_restarts(s: Scenario) -> None:
     s.crash(MASTER, servers[0])
     s.wait(0.2)
     s.restart(MASTER)
-    s.wait(PATIENCE + 0.6)
-    clients.audit()
+    s.wait(PROGRESS_WAIT)
+    workload.audit()
 
 
 @scenario
 def adversary(s: Scenario) -> None:
     warmup = s.random.choice([0.3, 1.2])
     seconds = s.random.choice([1.5, 3.0])
-    clients = Workload(s, end=warmup + seconds + 0.2, lost=2)
+    workload = Workload(s, end=warmup + seconds + 0.2, guests=2)
     s.wait(warmup)
     s.attack(MODEL, seconds)
-    s.wait(HEALED + 0.01)
-    places = list(clients.stored) if s.join(clients.clients, 1.0) else []
-    clients.clients += s.spawn(
-        *(Client(s, f"c{n}", {}).read(*place) for n, place in enumerate(places))
-    )
-    s.join(clients.clients, PATIENCE + 0.6)
-    clients.audit()
+    s.wait(REPAIR_DEADLINE + 0.01)
+
+    if s.join(workload.clients, timeout=1.0):
+        for number, (file, piece) in enumerate(workload.stored):
+            reader = Client(s, f"c{number}", stored={})
+            workload.clients += s.spawn(reader.read(file, piece))
+    s.join(workload.clients, PROGRESS_WAIT)
+    workload.audit()
 
 
-BASIC = (
+BASIC_RULES = (
     shows_attributes({"chunks": dict}, rules.is_server),
     rules.master_disk,
     rules.master_traffic,
@@ -386,10 +426,15 @@ BASIC = (
     rules.replication,
     rules.progress,
 )
-REPAIRED = (*BASIC, rules.repair)
-ALL = (*REPAIRED, rules.garbage)
+REPAIR_RULES = (*BASIC_RULES, rules.repair)
+ALL_RULES = (*REPAIR_RULES, rules.garbage)
 HEALING = Measure(
-    "time to replace a lost server's replicas", "s", rules.time_to_heal, 0.4, 1.6, 4.0
+    "time to replace a lost server's replicas",
+    "s",
+    rules.time_to_heal,
+    reference=0.4,
+    full=1.6,
+    none=4.0,
 )
 part = partial(Part, roles=roles(5), bandwidth=BANDWIDTH)
 
@@ -402,14 +447,14 @@ exercise = Exercise(
             "Three evenly spread replicas per piece",
             2,
             quiet,
-            (*BASIC, rules.pipelining, rules.balance),
+            (*BASIC_RULES, rules.pipelining, rules.balance),
         ),
         part(
             "one dies",
             "A lost server's replicas are replaced quickly",
             1,
             one_lost,
-            REPAIRED,
+            REPAIR_RULES,
             measure=HEALING,
         ),
         part(
@@ -417,19 +462,24 @@ exercise = Exercise(
             "Servers fail one after another, and no data is lost",
             2,
             all_but_two,
-            REPAIRED,
+            REPAIR_RULES,
         ),
-        part("comeback", "Servers restart, and garbage is collected", 2, comeback, ALL),
+        part("comeback", "Servers restart, and garbage is collected", 2, comeback, ALL_RULES),
         part(
             "corruption",
             "Disks corrupt data, but no client reads corrupt data",
             2,
             corruption,
-            REPAIRED,
+            REPAIR_RULES,
         ),
         part(
-            "master", "The master restarts, and recovers its state", 2, master_restarts, ALL, runs=6
+            "master",
+            "The master restarts, and recovers its state",
+            2,
+            master_restarts,
+            ALL_RULES,
+            runs=6,
         ),
-        Adversary(4, MODEL, adversary, ALL, runs=200, strict_runs=7),
+        Adversary(4, MODEL, adversary, ALL_RULES, runs=200, strict_runs=7),
     ),
 )

@@ -1,4 +1,4 @@
-"""Clients of the file system, when it runs for real: `labkit load-test file-system`."""
+"""The clients for `labkit load-test file-system`, which runs the nodes as real processes."""
 
 from labkit.authoring import Load
 from labkit.check import KeyValueSpec
@@ -7,11 +7,12 @@ from labkit.protocols.gfs import MASTER
 from .given import Fetch, Find, Place, Store
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
-PAUSE = 0.05  # seconds, before a client tries again
+RETRY_PAUSE = 0.05  # seconds between a failed attempt and the next one
+WRITE_SHARE = 0.3  # of all requests
 
 
 class Workload(Load):
-    """They store files, and read what has been stored."""
+    """Clients that store files, and read files that have been stored."""
 
     nodes = {MASTER: "Master"} | dict.fromkeys(SERVERS, "ChunkServer")
     servers = (MASTER, *SERVERS)
@@ -20,10 +21,10 @@ class Workload(Load):
 
     def start(self):
         super().start()
-        self.files = []  # those that are stored for sure
+        self.files = []  # the files whose storage has been acknowledged
 
     def choose(self, number):
-        if not self.files or self.random.random() < 0.3:
+        if not self.files or self.random.random() < WRITE_SHARE:
             return "put", f"file {number}", f"This is what file {number} says."
         return "get", self.random.choice(self.files), None
 
@@ -34,7 +35,7 @@ class Workload(Load):
                     return await self.read(key)
                 return await self.store(key, value)
             except (TimeoutError, LookupError):
-                await self.sleep(PAUSE)
+                await self.sleep(RETRY_PAUSE)
 
     async def store(self, file, text):
         place = await self.call(MASTER, Place(file=file, piece=0), timeout=0.5)
@@ -46,7 +47,7 @@ class Workload(Load):
         return text
 
     async def read(self, file):
-        """From any server that has it."""
-        found = await self.call(MASTER, Find(file=file, piece=0), timeout=0.5)
-        server = self.random.choice(found.servers)
-        return (await self.call(server, Fetch(chunk=found.chunk), timeout=0.5)).text
+        """Read a file from any server that has it."""
+        location = await self.call(MASTER, Find(file=file, piece=0), timeout=0.5)
+        server = self.random.choice(location.servers)
+        return (await self.call(server, Fetch(chunk=location.chunk), timeout=0.5)).text

@@ -24,51 +24,63 @@ from labkit.authoring import (
 )
 
 MASTER = "master"
-AUDITOR = "auditor"
+AUDITOR = "auditor"  # the prefix of the names of the clients in the final audit
 COPIES = 3
-# seconds of a stable period after which lost copies are replaced and garbage is deleted
-HEALED = 1.5
-PATIENCE = 1.5  # seconds of a stable period in which a client must be served
-GRACE = 1.0  # seconds after its boot in which the master need not know of a server
-# bytes per second through the master; the reference answer needs a sixth of it
-MASTER_RATE = 30_000
-# bytes on the master's disk
-MASTER_DISK = 1_000
-PER_REQUEST = 100
-SUCCESS = {"Store": "Stored", "Fetch": "Text", "Remove": "Removed"}
-CHECKSUM = "Its disk was corrupted. Store a checksum with each chunk, and verify it after a restart"
-REUSED = (
+# Seconds of a stable period in which lost replicas must be replaced and garbage must be deleted.
+REPAIR_DEADLINE = 1.5
+PROGRESS_DEADLINE = 1.5  # seconds of a stable period in which a client must be served
+DISCOVERY_TIME = 1.0  # seconds that the master may take to notice a server that has booted
+
+# These limits leave room for metadata, but not for the files' contents.
+MASTER_BYTES_PER_SECOND = 30_000  # the reference answer needs a sixth of this
+MASTER_DISK_BYTES = 1_000
+MASTER_DISK_BYTES_PER_REQUEST = 100
+
+SUCCESS_REPLY = {"Store": "Stored", "Fetch": "Text", "Remove": "Removed"}  # by request
+CHECKSUM_HINT = (
+    "Its disk was corrupted. Store a checksum with each chunk, and verify it after a restart"
+)
+REUSED_HINT = (
     "The master gave two pieces the same chunk number. Does it remember every number that it has "
     "used?"
 )
-METADATA = "The master should store only the chunk locations. Does their data pass through it?"
+METADATA_HINT = "The master should store only the chunk locations. Does their data pass through it?"
 
 
 def is_server(node: str) -> bool:
     return node != MASTER
 
 
-def running(past: Past) -> list[str]:
+def running_servers(past: Past) -> list[str]:
     return [node for node in past.nodes if node in past.up and is_server(node)]
 
 
-def shown(past: Past, server: str) -> dict[str, Any]:
-    return chunks if isinstance(chunks := past.state[server]["chunks"], dict) else {}
+def chunks_of(past: Past, server: str) -> dict[str, Any]:
+    """Return a server's `chunks` attribute, or nothing if that is not a dict."""
+    chunks = past.state[server]["chunks"]
+    return chunks if isinstance(chunks, dict) else {}
 
 
 def corrupted(past: Past, since: float = 0.0) -> set[str | None]:
+    """Return the servers whose disks have been corrupted since this time."""
     return {event.node for event in past.faults if event.kind == "damage" and event.time >= since}
 
 
 def succeeded(call: Call) -> bool:
-    return call.reply is not None and call.reply["$"] == SUCCESS.get(call.kind)
+    return call.reply is not None and call.reply["$"] == SUCCESS_REPLY.get(call.kind)
 
 
 @dataclass
 class Piece:
-    """A piece whose storage was acknowledged at `stored`.
+    """A piece whose storage has been acknowledged.
 
-    At the time `since`, it had to have `copies` copies.
+    Attributes:
+        name: How findings refer to it.
+        chunk: Its chunk number, as a string like all keys in a trace.
+        text: Its content.
+        stored: When it was acknowledged.
+        since: When it last had to be fully replicated.
+        copies: How many replicas it had to have then.
     """
 
     name: str
@@ -79,102 +91,123 @@ class Piece:
     copies: int
 
     def holders(self, past: Past) -> list[str]:
+        """Return the running servers that show an intact replica."""
+        servers = running_servers(past)
         return [
-            server for server in running(past) if shown(past, server).get(self.chunk) == self.text
+            server for server in servers if chunks_of(past, server).get(self.chunk) == self.text
         ]
 
-    def owed(self, past: Past, available: list[str]) -> int:
-        """The copies that the available servers must still have, if every fault has destroyed one."""
-        used = {
+    def required_copies(self, past: Past, available: list[str]) -> int:
+        """Return how many replicas these servers must have, if each fault has destroyed one."""
+        possible_holders = {
             node
             for node in past.nodes
             if node in past.up or past.crashed.get(node, -1.0) >= self.since
         }
-        return self.copies - len(used - {MASTER, *available} | corrupted(past, self.since))
+        unavailable = possible_holders - {MASTER, *available}
+        return self.copies - len(unavailable | corrupted(past, self.since))
 
 
 class Ledger:
-    """What the clients have been told."""
+    """What the clients have requested, and what they have been told."""
 
     def __init__(self) -> None:
-        self.pieces: dict[tuple[str, int], Piece] = {}  # those that are stored and still needed
-        self.placed: dict[tuple[str, int], str] = {}  # the chunk that the master assigned last
-        self.obsolete: dict[str, float] = {}  # chunk: since when no client needs it
-        self.lookup: dict[str, Call] = {}  # client: its last Place or Find
-        # client: what it is trying to do, and since when
-        self.began: dict[str, tuple[Any, float]] = {}
+        # (file, piece) -> the piece, if it is stored and not removed
+        self.pieces: dict[tuple[str, int], Piece] = {}
+        # (file, piece) -> the chunk that the master assigned last
+        self.placed: dict[tuple[str, int], str] = {}
+        self.obsolete: dict[str, float] = {}  # chunk -> the time since which no client needs it
+        self.last_lookup: dict[str, Call] = {}  # client -> its last Place or Find
+        self.first_attempt: dict[str, Call] = {}  # client -> the request that it is retrying
 
     def piece(self, call: Call) -> Piece | None:
-        """The piece that a Find, Store or Fetch is about."""
-        if lookup := self.lookup.get(call.client):
+        """Return the piece that a Find, Store or Fetch is about."""
+        if lookup := self.last_lookup.get(call.client):
             return self.pieces.get((lookup.request["file"], lookup.request["piece"]))
-        return next(
-            (piece for piece in self.pieces.values() if piece.chunk == str(call.request["chunk"])),
-            None,
-        )
+        for piece in self.pieces.values():  # an auditor fetches chunks without a lookup
+            if piece.chunk == str(call.request["chunk"]):
+                return piece
+        return None
 
-    def asked(self, past: Past, call: Call) -> None:
+    def record_request(self, call: Call) -> None:
         if call.kind == "Remove":
-            self.pieces = {
-                place: piece
-                for place, piece in self.pieces.items()
-                if place[0] != call.request["file"]
-            }
+            file = call.request["file"]
+            self.pieces = {place: piece for place, piece in self.pieces.items() if place[0] != file}
         else:
-            self.lookup[call.client] = call
-        if self.began.get(call.client, (None,))[0] != call.request:
-            self.began[call.client] = call.request, past.now
+            self.last_lookup[call.client] = call
+        first = self.first_attempt.get(call.client)
+        if first is None or first.request != call.request:
+            self.first_attempt[call.client] = call
 
-    def answered(self, past: Past, call: Call) -> None:
+    def record_reply(self, past: Past, call: Call) -> None:
         if call.kind == "Place" and call.reply and call.reply["$"] == "Chunk":
             place = (call.request["file"], call.request["piece"])
             chunk = str(call.reply["chunk"])
-            self.obsolete[self.placed.get(place, chunk)] = past.now
+            if place in self.placed:
+                self.obsolete[self.placed[place]] = past.now
             self.placed[place] = chunk
             self.obsolete.pop(chunk, None)
         if not succeeded(call):
             return
-        self.began.pop(call.client, None)
+
+        self.first_attempt.pop(call.client, None)
         if call.kind == "Remove":
-            for place in [place for place in self.placed if place[0] == call.request["file"]]:
-                self.obsolete[self.placed.pop(place)] = past.now
+            for file, number in list(self.placed):
+                if file == call.request["file"]:
+                    self.obsolete[self.placed.pop((file, number))] = past.now
         elif call.kind == "Store":
-            lookup = self.lookup[call.client]
-            known = sum(
-                past.up[server] <= max(0.0, lookup.time - GRACE) for server in running(past)
-            )
-            place = (lookup.request["file"], lookup.request["piece"])
-            copies = max(1, min(COPIES, known))
-            name = f"piece {place[1]} of {place[0]!r}"
-            chunk = str(call.request["chunk"])
-            self.pieces[place] = Piece(
-                name, chunk, call.request["text"], past.now, call.time, copies
-            )
+            self._record_stored(past, call)
 
-    def settled(self, past: Past) -> list[Piece]:
-        """The pieces that have survived, and that the master has had time to repair."""
-        servers = running(past)
-        old = (
-            piece
-            for piece in self.pieces.values()
-            if piece.stored <= past.now - HEALED and MASTER in past.up
+    def _record_stored(self, past: Past, store: Call) -> None:
+        lookup = self.last_lookup[store.client]
+        file = lookup.request["file"]
+        number = lookup.request["piece"]
+        booted_by = max(0.0, lookup.time - DISCOVERY_TIME)
+        known_servers = [server for server in running_servers(past) if past.up[server] <= booted_by]
+        self.pieces[file, number] = Piece(
+            name=f"piece {number} of {file!r}",
+            chunk=str(store.request["chunk"]),
+            text=store.request["text"],
+            stored=past.now,
+            since=store.time,
+            copies=max(1, min(COPIES, len(known_servers))),
         )
-        return [piece for piece in old if piece.owed(past, servers) > 0]
 
-    def heal(self, past: Past) -> None:
-        for piece in self.settled(past):
+    def repairable(self, past: Past) -> list[Piece]:
+        """Return the pieces that must have survived, and that the master has had time to repair."""
+        if MASTER not in past.up:
+            return []
+        servers = running_servers(past)
+        old = [
+            piece for piece in self.pieces.values() if piece.stored <= past.now - REPAIR_DEADLINE
+        ]
+        return [piece for piece in old if piece.required_copies(past, servers) > 0]
+
+    def assume_repaired(self, past: Past) -> None:
+        """From now on, expect each repairable piece to have been fully replicated."""
+        for piece in self.repairable(past):
             piece.since = past.now
-            piece.copies = min(COPIES, len(running(past)))
+            piece.copies = min(COPIES, len(running_servers(past)))
 
 
 def _rule(
     title: str, statement: str, kind: Literal["safety", "liveness", "cost"] = "safety"
 ) -> Rule:
-    """A rule whose memory is an up-to-date `Ledger`."""
-    rule = Rule(title, statement, kind, Ledger)
-    rule.on_request("Place", "Find", "Remove")(lambda past, call: past.memory.asked(past, call))
-    rule.on_reply("Place", *SUCCESS)(lambda past, call: past.memory.answered(past, call))
-    rule.on_stable(HEALED)(lambda past: past.memory.heal(past))
+    """Create a rule whose memory is an up-to-date `Ledger`."""
+    rule = Rule(title, statement, kind, memory=Ledger)
+
+    @rule.on_request("Place", "Find", "Remove")
+    def record_request(past: Past, call: Call) -> None:
+        past.memory.record_request(call)
+
+    @rule.on_reply("Place", *SUCCESS_REPLY)
+    def record_reply(past: Past, call: Call) -> None:
+        past.memory.record_reply(past, call)
+
+    @rule.on_stable(REPAIR_DEADLINE)
+    def assume_repaired(past: Past) -> None:
+        past.memory.assume_repaired(past)
+
     return rule
 
 
@@ -184,64 +217,67 @@ replication = _rule(
     f"An acknowledged piece is stored on {COPIES} servers, each of which can serve it.",
 )
 progress = _rule(
-    "Progress", f"Once the network is stable, a client is served within {PATIENCE:g} s.", "liveness"
+    "Progress",
+    f"Once the network is stable, a client is served within {PROGRESS_DEADLINE:g} s.",
+    "liveness",
 )
-repair = _rule("Re-replication", f"Lost replicas are replaced within {HEALED:g} s.", "liveness")
+repair = _rule(
+    "Re-replication", f"Lost replicas are replaced within {REPAIR_DEADLINE:g} s.", "liveness"
+)
 garbage = _rule(
     "Garbage collection",
-    f"Replicas that are no longer needed are deleted from disk within {HEALED:g} s.",
+    f"Replicas that are no longer needed are deleted from disk within {REPAIR_DEADLINE:g} s.",
     "cost",
 )
 
 
+def _stores(past: Past) -> list[Call]:
+    return [call for call in past.calls if call.kind == "Store"]
+
+
+def _chain(store: Call) -> list[str]:
+    """Return the servers that a Store request should pass through."""
+    return [store.node, *store.request["others"]]
+
+
 @integrity.on_reply("Fetch")
-def _wrong_text(past: Past, call: Call) -> Finding | None:
+def _check_text(past: Past, call: Call) -> Finding | None:
     piece = past.memory.piece(call)
-    if (
-        piece is None
-        or not call.reply
-        or not succeeded(call)
-        or (got := call.reply["text"]) == piece.text
-    ):
+    if piece is None or not call.reply or not succeeded(call):
         return None
+    returned = call.reply["text"]
+    if returned == piece.text:
+        return None
+
     text = (
-        f"{call.client} read {str(got)[:50]!r} from {call.node} as {piece.name}, which is "
+        f"{call.client} read {str(returned)[:50]!r} from {call.node} as {piece.name}, which is "
         f"{piece.text[:50]!r}"
     )
-    sent = [
-        one.request["chunk"]
-        for one in past.calls
-        if one.kind == "Store" and one.request["text"] == got
-    ]
-    if call.request["chunk"] in sent and piece.chunk == str(call.request["chunk"]):
-        return Finding(text, [call.node, MASTER], REUSED, "number-reused")
-    if not sent and call.node in corrupted(past):
-        return Finding(text, [call.node], CHECKSUM, "corrupt")
-    return Finding(
-        text,
-        [call.node],
-        "Is this the right chunk, and where did the server get its text?",
-        "wrong-text",
-    )
+    requests = [store.request for store in _stores(past)]
+    chunks_with_text = [request["chunk"] for request in requests if request["text"] == returned]
+    if call.request["chunk"] in chunks_with_text and piece.chunk == str(call.request["chunk"]):
+        return Finding(text, [call.node, MASTER], REUSED_HINT, "number-reused")
+    if not chunks_with_text and call.node in corrupted(past):
+        return Finding(text, [call.node], CHECKSUM_HINT, "corrupt")
+    hint = "Is this the right chunk, and where did the server get its text?"
+    return Finding(text, [call.node], hint, "wrong-text")
 
 
 @replication.on_reply("Store")
-def _acknowledged_early(past: Past, call: Call) -> Finding | None:
+def _check_acknowledgement(past: Past, call: Call) -> Finding | None:
     if not succeeded(call):
         return None
     piece = past.memory.piece(call)
-    chain = {call.node, *call.request["others"]}
-    having = sorted(
-        {
-            *piece.holders(past),
-            *(node for node in chain if past.crashed.get(node, -1.0) >= call.time),
-        }
-    )
-    if len(having) >= piece.copies:
+    chain = set(_chain(call))
+    # A server that has crashed since the request may have stored the chunk before that.
+    crashed = [server for server in chain if past.crashed.get(server, -1.0) >= call.time]
+    holders = sorted({*piece.holders(past), *crashed})
+    if len(holders) >= piece.copies:
         return None
+
     text = (
         f"{call.node} acknowledged chunk {piece.chunk} while it was on "
-        f"{id_list(having) or 'no server'}"
+        f"{id_list(holders) or 'no server'}"
     )
     if len(chain) < piece.copies:
         hint = (
@@ -249,40 +285,41 @@ def _acknowledged_early(past: Past, call: Call) -> Finding | None:
             f"Does it know about all servers, and does it choose {COPIES}?"
         )
         return Finding(text, [call.node, MASTER], hint, "short-chain")
-    return Finding(
-        text,
-        sorted(chain),
-        "Does each server wait for the next one, and keep the chunk?",
-        "not-stored",
-    )
+    hint = "Does each server wait for the next one, and keep the chunk?"
+    return Finding(text, sorted(chain), hint, "not-stored")
 
 
 @replication.on_end
-def _audit(past: Past) -> Finding | None:
-    calls = [
+def _check_audit(past: Past) -> Finding | None:
+    audit = [
         call for call in past.calls if call.client.startswith(AUDITOR) and call.ended is not None
     ]
     for piece in past.memory.pieces.values():
-        asked = [
+        fetches = [
             call
-            for call in calls
-            if str(call.request["chunk"]) == piece.chunk and _was_up(past, call)
+            for call in audit
+            if str(call.request["chunk"]) == piece.chunk and _was_up_during(past, call)
         ]
-        having = [call.node for call in asked if succeeded(call)]
-        if asked and len(having) < (owed := piece.owed(past, [call.node for call in asked])):
+        if not fetches:
+            continue
+        servers = [call.node for call in fetches]
+        returned = sum(succeeded(call) for call in fetches)
+        required = piece.required_copies(past, servers)
+        if returned < required:
             text = (
-                f"with the master down, {len(having)} of the servers returned {piece.name}, but "
-                f"{owed} must have it"
+                f"with the master down, {returned} of the servers returned {piece.name}, but "
+                f"{required} must have it"
             )
             hint = (
                 "Does each server keep the text on its own disk, and serve it without another "
                 "node's help?"
             )
-            return Finding(text, [call.node for call in asked], hint, "audit")
+            return Finding(text, servers, hint, "audit")
     return None
 
 
-def _was_up(past: Past, call: Call) -> bool:
+def _was_up_during(past: Past, call: Call) -> bool:
+    """Return whether the server was running from a request until its reply or timeout."""
     boot = max((step.time for step in past.boots(call.node) if step.time <= call.time), default=0.0)
     crashes = (
         event.time for event in past.faults if event.kind == "crash" and event.node == call.node
@@ -291,165 +328,161 @@ def _was_up(past: Past, call: Call) -> bool:
 
 
 def _why_missing(past: Past, piece: Piece) -> tuple[str, str] | None:
-    """The hint and the diagnosis for a piece that lacks copies, if the trace shows the cause."""
-    stores = (call.request for call in past.calls if call.kind == "Store")
-    if any(
-        str(request["chunk"]) == piece.chunk and request["text"] != piece.text for request in stores
-    ):
-        return REUSED, "number-reused"
-    for server in running(past):
-        if shown(past, server).get(piece.chunk, piece.text) != piece.text and server in corrupted(
-            past
-        ):
-            return f"{server} has the wrong text. {CHECKSUM}", "corrupt"
+    """Return the hint and diagnosis for a piece that lacks replicas, if the trace shows why."""
+    for store in _stores(past):
+        if str(store.request["chunk"]) == piece.chunk and store.request["text"] != piece.text:
+            return REUSED_HINT, "number-reused"
+    for server in running_servers(past):
+        has_wrong_text = chunks_of(past, server).get(piece.chunk, piece.text) != piece.text
+        if has_wrong_text and server in corrupted(past):
+            return f"{server} has the wrong text. {CHECKSUM_HINT}", "corrupt"
     if piece.holders(past):
         return None
+
     for step in reversed(past.steps(since=piece.stored)):
-        if piece.chunk in (step.before["chunks"] or ()) and piece.chunk not in (
-            step.after["chunks"] or ()
-        ):
-            if step.cause == "boot" and step.node not in corrupted(past, step.time):
-                return (
-                    f"{step.node} no longer had it after a restart. Is it read back from the disk?",
-                    "not-durable",
-                )
-            if step.message is not None:
-                return (
-                    f"{step.node} deleted it on receiving {step.message.kind}. Why was that "
-                    "message sent?",
-                    "deleted",
-                )
+        had_chunk = piece.chunk in (step.before["chunks"] or ())
+        if not had_chunk or piece.chunk in (step.after["chunks"] or ()):
+            continue
+        if step.cause == "boot" and step.node not in corrupted(past, step.time):
+            hint = f"{step.node} no longer had it after a restart. Is it read back from the disk?"
+            return hint, "not-durable"
+        if step.message is not None:
+            kind = step.message.kind
+            hint = f"{step.node} deleted it on receiving {kind}. Why was that message sent?"
+            return hint, "deleted"
     return None
 
 
 @progress.on_request("Place", "Find", "Remove")
-def _still_trying(past: Past, call: Call) -> Finding | None:
-    since = past.memory.began[call.client][1]
-    servers = running(past)
-    if (
-        min(past.stable_for, past.now - since) <= PATIENCE
-        or MASTER not in past.up
-        or len(servers) < 2
-    ):
+def _check_retry(past: Past, call: Call) -> Finding | None:
+    """Report a client that is still retrying after the deadline."""
+    since = past.memory.first_attempt[call.client].time
+    if min(past.stable_for, past.now - since) <= PROGRESS_DEADLINE:
         return None
+    servers = running_servers(past)
+    if MASTER not in past.up or len(servers) < 2:
+        return None
+
     text = f"{call.client} has been trying since {since:.2f} s to "
     if call.kind != "Find":
-        text += (
-            f"{'remove' if call.kind == 'Remove' else 'store a piece of'} {call.request['file']!r}"
-        )
-        last = next(
-            one for one in reversed(past.calls) if one.client == call.client and one is not call
-        )
-        if last.kind != "Store":
-            return Finding(
-                text,
-                [MASTER],
-                f"Does the master's reply to {last.kind} contain what a client needs?",
-                "master",
-            )
-        if down := sorted({last.node, *last.request["others"]} - {*servers}):
-            return Finding(
-                text,
-                [MASTER, *down],
-                f"The master named {down[0]}, which is down",
-                "names-dead-server",
-            )
-        return Finding(text, [last.node], "Does every server in the chain reply in time?", "chain")
-    if (piece := past.memory.piece(call)) is None or piece.owed(past, servers) < 1:
+        action = "remove" if call.kind == "Remove" else "store a piece of"
+        return _describe_stuck_write(past, call, f"{text}{action} {call.request['file']!r}")
+
+    piece = past.memory.piece(call)
+    if piece is None or piece.required_copies(past, servers) < 1:
         return None
-    having = piece.holders(past)
-    cause = _why_missing(past, piece) or (
-        "Does the master name a server that has it, and does that server reply?",
-        "read",
-    )
-    return Finding(
-        f"{text}read {piece.name}, which is on {id_list(having) or 'no server'}",
-        [MASTER, *having],
-        *cause,
-    )
+    holders = piece.holders(past)
+    text += f"read {piece.name}, which is on {id_list(holders) or 'no server'}"
+    question = "Does the master name a server that has it, and does that server reply?"
+    hint, diagnosis = _why_missing(past, piece) or (question, "read")
+    return Finding(text, [MASTER, *holders], hint, diagnosis)
 
 
-@repair.on_stable(HEALED)
-@repair.on_stable(HEALED + 1)
-def _too_few(past: Past) -> Finding | None:
-    for piece in past.memory.settled(past):
-        if len(having := piece.holders(past)) < min(COPIES, len(running(past))):
+def _describe_stuck_write(past: Past, call: Call, text: str) -> Finding:
+    """Diagnose a Place or a Remove from the client's previous request."""
+    earlier = [other for other in past.calls if other.client == call.client and other is not call]
+    previous = earlier[-1]
+    if previous.kind != "Store":
+        hint = f"Does the master's reply to {previous.kind} contain what a client needs?"
+        return Finding(text, [MASTER], hint, "master")
+    if down := sorted(set(_chain(previous)) - set(running_servers(past))):
+        hint = f"The master named {down[0]}, which is down"
+        return Finding(text, [MASTER, *down], hint, "names-dead-server")
+    return Finding(text, [previous.node], "Does every server in the chain reply in time?", "chain")
+
+
+@repair.on_stable(REPAIR_DEADLINE)
+@repair.on_stable(REPAIR_DEADLINE + 1)
+def _check_missing_replicas(past: Past) -> Finding | None:
+    for piece in past.memory.repairable(past):
+        holders = piece.holders(past)
+        if len(holders) < min(COPIES, len(running_servers(past))):
             text = (
                 f"after {past.stable_for:.1f} s without a fault, {piece.name} is on "
-                f"{id_list(having) or 'no server'}"
+                f"{id_list(holders) or 'no server'}"
             )
             question = "Who notices that a replica is missing, and who retries if copying fails?"
-            return Finding(
-                text, [MASTER, *having], *(_why_missing(past, piece) or (question, "too-few"))
-            )
+            hint, diagnosis = _why_missing(past, piece) or (question, "too-few")
+            return Finding(text, [MASTER, *holders], hint, diagnosis)
     return None
 
 
-@garbage.on_stable(HEALED)
-@garbage.on_stable(HEALED + 1)
-def _too_many(past: Past) -> Finding | None:
-    for piece in past.memory.settled(past):
-        if len(having := piece.holders(past)) > COPIES:
+@garbage.on_stable(REPAIR_DEADLINE)
+@garbage.on_stable(REPAIR_DEADLINE + 1)
+def _check_garbage(past: Past) -> Finding | None:
+    if MASTER not in past.up:
+        return None
+    for piece in past.memory.repairable(past):
+        holders = piece.holders(past)
+        if len(holders) > COPIES:
+            text = f"{piece.name} is on {len(holders)} servers: {id_list(holders)}"
             hint = (
                 "What happens when a server returns after its chunks have been copied to other "
                 "servers?"
             )
-            return Finding(
-                f"{piece.name} is on {len(having)} servers: {id_list(having)}",
-                having,
-                hint,
-                "too-many",
-            )
-    for server in running(past) if MASTER in past.up else ():
-        for chunk in shown(past, server):
-            if (since := past.memory.obsolete.get(chunk, past.now)) <= past.now - HEALED:
-                text = (
-                    f"{server} still has chunk {chunk}, which has not been needed since "
-                    f"{since:.2f} s"
-                )
-                hint = (
-                    "A file may be removed, or a piece reassigned, while a server is down. Who "
-                    "tells the server?"
-                )
-                return Finding(text, [server], hint, "obsolete")
-        needed = encoded_size(shown(past, server))
-        damaged = sum(
-            encoded_size(one.data)
-            for one in past.faults
-            if one.kind == "damage" and one.node == server
-        )
-        # checksums, an index, tombstones
-        overhead = 500 + 100 * len(shown(past, server)) + 5 * len(past.calls)
-        if (size := past.disk_size(server)) > 1.5 * needed + damaged + overhead:
-            text = (
-                f"{server}'s disk holds {size:,} bytes, although its chunks total only {needed:,}"
-            )
-            return Finding(
-                text, [server], "Is a deleted chunk also removed from the disk?", "left-on-disk"
-            )
+            return Finding(text, holders, hint, "too-many")
+    for server in running_servers(past):
+        if finding := _check_obsolete_chunks(past, server) or _check_disk_size(past, server):
+            return finding
     return None
 
 
+def _check_obsolete_chunks(past: Past, server: str) -> Finding | None:
+    for chunk in chunks_of(past, server):
+        since = past.memory.obsolete.get(chunk, past.now)
+        if since <= past.now - REPAIR_DEADLINE:
+            text = (
+                f"{server} still has chunk {chunk}, which has not been needed since {since:.2f} s"
+            )
+            hint = (
+                "A file may be removed, or a piece reassigned, while a server is down. Who tells "
+                "the server?"
+            )
+            return Finding(text, [server], hint, "obsolete")
+    return None
+
+
+def _check_disk_size(past: Past, server: str) -> Finding | None:
+    """Check that a server's disk holds little more than the chunks that it shows."""
+    chunks = chunks_of(past, server)
+    needed = encoded_size(chunks)
+    # Corrupt values may stay on the disk.
+    damage = [fault for fault in past.faults if fault.kind == "damage" and fault.node == server]
+    damaged = sum(encoded_size(fault.data) for fault in damage)
+    # Allow bytes for an index, for a checksum with each chunk, and for tombstones.
+    overhead = 500 + 100 * len(chunks) + 5 * len(past.calls)
+    size = past.disk_size(server)
+    if size <= 1.5 * needed + damaged + overhead:
+        return None
+    text = f"{server}'s disk holds {size:,} bytes, although its chunks total only {needed:,}"
+    return Finding(text, [server], "Is a deleted chunk also removed from the disk?", "left-on-disk")
+
+
 master_disk = disk_limit(
-    lambda past: MASTER_DISK + PER_REQUEST * len(past.calls),
-    MASTER.__eq__,
-    hint=METADATA,
+    lambda past: MASTER_DISK_BYTES + MASTER_DISK_BYTES_PER_REQUEST * len(past.calls),
+    lambda node: node == MASTER,
+    hint=METADATA_HINT,
     statement=(
-        f"The master's disk holds at most {MASTER_DISK:,} bytes, plus {PER_REQUEST} per client "
-        "request."
+        f"The master's disk holds at most {MASTER_DISK_BYTES:,} bytes, plus "
+        f"{MASTER_DISK_BYTES_PER_REQUEST} per client request."
     ),
 )
 master_traffic = traffic_limit(
-    lambda past: round(MASTER_RATE * (past.now + 0.5)),
-    MASTER.__eq__,
-    hint=METADATA,
+    # The extra half second allows for a burst of messages at boot.
+    lambda past: round(MASTER_BYTES_PER_SECOND * (past.now + 0.5)),
+    lambda node: node == MASTER,
+    hint=METADATA_HINT,
     statement=(
-        f"On average, the master sends and receives at most {MASTER_RATE:,} bytes per second."
+        f"On average, the master sends and receives at most {MASTER_BYTES_PER_SECOND:,} bytes per "
+        "second."
     ),
 )
 
 pipelining = Rule(
-    "Pipelining", "Without faults, a server sends each piece to one other server.", "cost", Counter
+    "Pipelining",
+    "Without faults, a server sends each piece to one other server.",
+    "cost",
+    memory=Counter,
 )
 balance = Rule(
     "Balanced placement", "No server gets much more than twice as many chunks as another.", "cost"
@@ -457,66 +490,59 @@ balance = Rule(
 
 
 @pipelining.on_request("Store")
-def _allow(past: Past, call: Call) -> None:
-    for server in (call.node, *call.request["others"]):
-        past.memory[server] += 1.4 * len(call.request["text"]) + 200
+def _raise_allowance(past: Past, call: Call) -> None:
+    # Enough for one copy of the text with its encoding and header, but not for two.
+    for server in _chain(call):
+        past.memory[server, "allowed"] += 1.4 * len(call.request["text"]) + 200
 
 
 @pipelining.on_send()
-def _sent_twice(past: Past, message: Envelope) -> Finding | None:
+def _check_bytes_sent(past: Past, message: Envelope) -> Finding | None:
     server = message.sender
-    if is_server(server) and is_server(message.receiver) and message.receiver in past.nodes:
-        past.memory[server, "sent"] += message.size
-        if (sent := past.memory[server, "sent"]) > past.memory[server] + 2_000 * past.now:
-            text = (
-                f"{server} has sent other servers {sent:,} bytes, far more than the pieces that "
-                "it stores"
-            )
-            return Finding(
-                text,
-                [server],
-                "Does it send a piece to several servers, or more than once?",
-                "sent-twice",
-            )
-    return None
+    if not (is_server(server) and is_server(message.receiver) and message.receiver in past.nodes):
+        return None
+    past.memory[server, "sent"] += message.size
+    sent = past.memory[server, "sent"]
+    background = 2_000 * past.now  # for messages that carry no piece, such as heartbeats
+    if sent <= past.memory[server, "allowed"] + background:
+        return None
+    text = (
+        f"{server} has sent other servers {sent:,} bytes, far more than the pieces that it stores"
+    )
+    hint = "Does it send a piece to several servers, or more than once?"
+    return Finding(text, [server], hint, "sent-twice")
 
 
 @balance.on_end
-def _unbalanced(past: Past) -> Finding | None:
-    stores = [call for call in past.calls if call.kind == "Store"]
-    got = Counter(server for call in stores for server in (call.node, *call.request["others"]))
-    empty, *_, full = sorted(filter(is_server, past.nodes), key=got.__getitem__)
-    if got[full] <= 2 * got[empty] + 3:
+def _check_balance(past: Past) -> Finding | None:
+    counts = Counter(server for store in _stores(past) for server in _chain(store))
+    servers = [node for node in past.nodes if is_server(node)]
+    emptiest, *_, fullest = sorted(servers, key=lambda server: counts[server])
+    if counts[fullest] <= 2 * counts[emptiest] + 3:  # the 3 allows for chance in a short run
         return None
-    text = f"{full} was given {got[full]} chunks, and {empty} {got[empty]}"
-    return Finding(
-        text, [full, empty], "Prefer the servers that have the fewest chunks", "unbalanced"
-    )
+    text = f"{fullest} was given {counts[fullest]} chunks, and {emptiest} {counts[emptiest]}"
+    hint = "Prefer the servers that have the fewest chunks"
+    return Finding(text, [fullest, emptiest], hint, "unbalanced")
 
 
 def time_to_heal(trace: Trace) -> float:
-    """The seconds from the first crash until each chunk of that server is fully replicated again,
-    or removed.
-    """
+    """Return the time from the first crash until its lost replicas are replaced or removed."""
     past = Past.of(trace)
     crash = next(event for event in past.faults if event.kind == "crash")
-    acknowledged = (
-        call
-        for call in past.calls
-        if call.kind == "Store" and call.reply and call.time < crash.time
-    )
-    texts = {str(call.request["chunk"]): call.request["text"] for call in acknowledged}
-    lacking = texts.keys() & shown(past, str(crash.node)).keys()
-    held: dict[str, Any] = {}
+    acknowledged = [store for store in _stores(past) if store.reply and store.time < crash.time]
+    texts = {str(store.request["chunk"]): store.request["text"] for store in acknowledged}
+    under_replicated = texts.keys() & chunks_of(past, str(crash.node)).keys()
+
+    held: dict[str, Any] = {}  # surviving server -> its chunks
     for step in past.steps():
         if "chunks" in step.changed and step.node not in (crash.node, MASTER):
             held[step.node] = step.after["chunks"]
-        if step.time > crash.time:
-            copies = {
-                chunk: sum(chunks.get(chunk) == texts[chunk] for chunks in held.values())
-                for chunk in lacking
-            }
-            lacking = {chunk for chunk in lacking if 0 < copies[chunk] < COPIES}
-            if not lacking:
-                return step.time - crash.time
+        if step.time <= crash.time:
+            continue
+        for chunk in list(under_replicated):
+            copies = sum(chunks.get(chunk) == texts[chunk] for chunks in held.values())
+            if copies == 0 or copies >= COPIES:
+                under_replicated.remove(chunk)
+        if not under_replicated:
+            return step.time - crash.time
     return past.now - crash.time

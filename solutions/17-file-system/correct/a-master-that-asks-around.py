@@ -16,14 +16,16 @@ class Forget(Message):
 
 
 class Master(Node):
-    """The master asks each server in turn, and mends what it finds at once.
+    """Polls each chunk server, and repairs its chunks as soon as it replies.
 
-    Chunk servers only answer.
+    The chunk servers send no heartbeats.
     """
 
     def start(self):
         self.table = self.disk.get("table", {})
-        self.shelf, self._wait, self._ready = {}, {}, self.now + 0.25
+        self.shelf = {}  # live server -> its chunks
+        self._wait = {}  # chunk -> the earliest time for the next order about it
+        self._ready = self.now + 0.25  # by then, all servers have been polled
         for server in self.peers:
             self.after(0.0, self.look_after, server)
 
@@ -32,31 +34,31 @@ class Master(Node):
             try:
                 answer = await self.call(server, WhatHaveYou(), timeout=0.1)
                 self.shelf = self.shelf | {server: set(answer.chunks)}
-                self.mend(server)
+                self.repair(server)
             except TimeoutError:
                 self.shelf = {
                     other: chunks for other, chunks in self.shelf.items() if other != server
                 }
             await self.sleep(0.08)
 
-    def mend(self, server):
+    def repair(self, server):
         if self.now < self._ready:
             return
         wanted = {chunk for chunk, _ in self.table.values()}
         for chunk in sorted(self.shelf[server]):
             owners = [other for other in self.shelf if chunk in self.shelf[other]]
-            if chunk not in wanted or (len(owners) > 3 and self.patient(chunk)):
+            if chunk not in wanted or (len(owners) > 3 and self.may_order(chunk)):
                 self.send(server, Forget(chunk))
                 self.shelf[server].discard(chunk)
-            elif len(owners) < 3 and self.patient(chunk):
+            elif len(owners) < 3 and self.may_order(chunk):
                 free = sorted(
                     set(self.shelf) - set(owners), key=lambda other: (len(self.shelf[other]), other)
                 )
                 if free:
                     self.send(free[0], Take(chunk, server))
 
-    def patient(self, chunk):
-        """Not more than one order for a chunk in 0.25 s."""
+    def may_order(self, chunk):
+        """Allow at most one order about a chunk in 0.25 s, which gives it time to take effect."""
         ready = self.now >= self._wait.get(chunk, 0.0)
         if ready:
             self._wait[chunk] = self.now + 0.25
@@ -128,6 +130,7 @@ class ChunkServer(Node):
     @on(Take)
     async def take(self, msg, sender):
         try:
-            self.put(msg.chunk, (await self.call(msg.source, Fetch(msg.chunk), timeout=0.2)).text)
+            answer = await self.call(msg.source, Fetch(msg.chunk), timeout=0.2)
+            self.put(msg.chunk, answer.text)
         except TimeoutError:
             self.note(f"{msg.source} doesn't answer")

@@ -1,9 +1,9 @@
-# Holders push copies, the rarest chunks first and a few per link. Servers tell of each new chunk at
-# once.
+# The holders of a chunk push its copies, the rarest chunks first and only a few on each link.
+# A server reports each new chunk at once.
 class Inventory(Message):
-    life: int
+    life: int  # a random id of the server's current boot
     serial: int
-    complete: bool  # False: these are only new ones
+    complete: bool  # False if it lists only new chunks
     chunks: list[int]
 
 
@@ -25,12 +25,12 @@ class Master(Node):
     def start(self):
         self.issued, table = self.disk.get("table", (0, []))
         self._files = {(file, piece): chunk for file, piece, chunk in table}
-        self._has = {}
-        self._seen = {}
-        self._stamp = {}
-        self._coming = {}  # (chunk, server) -> (until, source)
-        self._going = {}  # (chunk, server) -> until
-        self._born = self.now
+        self._has = {}  # server -> its chunks
+        self._seen = {}  # server -> the time of its last Inventory
+        self._stamp = {}  # server -> (life, serial) of its last Inventory
+        self._coming = {}  # (chunk, server) -> (deadline, source) of a copy in progress
+        self._going = {}  # (chunk, server) -> deadline of a deletion in progress
+        self._booted_at = self.now
         self.every(0.05, self.tend)
 
     def save(self):
@@ -39,8 +39,8 @@ class Master(Node):
             [[file, piece, chunk] for (file, piece), chunk in self._files.items()],
         )
 
-    def awake(self):
-        return self.now - self._born >= 0.25
+    def has_heard_from_all(self):
+        return self.now - self._booted_at >= 0.25
 
     def alive(self):
         return sorted(server for server, when in self._seen.items() if self.now - when < 0.26)
@@ -60,15 +60,18 @@ class Master(Node):
         life, serial = self._stamp.get(sender, (None, 0))
         if (life == msg.life and msg.serial <= serial) or (life != msg.life and not msg.complete):
             return
-        self._stamp[sender], self._seen[sender] = (msg.life, msg.serial), self.now
-        self._has[sender] = set(msg.chunks) | (set() if msg.complete else self._has[sender])
+        self._stamp[sender] = (msg.life, msg.serial)
+        self._seen[sender] = self.now
+        if msg.complete:
+            self._has[sender] = set()
+        self._has[sender].update(msg.chunks)
         for chunk in msg.chunks:
             self._coming.pop((chunk, sender), None)
 
     @on(Place)
     def place(self, msg, sender):
         servers = sorted(self.alive(), key=self.load)[:3]
-        if not self.awake() or not servers:
+        if not self.has_heard_from_all() or not servers:
             return None
         self.issued += 1
         self._files[msg.file, msg.piece] = self.issued
@@ -92,7 +95,7 @@ class Master(Node):
         return Removed()
 
     def tend(self):
-        if not self.awake():
+        if not self.has_heard_from_all():
             return
         alive = self.alive()
         needed = set(self._files.values())
@@ -107,7 +110,9 @@ class Master(Node):
         }
         erase = {
             server: [
-                c for c in sorted(self._has[server] - needed) if (c, server) not in self._going
+                chunk
+                for chunk in sorted(self._has[server] - needed)
+                if (chunk, server) not in self._going
             ]
             for server in alive
         }
@@ -116,9 +121,8 @@ class Master(Node):
             having = holders[chunk]
             if len(having) > 3:
                 if all(self.now - self._seen[server] < 0.15 for server in having):
-                    erase[
-                        max(having, key=lambda server: self.load(server) - len(erase[server]))
-                    ].append(chunk)
+                    fullest = max(having, key=lambda server: self.load(server) - len(erase[server]))
+                    erase[fullest].append(chunk)
             elif 0 < len(having) < 3:
                 self.replenish(chunk, having, alive)
         for server, chunks in erase.items():
