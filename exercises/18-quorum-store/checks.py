@@ -1,13 +1,14 @@
-"""Checks for the leaderless store lab: an atomic register per key (Attiya, Bar-Noy and Dolev 1995)
-on three servers, with multiple writers (Lynch and Shvartsman 1997) and read repair (DeCandia et al.
-2007, section 5).
+"""Checks for the leaderless store lab: an atomic register for each key, on three servers.
+
+The design follows Attiya, Bar-Noy and Dolev 1995, with multiple writers (Lynch and Shvartsman 1997)
+and read repair (DeCandia et al. 2007, section 5).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import partial, wraps
+from functools import wraps
 from itertools import count, cycle
 from typing import Any
 
@@ -34,13 +35,16 @@ from labkit.authoring import (
 )
 
 from .diagnose import SERVERS
-from .rules import PROGRESS, linearizability, messages_per_request, progress, read_repair
+from .rules import PROGRESS_DEADLINE, linearizability, messages_per_request, progress, read_repair
 
-# the spare one is down until all others are lost
 CLIENTS = ("client1", "client2", "client3")
+# This client is down until all others are lost, so it can learn values only from the servers.
 SPARE = "client4"
 ROLES = dict.fromkeys(SERVERS, "Server") | dict.fromkeys((*CLIENTS, SPARE), "Client")
-LONGEST = PROGRESS + 0.5  # seconds for which a scenario waits for a reply
+REPLY_WAIT = PROGRESS_DEADLINE + 0.5  # long enough for a missing reply to break the Progress rule
+REQUEST_TIMEOUT = 60.0  # so long that a user never gives up
+# The other writes are of the empty string, which exposes code that takes it for a missing value.
+NONEMPTY_WRITE_PROBABILITY = 0.85
 
 MODEL = SystemModel(
     clusters=(ROLES,),
@@ -56,28 +60,31 @@ MODEL = SystemModel(
     ),
     asynchronous=True,
     assumptions=(
-        "All clients but one may crash and never return. Messages between a user and a client "
-        "are never lost.",
-        "When the faults end, a client that reaches two servers must answer each request within "
-        f"{PROGRESS:g} s.",
-        "A server loses its disk only in the part `repair`: one second after the last read, on a "
-        "lossless network.",
+        (
+            "All clients but one may crash and never return. Messages between a user and a client "
+            "are never lost."
+        ),
+        (
+            "When the faults end, a client that reaches two servers must answer each request "
+            f"within {PROGRESS_DEADLINE:g} s."
+        ),
+        (
+            "A server loses its disk only in the part `repair`: one second after the last read, on "
+            "a lossless network."
+        ),
     ),
 )
 
 
 class Stuck(Exception):
-    """A request has no reply even on a good network.
+    """Ends a scenario in which a request has no reply even on a healthy network.
 
-    The liveness rule judges whether it needed one.
+    The liveness rule judges whether a reply was required.
     """
 
 
-def scripted(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
-    """Like `scenario`.
-
-    At the end all clients are lost, and the spare one reads every key that was used.
-    """
+def scenario_with_final_reads(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
+    """Like `scenario`, but at the end all clients crash and the spare one reads every used key."""
 
     @wraps(function)
     def run(s: Scenario) -> None:
@@ -95,124 +102,118 @@ def scripted(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
 
 def read(s: Scenario, client: str, key: str = "x") -> Any:
     """Start a read."""
-    return s.invoke(s.idle_client(), client, "Read", key=key, timeout=60.0)
+    return s.invoke(s.idle_client(), client, "Read", key=key, timeout=REQUEST_TIMEOUT)
 
 
 def write(s: Scenario, client: str, key: str = "x") -> Any:
     """Start a write of a value that nobody else writes."""
     user = s.idle_client()
-    return s.invoke(user, client, "Write", key=key, value=_unique(s, user), timeout=60.0)
-
-
-def _unique(s: Scenario, user: str) -> str:
-    return f"{user}.{len(s.cluster.client(user).operations) + 1}"
+    value = f"{user}.{len(s.cluster.client(user).operations) + 1}"
+    return s.invoke(user, client, "Write", key=key, value=value, timeout=REQUEST_TIMEOUT)
 
 
 def finish(s: Scenario, *operations: Any) -> None:
-    """Wait for the replies."""
-    _persist(
-        s,
-        lambda: s.wait_until(lambda: all(one.outcome != "pending" for one in operations), LONGEST),
-    )
+    """Wait for the replies to these requests."""
+
+    def all_ended() -> bool:
+        return all(operation.outcome != "pending" for operation in operations)
+
+    _wait_or_heal(s, lambda: s.wait_until(all_ended, REPLY_WAIT))
 
 
-def _persist(s: Scenario, wait: Callable[[], Any]) -> None:
-    """If a wait is in vain, repair the links and repeat it.
-
-    Raises `Stuck` if that is in vain too.
-    """
+def _wait_or_heal(s: Scenario, wait: Callable[[], Any]) -> None:
+    """Call `wait`. If it times out, repair the links and call it again, or else raise `Stuck`."""
+    if wait():
+        return
+    s.cluster.heal()
+    s.cluster.link(latency=None, loss=0.0, reorder=0.0)
     if not wait():
-        s.cluster.heal()
-        s.cluster.link(latency=None, loss=0.0, reorder=0.0)
-        if not wait():
-            raise Stuck
+        raise Stuck
 
 
 def start_users(
-    s: Scenario, seconds: float, keys: str, users: int = 3, writes: float = 0.4, pause: float = 0.1
+    s: Scenario,
+    seconds: float,
+    *,
+    keys: str,
+    users: int = 3,
+    write_share: float = 0.4,
+    max_pause: float = 0.1,
 ) -> list[Process]:
-    """Start users who read and write through any client for so many seconds.
-
-    Some writes are of the empty string.
-    """
+    """Start users who read and write through any client. Each letter of `keys` is a key."""
 
     def user(name: str) -> Process:
         rng = s.rng(name)
         for number in count(1):
-            yield rng.uniform(0, pause)
-            value = (
-                {"value": f"{name}{number}" if rng.random() < 0.85 else ""}
-                if rng.random() < writes
-                else {}
-            )
+            yield rng.uniform(0, max_pause)
+            kind = "Write" if rng.random() < write_share else "Read"
+            fields = {}
+            if kind == "Write":
+                is_nonempty = rng.random() < NONEMPTY_WRITE_PROBABILITY
+                fields["value"] = f"{name}{number}" if is_nonempty else ""
             client = rng.choice(s.running(*CLIENTS) or CLIENTS)
-            yield s.invoke(
-                name,
-                client,
-                "Write" if value else "Read",
-                key=rng.choice(keys),
-                timeout=60.0,
-                **value,
-            )
+            key = rng.choice(keys)
+            yield s.invoke(name, client, kind, key=key, timeout=REQUEST_TIMEOUT, **fields)
 
     names = ("ann", "bob", "eve", "joe")[:users]
     return s.spawn(*(key_value.reconnecting(s, name, user, s.now + seconds) for name in names))
 
 
 def outages(
-    s: Scenario, users: Sequence[Process], seconds: float, down: tuple[float, float]
+    s: Scenario, users: Sequence[Process], seconds: float, downtime: tuple[float, float]
 ) -> None:
-    """For so many seconds, one server after another crashes and restarts.
-
-    Then wait for the users.
-    """
+    """Crash and restart one server after another for `seconds`, and then wait for the users."""
     end = s.now + seconds
     victims = cycle(s.others(among=SERVERS))
     while s.now < end:
         s.wait(0.1, 0.5)
-        s.crash(victim := next(victims))
-        s.wait(*down)
+        victim = next(victims)
+        s.crash(victim)
+        s.wait(*downtime)
         s.restart(victim)
-    _persist(s, partial(s.join, users, LONGEST))
+    _wait_or_heal(s, lambda: s.join(users, REPLY_WAIT))
 
 
-@scripted
+@scenario_with_final_reads
 def one_dies(s: Scenario) -> None:
     """One client writes, and another reads. A server dies for good."""
     for number in range(8):
         finish(s, write(s, "client1"))
-        s.crash(SERVERS[s.cluster.seed % 3] if number == 2 else None)
+        if number == 2:
+            s.crash(SERVERS[s.cluster.seed % 3])
         finish(s, read(s, "client2"))
 
 
-@scripted
+@scenario_with_final_reads
 def last_write(s: Scenario) -> None:
     """One client writes. Servers restart, and messages are lost, duplicated and reordered."""
-    _old_answers(s, *s.others(among=SERVERS))
+    _deliver_stale_replies(s, *s.others(among=SERVERS))
     s.cluster.link(latency=(0.005, 0.09), loss=0.1, duplicate=0.1, reorder=0.2, clients=False)
     for number in range(10):
-        finish(
-            s,
-            s.invoke("ann", "client1", "Write", timeout=60.0, key="x", value="")
-            if number == 5
-            else write(s, "client1"),
-        )
+        if number == 5:
+            request = s.invoke(
+                "ann", "client1", "Write", timeout=REQUEST_TIMEOUT, key="x", value=""
+            )
+        else:
+            request = write(s, "client1")
+        finish(s, request)
         for _ in range(s.random.randint(1, 3)):
-            s.restart(s.random.choice([None, None, *SERVERS]))
+            s.restart(s.random.choice([None, None, *SERVERS]))  # None restarts no server
             finish(s, read(s, s.random.choice(CLIENTS)))
 
 
-def _old_answers(s: Scenario, behind: str, late: str, third: str) -> None:
-    """A read first hears from a server that has missed the last write, twice, and gets another
-    server's answer to an earlier read.
+def _deliver_stale_replies(s: Scenario, behind: str, late: str, third: str) -> None:
+    """Offer a read two false majorities, and then restart all servers.
 
-    Then all servers restart.
+    The read first gets two copies of the reply from `behind`, which has missed the last write.
+    Then it gets the reply from `late` to an earlier read.
     """
     finish(s, write(s, "client1"))
     s.cluster.link(late, "client2", one_way=True, clog=True)
     finish(s, read(s, "client2"))
     s.cluster.link("client1", behind, cut=True)
     finish(s, write(s, "client1"))
+
     s.cluster.link(behind, "client2", one_way=True, duplicate=1.0)
     for server in (late, third):
         s.cluster.link("client2", server, one_way=True, clog=True)
@@ -222,75 +223,80 @@ def _old_answers(s: Scenario, behind: str, late: str, third: str) -> None:
     s.wait(0.2)
     s.repair()
     finish(s, operation)
+
     s.restart(*SERVERS)
     finish(s, read(s, "client3"))
 
 
-def _updates(s: Scenario, *clients: str) -> list[Any]:
-    """The messages in flight in which these clients send a value to a server, whatever their class.
+def _updates_in_flight(s: Scenario, *clients: str) -> list[Any]:
+    """Return the messages in flight that carry a value from one of these clients to a server.
 
-    If none has a field `value`, all their messages to servers.
+    A learner may define other message classes. If no message has a field `value`, return all
+    messages from these clients to servers.
     """
     messages = [
-        one
-        for one in in_flight(s.cluster.network)
-        if one.sender in clients and one.receiver in SERVERS
+        message
+        for message in in_flight(s.cluster.network)
+        if message.sender in clients and message.receiver in SERVERS
     ]
-    return [one for one in messages if hasattr(one.envelope.message, "value")] or messages
+    with_value = [message for message in messages if hasattr(message.envelope.message, "value")]
+    return with_value or messages
 
 
-def _wait_for_updates(s: Scenario, *clients: str) -> list[Any]:
-    """Wait until one of these clients sends a value, or reacts to a server's answer with another
-    message to one.
-    """
+def _wait_for_second_phase(s: Scenario, *clients: str) -> None:
+    """Wait until one of these clients sends a value, or sends to a server as a reply arrives."""
 
-    def is_update(one: Envelope) -> bool:
-        if one.sender not in clients or one["value"] is not None:
-            return one.sender in clients
-        arrivals = s.cluster.trace.select("deliver", node=one.sender)
-        return one.receiver in SERVERS and any(
-            event.time == one.time and event.peer in SERVERS for event in arrivals
-        )
+    def is_update(message: Envelope) -> bool:
+        if message.sender not in clients:
+            return False
+        if message["value"] is not None:
+            return True
+        if message.receiver not in SERVERS:
+            return False
+        arrivals = s.cluster.trace.select("deliver", node=message.sender)
+        return any(event.time == message.time and event.peer in SERVERS for event in arrivals)
 
     s.wait_until(s.sends(where=is_update), 0.4)
-    return _updates(s, *clients)
 
 
-@scripted
+@scenario_with_final_reads
 def writers(s: Scenario) -> None:
-    """Users write one key at the same time, through two clients or one, and servers get the writes
-    in opposite orders.
+    """Users write one key at the same time, and servers get the writes in opposite orders.
 
-    Each request reaches a different majority. The clients' clocks disagree.
+    Each request reaches a different majority, and the clients' clocks disagree.
     """
     s.cluster.link(latency=(0.005, 0.08), clients=False)
     for client, offset in zip(CLIENTS, s.random.sample([0.0, 30.0, 60.0], 3), strict=True):
         s.cluster.clock(client, offset=offset)
-    for number, writing in enumerate(
-        ["12", "12", "12", "11", "11", "2", "1", "121", "3"], s.cluster.seed
-    ):
-        s.isolate(SERVERS[number % 3])
-        operations = [write(s, f"client{digit}") for digit in writing]
-        for one in [one for one in _wait_for_updates(s, *CLIENTS) if len(writing) > 1][:1]:
-            s.cluster.delay(*one[:4], seconds=0.1)
+
+    # Each round lists the clients that write at once. (1, 1) is two users of the same client.
+    rounds = [(1, 2), (1, 2), (1, 2), (1, 1), (1, 1), (2,), (1,), (1, 2, 1), (3,)]
+    for turn, client_numbers in enumerate(rounds, start=s.cluster.seed):
+        s.isolate(SERVERS[turn % 3])
+        operations = [write(s, f"client{number}") for number in client_numbers]
+        _wait_for_second_phase(s, *CLIENTS)
+        updates = _updates_in_flight(s, *CLIENTS)
+        if updates and len(operations) > 1:
+            s.cluster.delay(*updates[0][:4], seconds=0.1)  # so that another write overtakes it
         finish(s, *operations)
-        for place in (1, 2, 3):
-            s.isolate(SERVERS[(number + place) % 3])
+
+        for shift in (1, 2, 3):  # read from each majority
+            s.isolate(SERVERS[(turn + shift) % 3])
             finish(s, read(s, s.random.choice(CLIENTS)))
 
 
 def _power_cut(s: Scenario, client: str, servers: Sequence[str]) -> None:
     """Restart a client, and lose the updates that it was sending to these servers."""
-    for one in reversed(_updates(s, client)):
-        if one.receiver in servers:
-            s.cluster.drop(*one[:4])
+    for update in reversed(_updates_in_flight(s, client)):
+        if update.receiver in servers:
+            s.cluster.drop(*update[:4])
     s.restart(client)
 
 
-def _stall(s: Scenario, start: Callable[[Scenario, str], Any], server: str) -> None:
-    """In the second phase of a request, its client reaches only this server for a long time."""
-    operation = start(s, "client1")
-    _wait_for_updates(s, "client1")
+def _stall(s: Scenario, start_request: Callable[[Scenario, str], Any], server: str) -> None:
+    """Let a client reach only this server for a long time, in the second phase of a request."""
+    operation = start_request(s, "client1")
+    _wait_for_second_phase(s, "client1")
     s.isolate("client1", server)
     if not s.wait_until(lambda: operation.outcome != "pending", 4.0):
         s.cluster.heal()
@@ -298,81 +304,92 @@ def _stall(s: Scenario, start: Callable[[Scenario, str], Any], server: str) -> N
     _power_cut(s, "client1", SERVERS)
 
 
-@scripted
+@scenario_with_final_reads
 def power_cuts(s: Scenario) -> None:
-    """One client crashes when its write has reached a single server, and others right after they
-    have answered.
+    """A client crashes when its write has reached one server, and others right after they reply.
 
     Then everybody reads and writes at once, while servers restart.
     """
     s.cluster.link(latency=(0.02, 0.08), clients=False)
     for number in range(6):
         write(s, "client3")
-        _wait_for_updates(s, "client3")
-        reached, *others = s.others(among=SERVERS)
-        _power_cut(s, "client3", others)
+        _wait_for_second_phase(s, "client3")
+        reached, *missed = s.others(among=SERVERS)
+        _power_cut(s, "client3", missed)
+
+        # Each read below lacks one server, so the first sees the partial write and the next not.
+        absent_servers = [missed[0], reached, missed[1]]
         if number % 3 == 2:  # the same client writes again, and cannot see its earlier write
             s.cluster.link(reached, "client3", one_way=True, cut=True)
             finish(s, write(s, "client3"))
-        elif number % 3 == 1:
-            s.isolate(others[0])
+        elif number % 3 == 1:  # a stalled request takes the place of the first read
+            s.isolate(absent_servers.pop(0))
             _stall(s, write if number == 4 else read, reached)
-        for server in (others[0], reached, others[1])[number % 3 == 1 :]:
+        for server in absent_servers:
             s.cluster.heal()
             s.isolate(server)
-            finish(s, read(s, client := s.random.choice(CLIENTS)))
+            client = s.random.choice(CLIENTS)
+            finish(s, read(s, client))
             _power_cut(s, client, SERVERS)
         s.cluster.heal()
+
     s.cluster.link(loss=0.05, duplicate=0.05, clients=False)
-    outages(s, start_users(s, 2.0, "x"), 2.0, (0.05, 0.4))
+    users = start_users(s, seconds=2.0, keys="x")
+    outages(s, users, seconds=2.0, downtime=(0.05, 0.4))
 
 
-@scripted
+@scenario_with_final_reads
 def new_disk(s: Scenario) -> None:
     """A server misses two writes, returns, and is the last to answer the reads that follow.
 
-    Then another server loses its disk, and the third one dies.
+    Then another server loses its disk and the third one dies, so the values survive only if the
+    reads have repaired the first.
     """
     behind, wiped, dead = s.others(among=SERVERS)
     s.crash(behind)
     finish(s, *(write(s, "client1", key) for key in "xy"))
-    s.crash("client1")  # which may still be retrying
+    s.crash("client1")  # otherwise its retries could repair the server
     s.wait(0.1)
     s.restart(behind)
     s.cluster.link("client2", behind, latency=(0.03, 0.04))
     for key in "xyxyxy":
         finish(s, read(s, "client2", key))
-    s.wait(1.0)
+    s.wait(1.0)  # the time that the rule allows for a repair
     s.crash(dead)
     s.cluster.restart(wiped, wipe=True)
 
 
-@scripted
+@scenario_with_final_reads
 def everyday(s: Scenario) -> None:
-    """Many reads and few writes of several keys, while one server after another is down for a
-    while.
-    """
-    outages(s, start_users(s, 4.0, "vwxyz", writes=0.2), 4.0, (1.0, 2.0))
+    """Many reads and few writes of several keys, while one server after another is down."""
+    users = start_users(s, seconds=4.0, keys="vwxyz", write_share=0.2)
+    outages(s, users, seconds=4.0, downtime=(1.0, 2.0))
 
 
-@scripted
+@scenario_with_final_reads
 def adversary(s: Scenario) -> None:
     seconds = s.random.choice([1.0, 2.0])
-    keys = s.random.choice(["x", "x", "xy"])
-    pause = s.random.choice([0.02, 0.1, 0.3])
     users = start_users(
-        s, seconds, keys, s.random.randint(2, 4), s.random.choice([0.2, 0.5]), pause
+        s,
+        seconds,
+        keys=s.random.choice(["x", "x", "xy"]),
+        max_pause=s.random.choice([0.02, 0.1, 0.3]),
+        users=s.random.randint(2, 4),
+        write_share=s.random.choice([0.2, 0.5]),
     )
     s.attack(MODEL, seconds)
-    if not s.join(users, LONGEST):
+    if not s.join(users, REPLY_WAIT):
         raise Stuck
-    for server in s.others(among=SERVERS)[:2] if s.lost == {SPARE} else ():
-        s.isolate(server)
-        finish(s, read(s, s.random.choice(CLIENTS)))
+    if s.lost == {SPARE}:  # no server is lost, so read from two different majorities
+        for server in s.others(among=SERVERS)[:2]:
+            s.isolate(server)
+            finish(s, read(s, s.random.choice(CLIENTS)))
 
 
 RULES = (linearizability, progress)
-COST = Measure("messages per request", "messages", messages_per_request, 6.7, 1.15, 2.0)
+COST = Measure(
+    "messages per request", "messages", messages_per_request, reference=6.7, full=1.15, none=2.0
+)
 
 exercise = Exercise(
     "A store without a leader",

@@ -1,5 +1,7 @@
-"""The guarantees of a leaderless store with an atomic register per key (Attiya, Bar-Noy and Dolev,
-"Sharing Memory Robustly in Message-Passing Systems", Journal of the ACM 42(1), 1995).
+"""The guarantees of a leaderless store with an atomic register for each key.
+
+See Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems", Journal of the
+ACM 42(1), 1995.
 """
 
 from __future__ import annotations
@@ -13,19 +15,22 @@ from labkit.check import RegisterModel, answers_linearizable
 
 from .diagnose import MAJORITY, SERVERS, why_unanswered, why_wrong
 
-PROGRESS = 5.0  # seconds of a stable period within which a request is answered
+PROGRESS_DEADLINE = 5.0  # seconds of a stable period within which a request must be answered
 
 
-def _meaning(request: Any, reply: Any) -> dict[str, Any]:
-    asked = {
+def _as_operation(request: Any, reply: Any) -> dict[str, Any]:
+    """Translate a request and its reply, if any, into an operation on a register."""
+    operation = {
         "f": type(request).__name__.lower(),
         "key": request.key,
         "value": getattr(request, "value", None),
     }
-    return asked if reply is None else asked | {"result": getattr(reply, "value", None)}
+    if reply is not None:
+        operation["result"] = getattr(reply, "value", None)
+    return operation
 
 
-_check = answers_linearizable(RegisterModel(""), _meaning)
+_find_violation = answers_linearizable(RegisterModel(""), _as_operation)
 linearizability = Rule(
     "Linearizability",
     "Once a write has finished, or a read has returned its value, no later read returns an older "
@@ -41,29 +46,26 @@ read_repair = Rule(
 
 @linearizability.on_history
 @read_repair.on_history
-def _history(past: Past) -> Finding | None:
-    violation = _check(past.trace)
+def _check_history(past: Past) -> Finding | None:
+    violation = _find_violation(past.trace)
     if violation is None or violation.seq > past.seq:
         return None
     call = next((call for call in past.calls if call.end_seq == violation.seq), None)
-    unknown = (
-        "reordered",
-        violation.message,
-        "Is there a single order of the requests that explains all replies?",
-    )
-    diagnosis, text, hint = (call and why_wrong(past, call)) or unknown
-    return Finding(text, violation.nodes, hint, diagnosis, call, violation.verdict)
+    cause = why_wrong(past, call) if call else None
+    question = "Is there a single order of the requests that explains all replies?"
+    diagnosis, text, hint = cause or ("reordered", violation.message, question)
+    return Finding(text, violation.nodes, hint, diagnosis, at=call, verdict=violation.verdict)
 
 
 def _has_a_quorum(past: Past, call: Call) -> bool:
     return any(past.connected(call.node, *quorum) for quorum in combinations(SERVERS, MAJORITY))
 
 
-progress = requests_answered(PROGRESS, able=_has_a_quorum, explain=why_unanswered)
+progress = requests_answered(PROGRESS_DEADLINE, able=_has_a_quorum, explain=why_unanswered)
 
 
 def messages_per_request(trace: Trace) -> float:
-    """The number of messages between nodes, for each reply to a user."""
+    """Return the number of messages between nodes for each reply to a user."""
     sent = sum(
         event.node in trace.nodes and event.peer in trace.nodes for event in trace.select("send")
     )

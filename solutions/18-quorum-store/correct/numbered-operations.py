@@ -1,20 +1,22 @@
-# No coroutines. Each operation has a number that is never used again, which also makes versions
+# Uses no coroutines. Each operation has a number that is never reused, which also makes versions
 # unique. Updates go only to servers that are not known to have the version.
-NEVER = (0, "", 0)
+INITIAL_VERSION = (0, "", 0)  # the version of a key that has never been written
 
 
 class Server(Node):
     @on(Query, Update)
     def serve(self, msg, sender):
-        version, value = self.disk.get("key " + msg.key, (NEVER, ""))
+        version, value = self.disk.get("key " + msg.key, (INITIAL_VERSION, ""))
         if isinstance(msg, Update) and tuple(msg.version) > tuple(version):
-            version, value = self.disk["key " + msg.key] = (tuple(msg.version), msg.value)
+            version = tuple(msg.version)
+            value = msg.value
+            self.disk["key " + msg.key] = (version, value)
         return Copy(key=msg.key, value=value, version=tuple(version), number=msg.number)
 
 
 class Operation:
-    def __init__(self, wish, later):
-        self.wish = wish
+    def __init__(self, request, later):
+        self.request = request
         self.later = later
         self.heard = {}  # server -> its newest Copy
         self.update = self.timer = None
@@ -31,7 +33,7 @@ class Client(Node):
         self._operations = {}
 
     @on(Read, Write)
-    def begin(self, msg, customer):
+    def begin(self, msg, user):
         self._number += 1
         op = self._operations[self._number] = Operation(msg, self.later())
         op.timer = self.after(0.2, self.transmit, self._number)
@@ -43,7 +45,7 @@ class Client(Node):
         for server in SERVERS:
             if op.update is None:
                 if server not in op.heard:
-                    self.send(server, Query(key=op.wish.key, number=number))
+                    self.send(server, Query(key=op.request.key, number=number))
             elif not op.has(server):
                 self.send(server, op.update)
         op.timer.reset(0.2)
@@ -57,22 +59,22 @@ class Client(Node):
             op.heard[sender] = msg
         if op.answered or len(op.heard) < 2:
             return
-        first = op.update is None
-        reads = isinstance(op.wish, Read)
-        if first:
-            newest = max(op.heard.values(), key=lambda one: one.version)
-            version = newest.version if reads else (newest.version[0] + 1, self.id, msg.number)
-            value = newest.value if reads else op.wish.value
-            op.update = Update(key=op.wish.key, value=value, version=version, number=msg.number)
+        is_first_majority = op.update is None
+        is_read = isinstance(op.request, Read)
+        if is_first_majority:
+            newest = max(op.heard.values(), key=lambda copy: copy.version)
+            version = newest.version if is_read else (newest.version[0] + 1, self.id, msg.number)
+            value = newest.value if is_read else op.request.value
+            op.update = Update(key=op.request.key, value=value, version=version, number=msg.number)
         if sum(map(op.has, SERVERS)) >= 2:
             op.answered = True
             op.timer.cancel()
-            self.answer(op.later, Value(value=op.update.value) if reads else Written())
-            if reads:
+            self.answer(op.later, Value(value=op.update.value) if is_read else Written())
+            if is_read:
                 self.after(0.2, self.repair, msg.number, 3)
             else:
                 del self._operations[msg.number]
-        elif first:
+        elif is_first_majority:
             self.transmit(msg.number)
 
     def repair(self, number, tries):
