@@ -20,19 +20,24 @@ from labkit.authoring import (
 )
 from labkit.protocols.bully.invariants import highest_leads
 
-from .diagnose import DELAY, astray
+from .diagnose import MAX_DELAY, why_not_following
 from .rules import (
-    MESSAGES,
+    MAX_IDLE_MESSAGES,
+    RATE_WINDOW,
     SETTLE,
-    WINDOW,
     election_messages,
     few_probes,
     no_usurpation,
     valid_leader,
 )
 
-FAST = 0.001  # seconds: the shortest delay of a message
-STABLE = SETTLE + 0.3  # seconds for which a scenario waits after a fault
+MIN_DELAY = 0.001  # the seconds that a message takes at least
+SETTLE_WAIT = SETTLE + 0.3  # long enough after a fault for the rules to judge the outcome
+
+# A quick restart of a running node makes it forget an election without anybody noticing a crash.
+QUICK_RESTART_PROBABILITY = 0.15
+# A crash between two sends of one handler tells only some nodes about an election or a winner.
+MID_HANDLER_CRASH_PROBABILITY = 0.3
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,54 +55,62 @@ class Churn(Nemesis):
             "time or never."
         )
 
-    def run(self, a: Attack) -> Process:
-        s = a.s
-        rng = a.rng
+    def run(self, attack: Attack) -> Process:
+        s = attack.s
+        rng = attack.rng
         while True:
-            running = s.running()
-            down = sorted(s.lost)
-            victim = rng.choice([*running[-1:], *down[-1:], rng.choice(a.nodes)])
-            if rng.random() < a.aim:
-                message = yield Until(
-                    s.sends(rng.choice(["Election", "Answer", "Coordinator", "Pong"])), 0.3
-                )
-                victim = rng.choice([victim, message.sender]) if message else victim
-                yield rng.choice([0.0, rng.uniform(0, 3 * DELAY)])
+            # Prefer the highest running node and the highest lost one: they decide who leads.
+            victim = rng.choice([*s.running()[-1:], *sorted(s.lost)[-1:], rng.choice(attack.nodes)])
+            if rng.random() < attack.aim:  # strike just after a message of the protocol
+                kind = rng.choice(["Election", "Answer", "Coordinator", "Pong"])
+                message = yield Until(s.sends(kind), 0.3)
+                if message:
+                    victim = rng.choice([victim, message.sender])
+                yield rng.choice([0.0, rng.uniform(0, 3 * MAX_DELAY)])
             else:
-                yield rng.expovariate(1 / a.pace)
-            if victim in s.lost or rng.random() < 0.15:
+                yield rng.expovariate(1 / attack.pace)
+
+            if victim in s.lost or rng.random() < QUICK_RESTART_PROBABILITY:
                 s.lost.discard(victim)
                 s.restart(victim)
-                continue
-            s.lost.add(victim)
-            if rng.random() < 0.3:
-                s.crash_at(victim, "send", rng.randint(1, 5), 0.2)
-                yield Until(lambda victim=victim: not s.cluster.up(victim), 0.201)  # type: ignore[misc]
-            if s.cluster.up(victim):
-                s.crash(victim)
+            else:
+                yield from self._crash(attack, victim)
+
+    def _crash(self, attack: Attack, victim: str) -> Process:
+        s = attack.s
+        s.lost.add(victim)
+        if attack.rng.random() < MID_HANDLER_CRASH_PROBABILITY:
+            s.crash_at(victim, "send", attack.rng.randint(1, 5), within=0.2)
+            yield Until(lambda: not s.cluster.up(victim), 0.201)
+        if s.cluster.up(victim):
+            s.crash(victim)
 
 
 MODEL = SystemModel(
     clusters=(2, 3, 3, 4, 4, 5, 5, 7),
     faults=(Churn(),),
-    latency=(FAST, DELAY),
+    latency=(MIN_DELAY, MAX_DELAY),
     assumptions=(
         "Messages may be reordered. A message that arrives while its receiver is down is lost.",
         "Clocks are accurate, and handlers run instantaneously.",
         no_usurpation.statement,
         valid_leader.statement,
-        f"From {SETTLE:g} s after the last crash or restart, every node must follow the highest "
-        f"running node, and the cluster may send at most {MESSAGES} messages per follower in any "
-        f"{WINDOW:g} s.",
+        (
+            f"From {SETTLE:g} s after the last crash or restart, every node must follow the "
+            f"highest running node, and the cluster may send at most {MAX_IDLE_MESSAGES} messages "
+            f"per follower in any {RATE_WINDOW:g} s."
+        ),
     ),
 )
 
 
 def vary_links(s: Scenario) -> None:
     """Give the links delays within the model's bounds, often the extreme ones."""
-    s.cluster.link(latency=s.random.choice([(FAST, DELAY), DELAY, 0.010]))
+    s.cluster.link(latency=s.random.choice([(MIN_DELAY, MAX_DELAY), MAX_DELAY, 0.010]))
     if s.random.random() < 0.5:
-        s.cluster.link(s.random.choice(s.nodes()), latency=s.random.choice([FAST, (FAST, DELAY)]))
+        s.cluster.link(
+            s.random.choice(s.nodes()), latency=s.random.choice([MIN_DELAY, (MIN_DELAY, MAX_DELAY)])
+        )
 
 
 def crash_the_highest(s: Scenario) -> None:
@@ -109,11 +122,11 @@ def boot(s: Scenario) -> None:
     """Some nodes are down from the start. Then all restart, except the highest."""
     vary_links(s)
     s.crash(*s.others()[: s.random.randint(0, 3)])
-    s.wait(STABLE)
+    s.wait(SETTLE_WAIT)
     *others, highest = s.nodes()
     s.crash(highest)
     s.restart(*others)
-    s.wait(STABLE)
+    s.wait(SETTLE_WAIT)
 
 
 @scenario
@@ -121,27 +134,26 @@ def crashes(s: Scenario) -> None:
     """Three leaders crash, one after another."""
     vary_links(s)
     for _ in range(3):
-        s.wait(STABLE, STABLE + 0.2)
+        s.wait(SETTLE_WAIT, SETTLE_WAIT + 0.2)
         crash_the_highest(s)
-    s.wait(STABLE)
+    s.wait(SETTLE_WAIT)
 
 
 @scenario
 def during(s: Scenario) -> None:
-    """The leader crashes, and so does its successor while it is being elected; sometimes the next
-    one too.
-    """
+    """The leader crashes, and then one or two of its successors crash during the election."""
     vary_links(s)
-    s.wait(STABLE, STABLE + 0.2)
+    s.wait(SETTLE_WAIT, SETTLE_WAIT + 0.2)
     crash_the_highest(s)
-    aimed = s.random.random() < 0.7
-    for node in s.running()[::-1][: s.random.choice([1, 2])]:
-        if aimed:
+    mid_handler = s.random.random() < 0.7
+    highest_first = s.running()[::-1]
+    for node in highest_first[: s.random.choice([1, 2])]:
+        if mid_handler:
             s.crash_at(node, "send", s.random.randint(1, 8))
         else:
             s.wait(0, 0.25)
             s.crash(node)
-    s.wait(STABLE + 0.5)
+    s.wait(SETTLE_WAIT + 0.5)
 
 
 @scenario
@@ -153,22 +165,27 @@ def returns(s: Scenario) -> None:
     """
     *_, successor, highest = s.nodes()
     vary_links(s)
-    s.wait(STABLE)
-    # the highest may or may not wait to win
-    if kind := {1: "Coordinator", 3: "Election"}.get(s.cluster.seed % 5):
-        s.cluster.link(latency=DELAY)
-        s.cluster.link(highest, latency=FAST)
+    s.wait(SETTLE_WAIT)
+    # Some designs let the highest node win at once, and others only after a timeout. So it restarts
+    # either at its successor's Coordinator or already at its Election.
+    trigger = {1: "Coordinator", 3: "Election"}.get(s.cluster.seed % 5)
+    if trigger:
+        s.cluster.link(latency=MAX_DELAY)
+        s.cluster.link(highest, latency=MIN_DELAY)
         s.crash(highest)
-        s.wait_until(s.sends(kind, lambda message: message.sender == successor), STABLE)
+        s.wait_until(s.sends(trigger, lambda message: message.sender == successor), SETTLE_WAIT)
         s.wait(0.002)
     else:
         for _ in range(s.random.randint(2, 5)):
             node = s.random.choice([highest, s.others()[0]])
-            (s.crash if s.cluster.up(node) else s.restart)(node)
-            s.wait(s.random.choice([s.random.uniform(0, 0.3), STABLE]))
+            if s.cluster.up(node):
+                s.crash(node)
+            else:
+                s.restart(node)
+            s.wait(s.random.choice([s.random.uniform(0, 0.3), SETTLE_WAIT]))
     if not s.cluster.up(highest):
         s.restart(highest)
-    s.wait(STABLE)
+    s.wait(SETTLE_WAIT)
 
 
 @scenario
@@ -176,24 +193,30 @@ def seven(s: Scenario) -> None:
     """The leader of seven nodes crashes twice."""
     vary_links(s)
     for _ in range(2):
-        s.wait(STABLE, STABLE + 0.2)
+        s.wait(SETTLE_WAIT, SETTLE_WAIT + 0.2)
         crash_the_highest(s)
-    s.wait(STABLE)
+    s.wait(SETTLE_WAIT)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
     vary_links(s)
-    for ends in permutations(s.nodes()[-4:], 2) if s.random.random() < 0.5 else ():
-        s.cluster.link(*ends, one_way=True, latency=s.random.choice([FAST, DELAY]))
+    if s.random.random() < 0.5:  # make each link among the highest nodes very fast or very slow
+        for sender, receiver in permutations(s.nodes()[-4:], 2):
+            s.cluster.link(
+                sender, receiver, one_way=True, latency=s.random.choice([MIN_DELAY, MAX_DELAY])
+            )
     s.wait(s.random.choice([0.0, 0.3]))
-    churn = s.spawn(*MODEL.nemeses(s, s.now + 1.5)) if not s.cluster.scripted else []
+
+    # This is `s.attack` without the final repair, so that the links keep their delays.
+    churn = [] if s.cluster.scripted else s.spawn(*MODEL.nemeses(s, s.now + 1.5))
     s.wait(0.1, 1.5)
-    s.stop(churn)  # no repair: the links keep their delays
-    s.wait(STABLE + s.random.choice([0.0] * 9 + [2.0]))
+    s.stop(churn)
+    # One run in ten goes on for longer, to expose a leader that does not last.
+    s.wait(SETTLE_WAIT + s.random.choice([0.0] * 9 + [2.0]))
 
 
-RULES = (valid_leader, no_usurpation, highest_leads(SETTLE, astray), few_probes)
+RULES = (valid_leader, no_usurpation, highest_leads(SETTLE, why_not_following), few_probes)
 COST = Measure(
     "messages for elections", "messages", election_messages, reference=145.0, full=2.1, none=5.0
 )

@@ -26,7 +26,7 @@ class Pong(Message):  # the leader's reply to Ping
 
 
 class Elector(Node):
-    """A node that knows its higher and lower peers, and records which node it considers the leader."""
+    """A node that knows its higher and lower peers, and records whom it considers the leader."""
 
     drawn = {"label": "leader"}
 
@@ -39,4 +39,9 @@ class Elector(Node):
     def take(self, leader):
         """Record the id of the leader, or None if no leader is known."""
         self.leader = leader
-        self.role = "leader" if leader == self.id else "follower" if leader else "candidate"
+        if leader == self.id:
+            self.role = "leader"
+        elif leader:
+            self.role = "follower"
+        else:
+            self.role = "candidate"
