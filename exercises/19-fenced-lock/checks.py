@@ -1,5 +1,7 @@
-"""Checks for the lab on a lock with leases (Gray and Cheriton 1989, sections 2 and 5) and fencing
-tokens (Kleppmann 2016; the sequencers of Burrows 2006, section 2.4).
+"""Checks for the lab on a lock with leases and fencing tokens.
+
+For leases see Gray and Cheriton 1989, sections 2 and 5. For fencing tokens see Kleppmann 2016, and
+the sequencers of Burrows 2006, section 2.4.
 """
 
 from __future__ import annotations
@@ -7,6 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import partial
 
+from labkit import Operation
 from labkit.authoring import (
     Adversary,
     ClockSkew,
@@ -30,7 +33,7 @@ from labkit.protocols.lease_lock.invariants import tokens_are_unique
 
 from .given import DRIFT, SERVER, STORAGE
 from .rules import (
-    PATIENCE,
+    PROGRESS_DEADLINE,
     durability,
     fencing,
     mutual_exclusion,
@@ -40,10 +43,12 @@ from .rules import (
     under_the_lock,
 )
 
-LATENCY = (0.001, 0.025)
-WORK = 0.25  # seconds that a job takes at most
-FAULTY = 0.3  # the drift of a faulty clock
-FOREVER = 1000.0
+MIN_LATENCY = 0.001
+MAX_LATENCY = 0.025
+LATENCY = (MIN_LATENCY, MAX_LATENCY)
+MAX_JOB_SECONDS = 0.25  # a job and its messages fit into one lease
+FAULTY_DRIFT = 0.3  # far more than the DRIFT that a design has to allow for
+FOREVER = 1000.0  # a timeout that no run reaches
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -56,18 +61,21 @@ class Clocks(ClockSkew):
     def describe(self) -> str:
         return (
             "Clocks may be offset from each other, but never jump. A good clock runs up to "
-            f"{self.drift:.0%} fast or slow, and a faulty one up to {FAULTY:.0%}."
+            f"{self.drift:.0%} fast or slow, and a faulty one up to {FAULTY_DRIFT:.0%}."
         )
 
 
 def cluster_of(workers: int) -> dict[str, str]:
-    return {SERVER: "LockServer", STORAGE: "Storage"} | {
-        f"n{3 + number}": "Worker" for number in range(workers)
-    }
+    worker_roles = {f"n{3 + number}": "Worker" for number in range(workers)}
+    return {SERVER: "LockServer", STORAGE: "Storage"} | worker_roles
 
 
 def holder(s: Scenario) -> str | None:
-    return next((id for id in s.nodes("Worker") if s.state(id)["holding"] is True), None)
+    """Return a worker that believes that it holds the lock, if there is one."""
+    for worker in s.nodes("Worker"):
+        if s.state(worker)["holding"] is True:
+            return worker
+    return None
 
 
 MODEL = SystemModel(
@@ -87,32 +95,43 @@ MODEL = SystemModel(
     epoch=("holding",),
     leader=holder,
     assumptions=(
-        f"A job takes 0 to {WORK:g} s. "
-        "A worker gets its next job once it has replied to the previous one or has restarted.",
-        "Mutual exclusion is required of workers that have not just been paused, if their clocks "
-        "and the server's are good. The ledger must be safe in all cases.",
-        f"When the faults end, one of the pending jobs must finish at least every {PATIENCE:g} s.",
+        (
+            f"A job takes 0 to {MAX_JOB_SECONDS:g} s. A worker gets its next job once it has "
+            "replied to the previous one or has restarted."
+        ),
+        (
+            "Mutual exclusion is required of workers that have not just been paused, if their "
+            "clocks and the server's are good. The ledger must be safe in all cases."
+        ),
+        (
+            "When the faults end, one of the pending jobs must finish at least every "
+            f"{PROGRESS_DEADLINE:g} s."
+        ),
     ),
 )
 
 
-def client(s: Scenario, worker: str, jobs: int, until: float) -> Process:
+def client(s: Scenario, worker: str, jobs: int, until: float = FOREVER) -> Process:
     """Give a worker one job after another, but none after the time `until`."""
+
+    def has_ended(job: Operation, requested_at: float) -> bool:
+        return job.outcome == "ok" or s.last_crash(worker) >= requested_at
+
     rng = s.rng(worker)
     for number in range(jobs):
         yield rng.uniform(0, 0.05)
         yield Until(lambda: s.cluster.up(worker) or s.now > until, FOREVER)
         if s.now > until:
             return
-        text = "" if (worker, number) == ("n3", 1) else f"{worker}.{number}"
-        seconds = round(rng.choice([0.0, WORK, *(rng.uniform(0.02, WORK) for _ in range(4))]), 3)
+
+        # The edge cases are one empty text, and the shortest and the longest duration.
+        text = "" if worker == "n3" and number == 1 else f"{worker}.{number}"
+        ordinary_durations = [rng.uniform(0.02, MAX_JOB_SECONDS) for _ in range(4)]
+        seconds = round(rng.choice([0.0, MAX_JOB_SECONDS, *ordinary_durations]), 3)
         job = s.invoke(s.idle_client(), worker, "Job", text=text, seconds=seconds, timeout=FOREVER)
-        asked = s.now
-        yield Until(
-            lambda job=job, asked=asked: job.outcome == "ok" or s.last_crash(worker) >= asked,
-            FOREVER,
-        )  # type: ignore[misc]
-        if job.outcome != "ok" and s.now <= asked + LATENCY[1]:
+        requested_at = s.now
+        yield Until(partial(has_ended, job, requested_at), FOREVER)
+        if job.outcome != "ok" and s.now <= requested_at + MAX_LATENCY:
             return  # the job may still reach the restarted worker
 
 
@@ -122,11 +141,16 @@ def start_clients(s: Scenario, jobs: int, until: float = FOREVER) -> list[Proces
 
 def finish(s: Scenario, clients: list[Process]) -> None:
     """End the faults, and run until all jobs are done or none finishes any more."""
+
+    def jobs_done() -> int:
+        return sum(operation.outcome == "ok" for operation in s.cluster.history)
+
     s.repair()
-    done = -1
-    while done < (done := sum(operation.outcome == "ok" for operation in s.cluster.history)):
-        # the stable period begins when the last delayed message has arrived
-        if s.join(clients, PATIENCE + 1.1):
+    while True:
+        done_before = jobs_done()
+        # The stable period begins only when the last delayed message has arrived, up to 1 s later.
+        all_done = s.join(clients, timeout=PROGRESS_DEADLINE + 1.1)
+        if all_done or jobs_done() == done_before:
             break
     s.wait(0.05)
 
@@ -134,13 +158,13 @@ def finish(s: Scenario, clients: list[Process]) -> None:
 def set_clocks(s: Scenario, drift: float, worst: bool = False) -> None:
     """Give every clock its own offset and an extreme rate.
 
-    worst: the server's is fast, and all others are slow.
+    In the `worst` case the server's clock is fast and all others are slow, so that a lease ends
+    early at the server and late at its holder.
     """
-    for id in s.nodes():
-        fast = id == SERVER if worst else s.random.random() < 0.5
-        s.cluster.clock(
-            id, offset=round(s.random.uniform(-5, 5), 3), rate=1 + drift if fast else 1 - drift
-        )
+    for node in s.nodes():
+        is_fast = node == SERVER if worst else s.random.random() < 0.5
+        offset = round(s.random.uniform(-5, 5), 3)
+        s.cluster.clock(node, offset=offset, rate=1 + drift if is_fast else 1 - drift)
 
 
 def stagger(s: Scenario) -> None:
@@ -150,19 +174,22 @@ def stagger(s: Scenario) -> None:
         s.restart(worker)
 
 
-def echoes(s: Scenario, kind: str) -> Process:
+def choose_victim(s: Scenario) -> str:
+    """Wait briefly for a worker to hold the lock, and return it; otherwise return any worker."""
+    return s.wait_until(partial(holder, s), 0.5) or s.random.choice(s.nodes("Worker"))
+
+
+def late_duplicates(s: Scenario, kind: str) -> Process:
     """Deliver a late copy of each message of one class."""
     rng = s.rng(kind)
     while True:
         message = yield Until(s.sends(kind), FOREVER)
-        yield LATENCY[0] / 2
-        if message and any(
-            one[:3] == (message.sender, message.receiver, kind)
-            for one in in_flight(s.cluster.network)
-        ):
-            s.cluster.duplicate(
-                message.sender, message.receiver, kind, seconds=rng.uniform(0.05, 0.6)
-            )
+        yield MIN_LATENCY / 2  # it is in flight by then, unless it was lost
+        pending = in_flight(s.cluster.network)
+        channels = {(other.sender, other.receiver, other.kind) for other in pending}
+        if message and (message.sender, message.receiver, kind) in channels:
+            delay = rng.uniform(0.05, 0.6)  # up to more than a lease
+            s.cluster.duplicate(message.sender, message.receiver, kind, seconds=delay)
 
 
 @scenario
@@ -173,31 +200,33 @@ def exclusion(s: Scenario) -> None:
     """
     set_clocks(s, DRIFT, worst=True)
     stagger(s)
-    clients = start_clients(s, 12, until=13.0)
-    copies = s.spawn(echoes(s, "Release" if s.cluster.seed % 2 else "Granted"))
+    clients = start_clients(s, jobs=12, until=13.0)
+    duplicates = s.spawn(late_duplicates(s, "Release" if s.cluster.seed % 2 else "Granted"))
     s.wait(2.5)
-    s.stop(copies)
+    s.stop(duplicates)
+
     s.cluster.link(loss=0.1, duplicate=0.5, clients=False)
     for latency in [(0.001, 0.003), (0.01, 0.05), (0.01, 0.3)] * 2:
         s.wait(0.3, 0.6)
         s.cluster.link(latency=latency, clients=False)
         s.isolate(STORAGE)
-        s.wait(1.2)
+        s.wait(1.2)  # three leases
         s.cluster.heal()
     finish(s, clients)
 
 
 def stale_grant(s: Scenario) -> list[Process]:
-    """A grant is held back until its worker has restarted and asked again, and another worker holds
-    the lock.
+    """Hold back a grant until its worker has restarted and asked again.
+
+    By then, another worker holds the lock.
     """
     s.cluster.link(SERVER, "n3", one_way=True, clog=True)
     s.isolate(STORAGE)
-    clients = s.spawn(client(s, "n3", 2, FOREVER))
+    clients = s.spawn(client(s, "n3", jobs=2))
     s.wait_until(s.sends("Granted"), 1.0)
     s.wait(0.03)
     s.crash("n3")
-    clients += s.spawn(client(s, "n4", 1, FOREVER))
+    clients += s.spawn(client(s, "n4", jobs=1))
     s.wait_until(partial(holder, s), 2.0)
     s.restart("n3")
     s.wait_until(s.sends("Acquire", lambda message: message.sender == "n3"), 0.2)
@@ -206,93 +235,99 @@ def stale_grant(s: Scenario) -> list[Process]:
 
 @scenario
 def crashed_holder(s: Scenario) -> None:
-    """The holder crashes, four times.
+    """Four holders crash, and the last one never restarts.
 
-    The last one never restarts. One run in four is aimed instead.
+    One run in four delivers a stale grant instead.
     """
     set_clocks(s, DRIFT)
     if s.cluster.seed % 4 == 3:
-        return finish(s, stale_grant(s))
-    clients = start_clients(s, 12, until=6.0)
-    for last in (False, False, False, True):
+        finish(s, stale_grant(s))
+        return
+
+    clients = start_clients(s, jobs=12, until=6.0)
+    for is_last in (False, False, False, True):
         s.wait(0.2, 0.5)
-        victim = s.wait_until(partial(holder, s), 0.5) or s.random.choice(s.nodes("Worker"))
+        victim = choose_victim(s)
         s.crash(victim)
-        if last:
+        if is_last:
             s.lost.add(victim)
         else:
             s.wait(0.3, 0.8)
             s.restart(victim)
-    return finish(s, clients)
+    finish(s, clients)
 
 
 @scenario
 def pauses(s: Scenario) -> None:
     """The holder is paused for longer than its lease. Writes may be slow, and clocks faulty."""
-    set_clocks(s, s.random.choice([0.0, FAULTY]))
-    clients = start_clients(s, 8)
+    set_clocks(s, s.random.choice([0.0, FAULTY_DRIFT]))
+    clients = start_clients(s, jobs=8)
     s.cluster.link("n3", STORAGE, one_way=True, latency=s.random.choice([LATENCY, (0.1, 1.0)]))
     for _ in range(4):
         s.wait(0.2, 0.5)
-        victim = s.wait_until(partial(holder, s), 0.5) or s.random.choice(s.nodes("Worker"))
+        victim = choose_victim(s)
         s.cluster.pause(victim)
-        s.wait(0.7, 1.2)
+        s.wait(0.7, 1.2)  # long enough for another worker to get the lock and write
         s.cluster.resume(victim)
     finish(s, clients)
 
 
 def stale_write(s: Scenario) -> list[Process]:
-    """A Write is held back while another worker writes, and is the first message to reach the
-    restarted storage.
-    """
+    """Hold back a Write while another worker writes, until the storage has restarted."""
     s.cluster.link("n3", STORAGE, one_way=True, clog=True)
-    clients = s.spawn(client(s, "n3", 2, FOREVER))
+    clients = s.spawn(client(s, "n3", jobs=2))
     s.wait_until(s.sends("Write"), 2.0)
     s.cluster.link("n3", SERVER, cut=True)
-    clients += s.spawn(client(s, "n4", 2, FOREVER))
+    clients += s.spawn(client(s, "n4", jobs=2))
     s.wait(2.5)
     s.restart(STORAGE)
     return clients
 
 
 def fresh_leases(s: Scenario) -> list[Process]:
-    """The server restarts right after each grant, and the holder uses its whole lease."""
+    """Restart the server right after each grant, while the holder uses its whole lease."""
     stagger(s)
-    s.cluster.link(latency=LATENCY[0], clients=False)
+    s.cluster.link(latency=MIN_LATENCY, clients=False)
     s.isolate(STORAGE)
-    clients = start_clients(s, 1)
+    clients = start_clients(s, jobs=1)
     for _ in range(8):
         s.wait_until(s.sends("Granted"), 1.0)
-        s.wait(2 * LATENCY[0])
+        s.wait(2 * MIN_LATENCY)
         s.restart(SERVER)
     return clients
+
+
+def wait_for_crash(s: Scenario, node: str, timeout: float) -> None:
+    s.wait_until(lambda: not s.cluster.up(node), timeout)
 
 
 @scenario
 def restarts(s: Scenario) -> None:
     """The server and the storage crash, also in the middle of a handler.
 
-    Half of the runs are aimed.
+    Half of the runs script a case that random crashes rarely produce.
     """
-    aimed = {1: fresh_leases, 3: stale_write}.get(s.cluster.seed % 4)
-    set_clocks(s, DRIFT, worst=aimed is not None)
-    if aimed:
-        return finish(s, aimed(s))
-    clients = start_clients(s, 12, until=5.0)
+    script = {1: fresh_leases, 3: stale_write}.get(s.cluster.seed % 4)
+    set_clocks(s, DRIFT, worst=script is not None)
+    if script:
+        finish(s, script(s))
+        return
+
+    clients = start_clients(s, jobs=12, until=5.0)
     for _ in range(5):
         s.wait(0.4, 0.8)
         victim = s.random.choice([SERVER, STORAGE])
         if s.random.random() < 0.5:
             s.crash_at(victim, s.random.choice(["write", "send"]), within=0.8)
-            s.wait_until(lambda victim=victim: not s.cluster.up(victim), 0.81)  # type: ignore[misc]
+            wait_for_crash(s, victim, timeout=0.81)
         s.crash(victim)
-        s.wait(0.0, s.random.choice([0.05, 0.5]))
+        s.wait(0.0, s.random.choice([0.05, 0.5]))  # much less than a lease, or about one
         s.restart(victim)
-    return finish(s, clients)
+    finish(s, clients)
 
 
-def outages(s: Scenario) -> Process:
-    """Keep the holder from the storage, so that it uses its whole lease."""
+def storage_outages(s: Scenario) -> Process:
+    """Cut off the storage again and again, so that a holder uses its whole lease."""
     rng = s.rng("outages")
     while True:
         yield rng.uniform(0.0, 0.5)
@@ -303,22 +338,25 @@ def outages(s: Scenario) -> Process:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    set_clocks(s, FAULTY if s.random.random() < 0.1 else DRIFT, worst=s.random.random() < 0.6)
-    if s.random.random() < 0.3:
-        s.cluster.link(latency=LATENCY[0], clients=False)
+    # Faulty clocks are rare, because they exempt a run from the rule on mutual exclusion.
+    drift = FAULTY_DRIFT if s.random.random() < 0.1 else DRIFT
+    set_clocks(s, drift, worst=s.random.random() < 0.6)
+    if s.random.random() < 0.3:  # slow messages would hide a small overlap of two leases
+        s.cluster.link(latency=MIN_LATENCY, clients=False)
     stagger(s)
+
     seconds = s.random.choice([1.5, 3.0])
-    clients = start_clients(s, 12, until=s.now + seconds + 0.1)
-    cuts = s.spawn(outages(s)) if s.random.random() < 0.5 else []
+    clients = start_clients(s, jobs=12, until=s.now + seconds + 0.1)
+    outages = s.spawn(storage_outages(s)) if s.random.random() < 0.5 else []
     s.attack(MODEL, seconds)
-    s.stop(cuts)
+    s.stop(outages)
     finish(s, clients)
-    s.restart(STORAGE)
+    s.restart(STORAGE)  # exposes lines that are not on the disk
     s.wait(0.01)
 
 
-LOCK = (shows_holding, shows_lines, mutual_exclusion, under_the_lock, durability, progress)
-FENCED = (*LOCK, tokens_are_unique, fencing)
+LOCK_RULES = (shows_holding, shows_lines, mutual_exclusion, under_the_lock, durability, progress)
+FENCING_RULES = (*LOCK_RULES, tokens_are_unique, fencing)
 part = partial(Part, roles=cluster_of(3), latency=LATENCY)
 
 exercise = Exercise(
@@ -330,7 +368,7 @@ exercise = Exercise(
             "One lock holder at a time, as long as clocks are good",
             2,
             exclusion,
-            LOCK,
+            LOCK_RULES,
             runs=12,
         ),
         part(
@@ -338,18 +376,18 @@ exercise = Exercise(
             "A holder that crashes does not keep the lock",
             1.5,
             crashed_holder,
-            LOCK,
+            LOCK_RULES,
             runs=8,
         ),
-        part("fence", "A worker that wakes up late does no harm", 2, pauses, FENCED),
+        part("fence", "A worker that wakes up late does no harm", 2, pauses, FENCING_RULES),
         part(
             "restart",
             "Tokens never decrease, whichever node restarts",
             2,
             restarts,
-            FENCED,
+            FENCING_RULES,
             runs=20,
         ),
-        Adversary(2.5, MODEL, adversary, FENCED, runs=900, strict_runs=30),
+        Adversary(2.5, MODEL, adversary, FENCING_RULES, runs=900, strict_runs=30),
     ),
 )

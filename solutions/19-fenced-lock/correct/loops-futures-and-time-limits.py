@@ -2,28 +2,28 @@ import asyncio
 
 
 class LockServer(Node):
-    """One loop: the lock is free from a moment on."""
+    """Runs one loop without timers, and remembers the time at which the lock is free again."""
 
     async def start(self):
         longest = LEASE * (1 + DRIFT) / (1 - DRIFT)
         token = self.disk.get("token", 0)
         holder = None
-        free = self.now + longest if token else self.now
+        free_at = self.now + longest if token else self.now
         while True:
             msg, sender = await self.receive()
             if isinstance(msg, Release):
                 if msg.token == token:
-                    free = self.now
-            elif self.now >= free or holder == sender:
+                    free_at = self.now
+            elif self.now >= free_at or holder == sender:
                 token = token + 1
                 holder = sender
-                free = self.now + longest
+                free_at = self.now + longest
                 self.disk["token"] = token
                 self.send(sender, Granted(request=msg.request, token=token))
 
 
 class Storage(Node):
-    """The ledger, and apart from it the greatest token seen."""
+    """Stores the highest token separately from the lines."""
 
     def start(self):
         self.lines, self.seen = self.disk.get("ledger", ([], 0))
@@ -39,20 +39,21 @@ class Storage(Node):
 
 
 class Worker(Node):
-    """A job is a coroutine that asks, works and writes, with the lease as its time limit."""
+    """Runs each job as a coroutine, with the lease as its time limit."""
 
     def start(self):
         self.holding = False
-        self._inbox, self._request = {}, self.random.getrandbits(40)
+        self._inbox = {}  # message class -> the future that waits for it
+        self._request = self.random.getrandbits(40)
 
     @on(Granted, Written)
     def answered(self, msg, sender):
-        for waits in [
-            w for kind, w in self._inbox.items() if isinstance(msg, kind) and not w.done()
-        ]:
-            waits.set_result(msg)
+        waiting = self._inbox.get(type(msg))
+        if waiting is not None and not waiting.done():
+            waiting.set_result(msg)
 
     async def _ask(self, to, msg, kind, fits):
+        """Resend a message until a reply of the class `kind` fits, but give up on a late grant."""
         while True:
             self.send(to, msg)
             self._inbox[kind] = asyncio.get_running_loop().create_future()
@@ -73,7 +74,7 @@ class Worker(Node):
             request = self._request
             deadline = asyncio.get_running_loop().time() + LEASE
             granted = await self._ask(
-                SERVER, Acquire(request), Granted, lambda a: a.request == request
+                SERVER, Acquire(request), Granted, lambda reply: reply.request == request
             )
             if granted is None:
                 continue
@@ -83,7 +84,7 @@ class Worker(Node):
                 async with asyncio.timeout(max(0, deadline - asyncio.get_running_loop().time())):
                     await self.sleep(msg.seconds)
                     await self._ask(
-                        STORAGE, Write(token, msg.text), Written, lambda a: a.token == token
+                        STORAGE, Write(token, msg.text), Written, lambda reply: reply.token == token
                     )
             except TimeoutError:
                 continue
