@@ -25,135 +25,142 @@ from labkit.authoring import (
 )
 
 from . import rules
-from .rules import COMPLETE, CREDITED, LONGEST, OPENING
+from .rules import CREDIT_DEADLINE, MAX_LATENCY, OPENING, SNAPSHOT_DEADLINE
 
-NO_REPLY = 0.001  # seconds: the timeout of a request that needs no reply
+NO_REPLY_TIMEOUT = 0.001  # Pay and Audit have no reply, so their clients go on at once
 
 MODEL = SystemModel(
     clusters=(2, 3, 3, 4, 5),
     faults=(Delays(), ClockSkew(jump=5.0)),
-    latency=(0.001, LONGEST),
+    latency=(0.001, MAX_LATENCY),
     epoch=("local_states",),
     assumptions=(
-        "Any branch may be asked for a snapshot at any time, under a new name. A payment may be "
-        "for 0 coins, or for the whole balance.",
-        f"Without delays, a transfer must be credited within {CREDITED:g} s of its arrival, and a "
-        f"snapshot must be complete within {COMPLETE:g} s.",
+        (
+            "Any branch may be asked for a snapshot at any time, under a new name. A payment may "
+            "be for 0 coins, or for the whole balance."
+        ),
+        (
+            f"Without delays, a transfer must be credited within {CREDIT_DEADLINE:g} s of its "
+            f"arrival, and a snapshot must be complete within {SNAPSHOT_DEADLINE:g} s."
+        ),
         rules.overhead.statement,
     ),
 )
 
 
 def payer(
-    s: Scenario, branch: str, end: float, amounts: Sequence[int] = range(1, 21), pause: float = 0.12
+    s: Scenario,
+    branch: str,
+    end: float,
+    amounts: Sequence[int] = range(1, 21),
+    max_pause: float = 0.12,
 ) -> Process:
-    """A client that asks a branch to pay the others, until the time `end`."""
+    """Keep asking a branch to pay other branches, until the time `end`."""
     rng = s.rng(branch)
-    others = [id for id in s.nodes() if id != branch]
-    yield rng.uniform(0, pause)
+    client = f"c{branch[1:]}"
+    others = [node for node in s.nodes() if node != branch]
+    yield rng.uniform(0, max_pause)
     while s.now < end:
         to = rng.choice(others)
         amount = rng.choice(amounts)
-        yield s.invoke(f"c{branch[1:]}", branch, "Pay", timeout=NO_REPLY, to=to, amount=amount)
-        yield rng.uniform(0, pause)
+        yield s.invoke(client, branch, "Pay", timeout=NO_REPLY_TIMEOUT, to=to, amount=amount)
+        yield rng.uniform(0, max_pause)
 
 
 def auditor(s: Scenario, number: int, branch: str, time: float) -> Process:
+    """Wait for `time` seconds, and then ask a branch for a snapshot."""
     yield time
-    yield s.invoke(
-        f"a{number}",
-        branch,
-        "Audit",
-        timeout=NO_REPLY,
-        snapshot=f"{branch}/{round(time * 1000)}{number}",
-    )
+    name = f"{branch}/{round(time * 1000)}{number}"
+    yield s.invoke(f"a{number}", branch, "Audit", timeout=NO_REPLY_TIMEOUT, snapshot=name)
 
 
-def day(s: Scenario, snapshots: int = 5) -> None:
-    """Start a client at each branch, and auditors, of whom the last three come together."""
+def start_workload(s: Scenario, snapshots: int = 5) -> None:
+    """Start a payer at each branch, and up to five auditors.
+
+    The last three auditors ask different branches almost at once, before 2.75 s.
+    """
     rng = s.random
-    ids = s.nodes()
-    for id in ids:
-        s.cluster.clock(id, offset=round(rng.uniform(-5, 5), 3))
-    last = rng.uniform(2.5, 2.7)
-    times = [rng.uniform(0.6, 0.9), rng.uniform(1.4, 1.8), last, last + 0.02, last + 0.05][
-        :snapshots
-    ]
-    branches = [rng.choice(ids), rng.choice(ids), *rng.sample(ids, 3)]
-    s.spawn(*(payer(s, id, times[-1] + 1.0) for id in ids))
-    s.spawn(*(auditor(s, number, branches[number], time) for number, time in enumerate(times)))
+    branches = s.nodes()
+    for branch in branches:  # so that no design can define the cut by a time
+        s.cluster.clock(branch, offset=round(rng.uniform(-5, 5), 3))
+
+    burst = rng.uniform(2.5, 2.7)
+    times = [rng.uniform(0.6, 0.9), rng.uniform(1.4, 1.8), burst, burst + 0.02, burst + 0.05]
+    times = times[:snapshots]
+    initiators = [rng.choice(branches), rng.choice(branches), *rng.sample(branches, 3)]
+    for branch in branches:
+        s.spawn(payer(s, branch, end=times[-1] + 1.0))
+    for number, time in enumerate(times):
+        s.spawn(auditor(s, number, initiators[number], time))
 
 
 def trade(cluster: Cluster, seconds: float) -> None:
     """Run payments and five snapshots, for the notebook's animation."""
-    day(s := Scenario(cluster, "trade"))
+    s = Scenario(cluster, "trade")
+    start_workload(s)
     s.wait(seconds)
 
 
 def fifo_channels(s: Scenario) -> None:
-    """Give every channel a constant latency of its own, so that it keeps the order of its messages."""
+    """Give every channel a constant latency of its own, so that it delivers messages in order."""
     for sender, receiver in permutations(s.nodes(), 2):
-        s.cluster.link(
-            sender, receiver, one_way=True, latency=s.random.choice([0.01, 0.05, 0.15, LONGEST])
-        )
+        latency = s.random.choice([0.01, 0.05, 0.15, MAX_LATENCY])
+        s.cluster.link(sender, receiver, one_way=True, latency=latency)
 
 
 @scenario
 def one(s: Scenario) -> None:
     """One snapshot, over FIFO channels."""
     fifo_channels(s)
-    day(s, snapshots=1)
-    s.wait(1.3 + COMPLETE)
+    start_workload(s, snapshots=1)
+    s.wait(1.3 + SNAPSHOT_DEADLINE)
 
 
 @scenario
 def several(s: Scenario) -> None:
     """Two snapshots in sequence and three at once, over FIFO channels."""
     fifo_channels(s)
-    day(s)
-    s.wait(3.1 + COMPLETE)
+    start_workload(s)
+    s.wait(3.1 + SNAPSHOT_DEADLINE)
 
 
 @scenario
 def overtaking(s: Scenario) -> None:
-    """The same over channels that reorder messages."""
-    day(s)
-    s.wait(3.1 + COMPLETE)
+    """Two snapshots in sequence and three at once, over channels that reorder messages."""
+    start_workload(s)
+    s.wait(3.1 + SNAPSHOT_DEADLINE)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
     """Some branches are idle, and one may start several snapshots at once."""
     rng = s.random
-    ids = s.nodes()
-    seconds = s.random.choice([0.6, 1.5])
+    branches = s.nodes()
+    seconds = rng.choice([0.6, 1.5])
+
+    # The edge cases are payments of 0, many equal payments, and payments of the whole balance.
     amounts = rng.choice([range(1, 21), (0, 1, 1), (7,), (0, OPENING // 2, OPENING)])
-    s.spawn(
-        *(
-            payer(s, id, seconds + LONGEST, amounts, rng.choice([0.05, 0.2]))
-            for id in ids
-            if rng.random() < 0.85
-        )
-    )
-    initiators = rng.sample(ids, rng.randint(1, len(ids)))
-    spread = rng.choice([0.0, 0.1, seconds / 2])
-    first = rng.uniform(0, seconds - spread)
-    s.spawn(
-        *(
-            auditor(s, n, rng.choice(initiators), first + rng.uniform(0, spread))
-            for n in range(rng.randint(1, 5))
-        )
-    )
+    for branch in branches:
+        if rng.random() < 0.85:  # an idle branch sends nothing that could stand in for a marker
+            max_pause = rng.choice([0.05, 0.2])
+            s.spawn(payer(s, branch, seconds + MAX_LATENCY, amounts, max_pause))
+
+    initiators = rng.sample(branches, rng.randint(1, len(branches)))
+    spread = rng.choice([0.0, 0.1, seconds / 2])  # of the snapshots' starting times
+    earliest = rng.uniform(0, seconds - spread)
+    for number in range(rng.randint(1, 5)):
+        s.spawn(auditor(s, number, rng.choice(initiators), earliest + rng.uniform(0, spread)))
+
     s.attack(MODEL, seconds)
-    s.wait(2 * LONGEST + COMPLETE)
+    s.wait(2 * MAX_LATENCY + SNAPSHOT_DEADLINE)
 
 
 ATTRIBUTES = shows_attributes({"money": int, "snapshots": dict, "local_states": dict})
-CUT = (ATTRIBUTES, rules.conservation, rules.consistent_cut, rules.overhead)
-SAFE = (*CUT, rules.reported_states, rules.channel_states)
-TIMELY = rules.progress(Past.after)
-RECORDED = rules.progress(Past.after, complete=False)
-# constant, so that a channel stays FIFO if shrinking omits its own latency
+CUT_RULES = (ATTRIBUTES, rules.conservation, rules.consistent_cut, rules.overhead)
+SAFETY_RULES = (*CUT_RULES, rules.reported_states, rules.channel_states)
+COMPLETES_IN_TIME = rules.progress(Past.after)
+RECORDS_IN_TIME = rules.progress(Past.after, complete=False)
+# The default latency is constant, so that a channel stays FIFO if shrinking omits its own latency.
 part = partial(Part, size=4, latency=0.05)
 
 exercise = Exercise(
@@ -165,30 +172,42 @@ exercise = Exercise(
             "Every branch records its state, and the cut is consistent",
             1.5,
             one,
-            (*CUT, RECORDED),
+            (*CUT_RULES, RECORDS_IN_TIME),
         ),
         part(
             "told",
             "The initiator collects the recorded states",
             1.5,
             one,
-            (*CUT, rules.reported_states, TIMELY),
+            (*CUT_RULES, rules.reported_states, COMPLETES_IN_TIME),
         ),
-        part("channels", "Money in flight is counted exactly once", 1.5, one, (*SAFE, TIMELY)),
-        part("several", "Several snapshots run at the same time", 1.5, several, (*SAFE, TIMELY)),
+        part(
+            "channels",
+            "Money in flight is counted exactly once",
+            1.5,
+            one,
+            (*SAFETY_RULES, COMPLETES_IN_TIME),
+        ),
+        part(
+            "several",
+            "Several snapshots run at the same time",
+            1.5,
+            several,
+            (*SAFETY_RULES, COMPLETES_IN_TIME),
+        ),
         part(
             "overtaking",
             "Channels reorder messages",
             1.5,
             overtaking,
-            (*SAFE, TIMELY),
+            (*SAFETY_RULES, COMPLETES_IN_TIME),
             latency=MODEL.latency,
         ),
         Adversary(
             2.5,
             MODEL,
             adversary,
-            (*SAFE, rules.progress(Past.when_stable)),
+            (*SAFETY_RULES, rules.progress(Past.when_stable)),
             runs=500,
             strict_runs=16,
         ),

@@ -1,5 +1,6 @@
-"""The rules of the snapshot lab: a consistent cut with its messages in flight (Chandy and Lamport
-1985, section 2).
+"""The rules of the snapshot lab: a consistent cut with its messages in flight.
+
+The definitions are those of Chandy and Lamport 1985, section 2.
 
 `Branch.record` publishes a branch's position in the cut in `local_states`. A program could forge
 that attribute, so it is checked against the transfers that the branch has really sent and received.
@@ -9,40 +10,46 @@ Only the diagnoses look at markers.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 from itertools import permutations
 from typing import Any, Literal, NamedTuple
 
-from labkit.authoring import Envelope, Fields, Finding, Past, Rule, Step, id_list, show
+from labkit.authoring import Call, Envelope, Fields, Finding, Past, Rule, Step, id_list, show
 
 OPENING = 100  # coins that each branch has at first
-LONGEST = 0.3  # seconds that a message takes at most on a healthy link
-# seconds from a transfer's arrival until it is taken: those before it may take LONGEST
-CREDITED = 0.5
-# seconds from the start of a snapshot until it is complete: three messages, and a margin
-COMPLETE = 1.5
-PAYMENT = 150  # bytes of a transfer that are free
-# further bytes that a branch may send and receive, for each branch of the bank
-SETUP = 100
-PER_SNAPSHOT = 400
-Defer = Callable[[Past, float, Callable[[], Any]], None]  # `Past.after` or `Past.when_stable`
-OVERTAKEN = (
+MAX_LATENCY = 0.3  # seconds that a message takes at most on a healthy link
+# Seconds from a transfer's arrival until it is credited. It may have to wait for earlier messages.
+CREDIT_DEADLINE = 0.5
+# Seconds from the start of a snapshot until it is complete: three messages, and a margin.
+SNAPSHOT_DEADLINE = 1.5
+
+# A branch may send and receive a transfer for each payment. Beyond that it has a budget, which is
+# multiplied by the number of branches.
+TRANSFER_BYTES = 150
+SETUP_BYTES = 100
+SNAPSHOT_BYTES = 400
+
+OVERTAKEN_HINT = (
     "A transfer and the marker on this channel arrived in the wrong order. "
     "Do you process them in sequence-number order?"
 )
 
+Defer = Callable[[Past, float, Callable[[], Any]], None]  # `Past.after` or `Past.when_stable`
+
 
 @dataclass(eq=False)
 class Payment:
+    """A transfer, with its sequence number in its channel."""
+
     number: int
     amount: int
     message: Envelope
 
 
 class LocalState(NamedTuple):
-    """What a branch had when it recorded."""
+    """A branch's balance when it recorded, and the payments that it had sent and credited."""
 
     time: float
     money: int
@@ -54,100 +61,118 @@ class Books:
     """The payments and snapshots of a run so far."""
 
     def __init__(self) -> None:
-        self.channels: dict[tuple[str, str], list[Payment]] = defaultdict(list)
+        self.channels: dict[tuple[str, str], list[Payment]] = defaultdict(list)  # by payer, payee
         self.payments: dict[Envelope, Payment] = {}
-        # branch: the coins that have reached it, less those it has sent
-        self.available: Counter[str] = Counter()
-        self.begun: dict[str, str] = {}  # snapshot: its initiator
-        self.states: dict[str, dict[str, LocalState]] = defaultdict(dict)  # by snapshot and branch
+        # branch -> the coins that have reached it, minus those that it has sent
+        self.net_received: Counter[str] = Counter()
+        self.requested: set[str] = set()  # the snapshots that auditors have asked for
+        # snapshot -> branch -> what it recorded
+        self.states: dict[str, dict[str, LocalState]] = defaultdict(dict)
 
-    def step(self, past: Past, step: Step) -> None:
-        if (message := step.message) is None:
+    def paid_in(self, step: Step) -> int:
+        """Return the coins that a branch has sent in this step."""
+        transfers = [message for message in step.sent if message in self.payments]
+        return sum(self.payments[transfer].amount for transfer in transfers)
+
+    def track_message(self, past: Past, step: Step) -> None:
+        """Account for a transfer or a client's request that a branch has received."""
+        message = step.message
+        if message is None:
             return
         if message in self.payments:
-            self.available[step.node] += self.payments[message].amount
-        elif message.sender not in past.nodes and message.kind == "Audit":
-            self.begun[message["snapshot"]] = step.node
-        elif message.sender not in past.nodes and (transfer := _transfer(step, message)):
-            payment = self.payments[transfer] = Payment(
-                transfer["number"], transfer["amount"], transfer
-            )
+            self.net_received[step.node] += self.payments[message].amount
+        elif message.sender in past.nodes:
+            return
+        elif message.kind == "Audit":
+            self.requested.add(message["snapshot"])
+        elif transfer := _transfer(step, message):
+            payment = Payment(transfer["number"], transfer["amount"], transfer)
+            self.payments[transfer] = payment
             self.channels[step.node, transfer.receiver].append(payment)
-            self.available[step.node] -= payment.amount
+            self.net_received[step.node] -= payment.amount
 
-    def record(self, past: Past, step: Step) -> None:
-        for name, claim in _new(step, "local_states").items():
-            sent: set[Payment] = set()
-            taken: set[Payment] = set()
-            counts = _dict(_dict(claim)["sent"])
-            for peer in past.nodes:
-                last = counts[peer]
-                numbers = _dict(_dict(claim)["taken"])[peer]
-                last = last if type(last) is int else 0
-                numbers = numbers if type(numbers) is list else []
-                paid = self.channels[step.node, peer]
-                received = self.channels[peer, step.node]
-                sent |= {one for one in paid if one.message.step is not step or one.number <= last}
-                taken |= {
-                    one
-                    for one in received
-                    if one.message.delivered is not None and one.number in numbers
-                }
-            money = OPENING + sum(one.amount for one in taken) - sum(one.amount for one in sent)
-            self.states[name].setdefault(step.node, LocalState(step.time, money, sent, taken))
+    def track_local_states(self, past: Past, step: Step) -> None:
+        for name, claim in _changed_entries(step, "local_states").items():
+            state = self._verified_state(past, step, _as_fields(claim))
+            self.states[name].setdefault(step.node, state)
+
+    def _verified_state(self, past: Past, step: Step, claim: Fields) -> LocalState:
+        """Derive a branch's position in the cut, trusting its claim only where the trace allows."""
+        sent: set[Payment] = set()
+        taken: set[Payment] = set()
+        for peer in past.nodes:
+            # Transfers of earlier steps precede the cut. Within this step, the claim decides.
+            last_sent = _as_fields(claim["sent"])[peer]
+            if type(last_sent) is not int:
+                last_sent = 0
+            for payment in self.channels[step.node, peer]:
+                if payment.message.step is not step or payment.number <= last_sent:
+                    sent.add(payment)
+
+            # A transfer can have been credited only if it has arrived.
+            credited = _as_fields(claim["taken"])[peer]
+            if type(credited) is not list:
+                credited = []
+            for payment in self.channels[peer, step.node]:
+                if payment.message.delivered is not None and payment.number in credited:
+                    taken.add(payment)
+
+        money = OPENING + _total(taken) - _total(sent)
+        return LocalState(step.time, money, sent, taken)
+
+
+def _total(payments: Iterable[Payment]) -> int:
+    return sum(payment.amount for payment in payments)
 
 
 def _transfer(step: Step, request: Envelope) -> Envelope | None:
-    """The message that carries out a client's Pay, whatever its class is called."""
-    numbered = (
-        one for one in step.sent if type(one["number"]) is int and type(one["amount"]) is int
-    )
-    return next(
-        (
-            one
-            for one in numbered
-            if (one.receiver, one["amount"]) == (request["to"], request["amount"])
-        ),
-        None,
-    )
+    """Return the message that carries out a client's Pay, whatever its class is called."""
+    for message in step.sent:
+        if type(message["number"]) is not int or type(message["amount"]) is not int:
+            continue
+        if message.receiver == request["to"] and message["amount"] == request["amount"]:
+            return message
+    return None
 
 
-def _dict(value: Any) -> Fields:
+def _as_fields(value: Any) -> Fields:
+    """Wrap a learner's value so that any key can be read, even if the value is not a dict."""
     return Fields(value if isinstance(value, dict) else {})
 
 
-def _new(step: Step, attribute: str) -> dict[str, Any]:
-    """The entries of a dict that this step has added or changed."""
-    before = _dict(step.before[attribute])
-    after = _dict(step.after[attribute])
+def _changed_entries(step: Step, attribute: str) -> dict[str, Any]:
+    """Return the entries of a dict attribute that this step has added or changed."""
+    before = _as_fields(step.before[attribute])
+    after = _as_fields(step.after[attribute])
     return {
         name: value for name, value in after.items() if name not in before or before[name] != value
     }
 
 
 def _marker(past: Past, snapshot: str, sender: str, receiver: str) -> Envelope | None:
-    return next(
-        (one for one in past.sent(sender, "Marker", receiver) if one["snapshot"] == snapshot), None
-    )
+    for marker in past.sent(sender, "Marker", to=receiver):
+        if marker["snapshot"] == snapshot:
+            return marker
+    return None
 
 
-def _crossed(marker: Envelope | None, payment: Payment) -> bool:
-    """Whether one of the two has overtaken the other."""
+def _were_reordered(marker: Envelope | None, payment: Payment) -> bool:
+    """Return whether a marker has overtaken a transfer, or the other way round."""
     if marker is None:
         return False
     first, second = sorted((marker, payment.message), key=lambda message: message.seq)
-    return second.delivered is not None and (
-        first.delivered is None or first.delivered > second.delivered
-    )
+    if second.delivered is None:
+        return False
+    return first.delivered is None or first.delivered > second.delivered
 
 
 def _rule(
     title: str, statement: str, kind: Literal["safety", "liveness", "cost"] = "safety"
 ) -> Rule:
-    """A rule whose memory is the up-to-date `Books`."""
-    rule = Rule(title, statement, kind, Books)
-    rule.on_receive()(lambda past, step: past.memory.step(past, step))
-    rule.on_change("local_states")(lambda past, step: past.memory.record(past, step))
+    """Create a rule whose memory is the up-to-date `Books`."""
+    rule = Rule(title, statement, kind, memory=Books)
+    rule.on_receive()(lambda past, step: past.memory.track_message(past, step))
+    rule.on_change("local_states")(lambda past, step: past.memory.track_local_states(past, step))
     return rule
 
 
@@ -167,7 +192,7 @@ channel_states = _rule(
 
 
 @conservation.on_receive("Pay")
-def _unpaid(past: Past, step: Step) -> Finding | None:
+def _check_payment(past: Past, step: Step) -> Finding | None:
     request = step.message
     if request is None or request.sender in past.nodes or _transfer(step, request):
         return None
@@ -177,292 +202,286 @@ def _unpaid(past: Past, step: Step) -> Finding | None:
         f"{step.node} was asked to pay {request['amount']} to {request['to']}, and had the money, "
         "but did not send it"
     )
-    return Finding(
-        text, [step.node], "The bank must keep processing payments during a snapshot", "not-paid"
-    )
+    hint = "The bank must keep processing payments during a snapshot"
+    return Finding(text, [step.node], hint, "not-paid")
 
 
 @conservation.on_receive("Pay")
 @conservation.on_change("money")
-def _too_rich(past: Past, step: Step) -> Finding | None:
-    if (money := step.after["money"]) <= (most := OPENING + past.memory.available[step.node]):
+def _check_money_created(past: Past, step: Step) -> Finding | None:
+    money = step.after["money"]
+    limit = OPENING + past.memory.net_received[step.node]
+    if money <= limit:
         return None
     text = (
         f"{step.node} has {money} coins, but after its payments and the transfers that have "
-        f"reached it, it should have at most {most}"
+        f"reached it, it should have at most {limit}"
     )
     return Finding(text, [step.node], "Is a transfer credited twice?", "money-created")
 
 
 @conservation.on_boot
 @conservation.on_change("money")
-def _too_poor(past: Past, step: Step) -> Finding | None:
-    paid = sum(past.memory.payments[one].amount for one in step.sent if one in past.memory.payments)
+def _check_money_destroyed(past: Past, step: Step) -> Finding | None:
+    paid = past.memory.paid_in(step)
     before = OPENING if step.cause == "boot" else step.before["money"]
-    if step.interrupted or (money := step.after["money"]) >= before - paid:
+    after = step.after["money"]
+    if step.interrupted or after >= before - paid:
         return None
-    text = f"{step.node}'s money fell from {before} to {money} coins, although it paid {paid}"
-    return Finding(
-        text,
-        [step.node],
-        "Does anything other than the given `pay` and `take` change `money`?",
-        "money-destroyed",
-    )
+    text = f"{step.node}'s money fell from {before} to {after} coins, although it paid {paid}"
+    hint = "Does anything other than the given `pay` and `take` change `money`?"
+    return Finding(text, [step.node], hint, "money-destroyed")
 
 
 @conservation.on_change("local_states")
-def _false_record(past: Past, step: Step) -> Finding | None:
-    paid = sum(past.memory.payments[one].amount for one in step.sent if one in past.memory.payments)
-    for name, claim in _new(step, "local_states").items():
-        if name not in past.memory.begun:
-            text = f"{step.node} recorded {name!r}, which no auditor has asked for"
-            return Finding(
-                text, [step.node], "Pass the snapshot's name on unchanged", "not-requested"
-            )
-        money = past.memory.states[name][step.node].money
-        if (
-            _dict(claim)["money"] != money
-            or not step.before["money"] - paid <= money <= step.after["money"] + paid
-        ):
-            text = (
-                f"what {step.node} recorded for {name} does not match its money and its transfers"
-            )
+def _check_recorded_state(past: Past, step: Step) -> Finding | None:
+    branch = step.node
+    paid = past.memory.paid_in(step)
+    for name, claim in _changed_entries(step, "local_states").items():
+        if name not in past.memory.requested:
+            text = f"{branch} recorded {name!r}, which no auditor has asked for"
+            return Finding(text, [branch], "Pass the snapshot's name on unchanged", "not-requested")
+
+        # The branch must really have had this balance at some point of this step.
+        money = past.memory.states[name][branch].money
+        was_reached = step.before["money"] - paid <= money <= step.after["money"] + paid
+        if _as_fields(claim)["money"] != money or not was_reached:
+            text = f"what {branch} recorded for {name} does not match its money and its transfers"
             hint = (
                 "Does anything other than the given `pay`, `take` and `record` change `money` or "
                 "`local_states`?"
             )
-            return Finding(text, [step.node], hint, "false-record")
+            return Finding(text, [branch], hint, "false-record")
     return None
 
 
 @consistent_cut.on_change("local_states")
-def _from_the_future(past: Past, step: Step) -> Finding | None:
-    for name in _new(step, "local_states"):
+def _check_cut(past: Past, step: Step) -> Finding | None:
+    payee = step.node
+    for name in _changed_entries(step, "local_states"):
         states = past.memory.states[name]
-        payee = step.node
-        for payer, theirs in states.items():
+        for payer, payer_state in states.items():
             for payment in past.memory.channels[payer, payee]:
-                if payment in states[payee].taken and payment not in theirs.sent:
+                if payment in states[payee].taken and payment not in payer_state.sent:
                     text = (
-                        f"{name} counts {payment.amount} twice: {payer} sent it after recording at "
+                        f"{name} counts {payment.amount} twice: {payer} sent it after recording "
+                        f"at {payer_state.time:.3f} s, and {payee} credited it before recording "
+                        f"at {step.time:.3f} s"
                     )
-                    text += (
-                        f"{theirs.time:.3f} s, and {payee} credited it before recording at "
-                        f"{step.time:.3f} s"
-                    )
-                    return Finding(
-                        text,
-                        [payer, payee],
-                        *_why_inconsistent(_marker(past, name, payer, payee), payment),
-                    )
+                    hint, diagnosis = _why_inconsistent(_marker(past, name, payer, payee), payment)
+                    return Finding(text, [payer, payee], hint, diagnosis)
     return None
 
 
 def _why_inconsistent(marker: Envelope | None, payment: Payment) -> tuple[str, str]:
     if marker is None or marker.seq > payment.message.seq:
-        return (
-            "No marker preceded this transfer. What tells its receiver to record its state first?",
-            "late-marker",
+        hint = (
+            "No marker preceded this transfer. What tells its receiver to record its state first?"
         )
-    if _crossed(marker, payment):
-        return OVERTAKEN, "overtaken"
-    return (
+        return hint, "late-marker"
+    if _were_reordered(marker, payment):
+        return OVERTAKEN_HINT, "overtaken"
+    hint = (
         "The marker arrived before this transfer. Does a branch record its state when the first "
-        "marker arrives?",
-        "late-record",
+        "marker arrives?"
     )
+    return hint, "late-record"
 
 
 @reported_states.on_change("snapshots")
-def _wrong_report(past: Past, step: Step) -> Finding | None:
-    if gone := [
-        name for name in _dict(step.before["snapshots"]) if name not in step.after["snapshots"]
-    ]:
-        return Finding(
-            f"{step.node} no longer has {gone[0]}",
-            [step.node],
-            "Keep every complete snapshot",
-            "forgotten",
-        )
-    for name, reports in _new(step, "snapshots").items():
-        if lacking := [id for id in past.nodes if id not in _dict(reports)]:
-            text = f"{step.node} declares {name} complete without a report from {id_list(lacking)}"
-            return Finding(
-                text,
-                [step.node, *lacking],
-                "Wait for every branch's report, including your own",
-                "incomplete",
-            )
-        for id in past.nodes:
-            state = past.memory.states[name].get(id)
-            money = _dict(reports[id])["money"]
+def _check_reports(past: Past, step: Step) -> Finding | None:
+    initiator = step.node
+    for name in _as_fields(step.before["snapshots"]):
+        if name not in step.after["snapshots"]:
+            text = f"{initiator} no longer has {name}"
+            return Finding(text, [initiator], "Keep every complete snapshot", "forgotten")
+
+    for name, reports in _changed_entries(step, "snapshots").items():
+        if missing := [branch for branch in past.nodes if branch not in _as_fields(reports)]:
+            text = f"{initiator} declares {name} complete without a report from {id_list(missing)}"
+            hint = "Wait for every branch's report, including your own"
+            return Finding(text, [initiator, *missing], hint, "incomplete")
+        for branch in past.nodes:
+            state = past.memory.states[name].get(branch)
+            money = _as_fields(reports[branch])["money"]
             if state is None or money != state.money:
-                text = (
-                    f"{name} has {show(money)} for {id}, which recorded "
-                    f"{state.money if state else 'nothing'}"
-                )
-                return Finding(
-                    text,
-                    [id],
-                    "Is this the value that `record` returned for this snapshot?",
-                    "wrong-money",
-                )
+                recorded = state.money if state else "nothing"
+                text = f"{name} has {show(money)} for {branch}, which recorded {recorded}"
+                hint = "Is this the value that `record` returned for this snapshot?"
+                return Finding(text, [branch], hint, "wrong-money")
     return None
 
 
 @channel_states.on_change("snapshots")
-def _wrong_channel(past: Past, step: Step) -> Finding | None:
-    """Relies on `reported_states`."""
-    for name, reports in _new(step, "snapshots").items():
-        states = past.memory.states[name]
+def _check_channels(past: Past, step: Step) -> Finding | None:
+    """Check new snapshots. The rule `reported_states` has already found them complete."""
+    for name, reports in _changed_entries(step, "snapshots").items():
         for payer, payee in permutations(past.nodes, 2):
-            payments = past.memory.channels[payer, payee]
-            crossing = [
-                one
-                for one in payments
-                if one in states[payer].sent and one not in states[payee].taken
-            ]
-            held = _dict(_dict(reports[payee])["channels"])[payer] or []
-            right = Counter(repr(one.amount) for one in crossing)
-            if (given := Counter(map(repr, held if isinstance(held, list) else [[held]]))) == right:
-                continue
-            text = (
-                f"in {name}, the channel from {payer} to {payee} held "
-                f"{[one.amount for one in crossing]}, but "
-            )
-            text += f"{payee} reports {show(held)}"
-            marker = _marker(past, name, payer, payee)
-            wrong = (right - given) + (given - right)
-            if any(repr(one.amount) in wrong and _crossed(marker, one) for one in payments):
-                return Finding(text, [payer, payee], OVERTAKEN, "overtaken")
-            if right - given:
-                hint = (
-                    "Do you list every transfer that arrives after the branch records its state "
-                    "and before that channel's marker?"
-                )
-                return Finding(text, [payer, payee], hint, "lost")
-            hint = (
-                "Does a channel's list start empty when the branch records, and end at that "
-                "channel's marker?"
-            )
-            return Finding(text, [payer, payee], hint, "counted-twice")
+            channels = _as_fields(_as_fields(reports[payee])["channels"])
+            if finding := _check_channel(past, name, payer, payee, channels[payer] or []):
+                return finding
     return None
 
 
-def progress(defer: Defer, complete: bool = True) -> Rule:
-    """The rule that transfers are taken and snapshots end in time.
+def _check_channel(past: Past, name: str, payer: str, payee: str, reported: Any) -> Finding | None:
+    """Compare the amounts that are reported for a channel with those that cross the cut."""
+    states = past.memory.states[name]
+    payments = past.memory.channels[payer, payee]
+    crossing = [
+        payment.amount
+        for payment in payments
+        if payment in states[payer].sent and payment not in states[payee].taken
+    ]
+    # Compare reprs, because a learner's values need not be hashable. Only a list can be right.
+    expected = Counter(repr(amount) for amount in crossing)
+    amounts = reported if isinstance(reported, list) else [[reported]]
+    actual = Counter(repr(amount) for amount in amounts)
+    if actual == expected:
+        return None
 
-    complete: False if all branches need only record.
+    text = (
+        f"in {name}, the channel from {payer} to {payee} held {crossing}, but {payee} reports "
+        f"{show(reported)}"
+    )
+    missing = expected - actual
+    wrong = missing + (actual - expected)
+    marker = _marker(past, name, payer, payee)
+    for payment in payments:
+        if repr(payment.amount) in wrong and _were_reordered(marker, payment):
+            return Finding(text, [payer, payee], OVERTAKEN_HINT, "overtaken")
+    if missing:
+        hint = (
+            "Do you list every transfer that arrives after the branch records its state and "
+            "before that channel's marker?"
+        )
+        return Finding(text, [payer, payee], hint, "lost")
+    hint = (
+        "Does a channel's list start empty when the branch records, and end at that channel's "
+        "marker?"
+    )
+    return Finding(text, [payer, payee], hint, "counted-twice")
+
+
+def progress(defer: Defer, complete: bool = True) -> Rule:
+    """Create the rule that transfers are credited and snapshots complete in time.
+
+    Args:
+        defer: How deadlines count: in all time, or only in stable periods.
+        complete: False if it is enough that all branches record their states.
     """
     statement = (
-        f"A transfer is credited within {CREDITED:g} s of arriving, and a snapshot completes "
-        f"within {COMPLETE:g} s."
+        f"A transfer is credited within {CREDIT_DEADLINE:g} s of arriving, and a snapshot "
+        f"completes within {SNAPSHOT_DEADLINE:g} s."
     )
     rule = _rule("Progress", statement, "liveness")
 
-    def untaken(past: Past, payee: str) -> Finding | None:
-        books = past.memory
-        limit = past.now - CREDITED + 1e-9
-        recent = sum(
-            books.payments[one].amount
-            for one in past.received(payee, since=limit)
-            if one in books.payments
-        )
-        if (missing := OPENING + books.available[payee] - recent - past.state[payee]["money"]) <= 0:
-            return None
-        text = (
-            f"{payee} has not credited {missing} coins that reached it at least {CREDITED:g} s ago"
-        )
-        hint = (
-            "Is every transfer credited, even during a snapshot? If one is held back, is it ever "
-            "released?"
-        )
-        return Finding(text, [payee], hint, "not-taken")
-
-    def unfinished(past: Past, name: str, initiator: str) -> Finding | None:
-        if lacking := [id for id in past.nodes if id not in past.memory.states[name]]:
-            text = f"{id_list(lacking)} did not record {name} within {COMPLETE:g} s"
-            return Finding(
-                text,
-                lacking,
-                "Does a marker reach every branch, and make it record its state?",
-                "not-recorded",
-            )
-        if not complete or name in past.state[initiator]["snapshots"]:
-            return None
-        text = f"{initiator} has not completed {name} within {COMPLETE:g} s"
-        for sender, receiver in permutations(past.nodes, 2):
-            if _marker(past, name, sender, receiver) is None:
-                hint = (
-                    f"{sender} sent {receiver} no marker. How does {receiver} learn where that "
-                    "channel ends?"
-                )
-                return Finding(text, [sender, receiver], hint, "no-marker")
-        reported = {one.sender for one in past.sent(kind="Report") if one["snapshot"] == name}
-        if silent := [id for id in past.nodes if id not in reported and id != initiator]:
-            hint = (
-                f"All markers were sent, but no Report came from {id_list(silent)}. Which channel "
-                f"of {name} is still open?"
-            )
-            return Finding(text, silent, hint, "no-report")
-        return Finding(
-            text,
-            [initiator],
-            "All other branches have reported. What is it waiting for?",
-            "not-collected",
-        )
+    def check_snapshot(past: Past, name: str, initiator: str) -> Finding | None:
+        finding = _check_recorded(past, name)
+        if finding is None and complete:
+            return _check_completed(past, name, initiator)
+        return finding
 
     @rule.on_receive()
-    def _arrived(past: Past, step: Step) -> None:
-        if step.message in past.memory.payments:
-            if step.after["money"] < OPENING + past.memory.available[step.node]:
-                defer(past, CREDITED, partial(untaken, past, step.node))
-        elif (
-            step.message and step.message.kind == "Audit" and step.message.sender not in past.nodes
-        ):
-            defer(past, COMPLETE, partial(unfinished, past, step.message["snapshot"], step.node))
+    def set_deadline(past: Past, step: Step) -> None:
+        message = step.message
+        if message in past.memory.payments:
+            if step.after["money"] < OPENING + past.memory.net_received[step.node]:
+                defer(past, CREDIT_DEADLINE, partial(_check_credited, past, step.node))
+        elif message and message.kind == "Audit" and message.sender not in past.nodes:
+            check = partial(check_snapshot, past, message["snapshot"], step.node)
+            defer(past, SNAPSHOT_DEADLINE, check)
 
     return rule
 
 
+def _check_credited(past: Past, payee: str) -> Finding | None:
+    books = past.memory
+    arrivals = past.received(payee, since=past.now - CREDIT_DEADLINE + 1e-9)
+    not_due = _total(books.payments[message] for message in arrivals if message in books.payments)
+    missing = OPENING + books.net_received[payee] - not_due - past.state[payee]["money"]
+    if missing <= 0:
+        return None
+    text = (
+        f"{payee} has not credited {missing} coins that reached it at least "
+        f"{CREDIT_DEADLINE:g} s ago"
+    )
+    hint = (
+        "Is every transfer credited, even during a snapshot? If one is held back, is it ever "
+        "released?"
+    )
+    return Finding(text, [payee], hint, "not-taken")
+
+
+def _check_recorded(past: Past, name: str) -> Finding | None:
+    missing = [branch for branch in past.nodes if branch not in past.memory.states[name]]
+    if not missing:
+        return None
+    text = f"{id_list(missing)} did not record {name} within {SNAPSHOT_DEADLINE:g} s"
+    hint = "Does a marker reach every branch, and make it record its state?"
+    return Finding(text, missing, hint, "not-recorded")
+
+
+def _check_completed(past: Past, name: str, initiator: str) -> Finding | None:
+    if name in past.state[initiator]["snapshots"]:
+        return None
+    text = f"{initiator} has not completed {name} within {SNAPSHOT_DEADLINE:g} s"
+    for sender, receiver in permutations(past.nodes, 2):
+        if _marker(past, name, sender, receiver) is None:
+            hint = (
+                f"{sender} sent {receiver} no marker. How does {receiver} learn where that channel "
+                "ends?"
+            )
+            return Finding(text, [sender, receiver], hint, "no-marker")
+
+    reporters = {report.sender for report in past.sent(kind="Report") if report["snapshot"] == name}
+    silent = [branch for branch in past.nodes if branch not in reporters and branch != initiator]
+    if silent:
+        hint = (
+            f"All markers were sent, but no Report came from {id_list(silent)}. Which channel of "
+            f"{name} is still open?"
+        )
+        return Finding(text, silent, hint, "no-report")
+    hint = "All other branches have reported. What is it waiting for?"
+    return Finding(text, [initiator], hint, "not-collected")
+
+
 overhead = Rule(
     "Snapshot overhead",
-    f"Apart from one transfer of up to {PAYMENT} bytes for each payment, a branch of a bank with "
-    f"n branches sends and receives at most {SETUP}n bytes, plus {PER_SNAPSHOT}n for each "
-    "snapshot.",
+    f"Apart from one transfer of up to {TRANSFER_BYTES} bytes for each payment, a branch of a bank "
+    f"with n branches sends and receives at most {SETUP_BYTES}n bytes, plus {SNAPSHOT_BYTES}n for "
+    "each snapshot.",
     "cost",
-    Counter,
+    memory=Counter,  # of snapshots, and of each branch's bytes
 )
 
 
 @overhead.on_request("Audit")
-def _allow(past: Past, _: Any) -> None:
-    past.memory[None] += PER_SNAPSHOT
+def _count_snapshot(past: Past, call: Call) -> None:
+    past.memory["snapshots"] += 1
 
 
 @overhead.on_send()
-def _too_much(past: Past, message: Envelope) -> Finding | None:
-    step = message.step
-    request = message.cause
-    limit = len(past.nodes) * (SETUP + past.memory[None])
+def _check_overhead(past: Past, message: Envelope) -> Finding | None:
     if message.receiver not in past.nodes:
         return None
-    pays = (
-        step
-        and request
-        and request.sender not in past.nodes
-        and _transfer(step, request) is message
-    )
-    for node in (message.sender, message.receiver):
-        past.memory[node] += max(0, message.size - PAYMENT * bool(pays))
-        if past.memory[node] > limit:
+    size = message.size
+    request = message.cause
+    if message.step and request and request.sender not in past.nodes:
+        is_payment = _transfer(message.step, request) is message
+        if is_payment:
+            size = max(0, size - TRANSFER_BYTES)
+
+    limit = len(past.nodes) * (SETUP_BYTES + SNAPSHOT_BYTES * past.memory["snapshots"])
+    for branch in (message.sender, message.receiver):
+        past.memory[branch] += size
+        if past.memory[branch] > limit:
             text = (
-                f"{node} has sent and received {past.memory[node]:,} bytes in addition to "
+                f"{branch} has sent and received {past.memory[branch]:,} bytes in addition to "
                 f"transfers; the limit is {limit:,}"
             )
             hint = (
                 "A snapshot needs one marker on each channel and one report from each branch. "
                 "What else is sent?"
             )
-            return Finding(text, [node], hint, "too-much")
+            return Finding(text, [branch], hint, "too-much")
     return None

@@ -1,10 +1,10 @@
 class Bank(Branch):
-    """One loop, no handlers: a snapshot is a pair of what is recorded and who is awaited."""
+    """Receives all messages in one loop, instead of in handlers."""
 
     async def start(self):
         super().start()
-        self._parts = {}
-        self._done = {}
+        self._parts = {}  # snapshot -> (money, channels, the peers whose marker is awaited)
+        self._reports = {}  # snapshot -> branch -> Report
         inbox = {}
         handled = dict.fromkeys(self.peers, 0)
         while True:
@@ -17,7 +17,7 @@ class Bank(Branch):
     def begin(self, snapshot):
         self._parts[snapshot] = (
             self.record(snapshot),
-            {p: [] for p in self.peers},
+            {peer: [] for peer in self.peers},
             list(self.peers),
         )
         for peer in self.peers:
@@ -31,20 +31,20 @@ class Bank(Branch):
                         channels[sender] += [amount]
                 self.take(msg, sender)
             case Report(snapshot=name):
-                self._told(name, sender, msg)
+                self._collect(name, sender, msg)
             case Marker(snapshot=name):
                 if name not in self._parts:
                     self.begin(name)
                 money, channels, awaited = self._parts[name]
                 awaited.remove(sender)
                 if not awaited:
-                    boss, _, _ = name.partition("/")
-                    if boss == self.id:
-                        self._told(name, self.id, Report(0, name, money, channels))
+                    initiator, _, _ = name.partition("/")
+                    if initiator == self.id:
+                        self._collect(name, self.id, Report(0, name, money, channels))
                     else:
-                        self.send(boss, Report(self.number(boss), name, money, channels))
+                        self.send(initiator, Report(self.number(initiator), name, money, channels))
 
-    def _told(self, name, who, report):
-        done = self._done[name] = self._done.get(name, {}) | {who: report}
-        if len(done) == 1 + len(self.peers):
-            self.snapshots = self.snapshots | {name: done}
+    def _collect(self, name, branch, report):
+        reports = self._reports[name] = self._reports.get(name, {}) | {branch: report}
+        if len(reports) == 1 + len(self.peers):
+            self.snapshots = self.snapshots | {name: reports}
