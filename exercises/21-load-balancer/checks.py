@@ -26,92 +26,126 @@ from labkit.authoring import (
 )
 
 from . import rules
-from .rules import CROWD, FEW, SETTLED, answers, few_retries, independence, routing, served
+from .rules import (
+    CROWD,
+    MIN_CAPACITY,
+    READMIT_TIME,
+    answers,
+    few_retries,
+    independence,
+    routing,
+    served,
+)
 
-SOON = 3.0  # seconds in which an order is answered while one server is in trouble
-# the same after any faults have ended: retries can sustain an overload for several seconds
-EVENTUALLY = 15.0
-PATIENCE = 1.0  # seconds that a client waits in an overload
-EPISODE = 3.0  # seconds that a server is in trouble at most
-TROUBLES = ("crash", "slow", "full")
+REPLY_DEADLINE = 3.0  # seconds in which an order is answered while one server is faulty
+# The deadline after any faults have ended. Retries can sustain an overload for several seconds.
+RECOVERY_DEADLINE = 15.0
+OVERLOAD_DEADLINE = 1.0  # seconds that a client waits in an overload
+MAX_FAULT_SECONDS = 3.0
+SERVER_FAULTS = ("crash", "slow", "full")
+SLOW_SERVER_DELAY = 0.4  # seconds; an order usually takes 0.1 s
+
+# A server completes 10 orders a second, so the usual four servers complete 40.
 
 
-def episode(s: Scenario, server: str, kind: str, seconds: float) -> Process:
-    """A server is down, or slow, or has a full disk, and then recovers."""
-    for broken in (True, False):
-        if kind == "slow":
-            s.cluster.slow(server, 0.4 if broken else None)
-        elif kind == "full":
-            s.cluster.disk(server, full=broken)
-        elif broken:
-            s.crash(server)
-        elif server not in s.lost:
+def temporary_fault(s: Scenario, server: str, kind: str, seconds: float) -> Process:
+    """Crash a server, slow it down or fill its disk, and repair it after `seconds`."""
+    if kind == "slow":
+        s.cluster.slow(server, SLOW_SERVER_DELAY)
+        yield seconds
+        s.cluster.slow(server, None)
+    elif kind == "full":
+        s.cluster.disk(server, full=True)
+        yield seconds
+        s.cluster.disk(server, full=False)
+    else:
+        s.crash(server)
+        yield seconds
+        if server not in s.lost:
             s.restart(server)
-        yield seconds * broken
+    yield 0.0
 
 
 class Trouble(Nemesis):
+    """Gives one server after another a temporary fault."""
+
     kinds = ("crash", "slow", "disk")
 
     def describe(self) -> str:
         return (
             "One server at a time may be down, be slow, or fail every order, for up to "
-            f"{EPISODE:g} s."
+            f"{MAX_FAULT_SECONDS:g} s."
         )
 
-    def run(self, a: Attack) -> Process:
+    def run(self, attack: Attack) -> Process:
+        rng = attack.rng
         while True:
-            yield from a.moment()
-            seconds = min(a.left, a.rng.choice([0.05, 0.5, 1.5, EPISODE]))
-            yield from episode(
-                a.s, a.rng.choice(a.s.running(*self.of)), a.rng.choice(TROUBLES), seconds
-            )
+            yield from attack.moment()
+            seconds = min(attack.left, rng.choice([0.05, 0.5, 1.5, MAX_FAULT_SECONDS]))
+            server = rng.choice(attack.s.running(*self.of))
+            yield from temporary_fault(attack.s, server, rng.choice(SERVER_FAULTS), seconds)
 
 
 def roles(servers: int = 4, balancers: int = 1) -> dict[str, str]:
-    front = {CROWD: "Crowd"} | {f"b{n}": "Balancer" for n in range(1, balancers + 1)}
-    return front | {f"s{n}": "Server" for n in range(1, servers + 1)}
+    balancer_roles = {f"b{number}": "Balancer" for number in range(1, balancers + 1)}
+    server_roles = {f"s{number}": "Server" for number in range(1, servers + 1)}
+    return {CROWD: "Crowd"} | balancer_roles | server_roles
 
 
 MODEL = SystemModel(
     clusters=(roles(3, 2), roles(4, 2), roles(4, 2), roles(6, 3)),
     faults=(Trouble(of=("Server",)), NodeLoss(of=("Server",)), NodeLoss(of=("Balancer",))),
     assumptions=(
-        "Some scripted parts have a single balancer, servers of unequal speed, or more orders "
-        "than the servers can handle.",
-        "An operator may remove servers and add them again at any time, in any order; at least "
-        "three remain.",
-        f"An order is answered within {SOON:g} s while only one server is faulty, and otherwise "
-        f"within {EVENTUALLY:g} s after the faults have ended. Orders sent to a balancer that has "
-        "been lost need no reply.",
-        f"A server counts as healthy {SETTLED:g} s after it has recovered. No order is rejected "
-        f"while a healthy server has fewer than {FEW} open orders from that balancer.",
+        (
+            "Some scripted parts have a single balancer, servers of unequal speed, or more orders "
+            "than the servers can handle."
+        ),
+        (
+            "An operator may remove servers and add them again at any time, in any order; at least "
+            "three remain."
+        ),
+        (
+            f"An order is answered within {REPLY_DEADLINE:g} s while only one server is faulty, "
+            f"and otherwise within {RECOVERY_DEADLINE:g} s after the faults have ended. Orders "
+            "sent to a balancer that has been lost need no reply."
+        ),
+        (
+            f"A server counts as healthy {READMIT_TIME:g} s after it has recovered. No order is "
+            f"rejected while a healthy server has fewer than {MIN_CAPACITY} open orders from that "
+            "balancer."
+        ),
         independence.statement,
     ),
 )
 
 
 def tell(s: Scenario, to: str, kind: str, **fields: Any) -> None:
-    """An operator instructs the crowd or a server, which does not reply."""
+    """Send an operator's instruction to the crowd or a server, which does not reply."""
     s.invoke(s.idle_client(), to, kind, timeout=0.05, **fields)
 
 
-def load(
-    s: Scenario, seconds: float, rate: float = 0.0, regulars: int = 0, star: float = 0.0
+def run_load(
+    s: Scenario, seconds: float, rate: float, regulars: int = 0, star: float = 0.0
 ) -> None:
     """Run for `seconds` with `rate` orders a second.
 
-    They come from `regulars` clients, and a share from one star.
+    The orders come from `regulars` named clients, or from anonymous ones if that is 0. The share
+    `star` of them comes from a single client.
     """
     tell(s, CROWD, "Today", rate=rate, regulars=regulars, star=star)
     s.wait(seconds)
 
 
+def drain(s: Scenario, seconds: float) -> None:
+    """Run without new orders."""
+    run_load(s, seconds, rate=0.0)
+
+
 @scenario
 def quiet(s: Scenario) -> None:
     """Four equal servers are busy 60% of the time."""
-    load(s, 6.0, rate=24.0)
-    load(s, SOON)
+    run_load(s, 6.0, rate=24.0)
+    drain(s, REPLY_DEADLINE)
 
 
 @scenario
@@ -122,51 +156,52 @@ def unequal(s: Scenario) -> None:
     """
     for server in s.random.sample(s.nodes("Server"), 2):
         tell(s, server, "Pace", times=3.0)
-    load(s, 15.0, rate=18.0)
-    load(s, 20.0)
+    run_load(s, 15.0, rate=18.0)
+    drain(s, 20.0)
 
 
 @scenario
 def trouble(s: Scenario) -> None:
-    """Two servers, one after the other, are in different kinds of trouble."""
-    load(s, s.random.uniform(1.0, 2.0), rate=24.0)
-    pairs = list(permutations(TROUBLES, 2))
-    for server, kind in zip(
-        s.random.sample(s.nodes("Server"), 2), pairs[s.cluster.seed % len(pairs)], strict=True
-    ):
-        s.spawn(episode(s, server, kind, EPISODE))
-        s.wait(EPISODE + SETTLED + 2)
-    load(s, SOON)
+    """Two servers, one after the other, have different kinds of faults."""
+    run_load(s, s.random.uniform(1.0, 2.0), rate=24.0)
+    servers = s.random.sample(s.nodes("Server"), 2)
+    pairs = list(permutations(SERVER_FAULTS, 2))
+    kinds = pairs[s.cluster.seed % len(pairs)]
+    for server, kind in zip(servers, kinds, strict=True):
+        s.spawn(temporary_fault(s, server, kind, MAX_FAULT_SECONDS))
+        s.wait(MAX_FAULT_SECONDS + READMIT_TIME + 2)  # until it must have got work again
+    drain(s, REPLY_DEADLINE)
 
 
 @scenario
 def regulars(s: Scenario) -> None:
     """A server is removed and added again.
 
-    Then one client places most orders, and a balancer is lost.
+    Then one client places more orders than its home can take, and a balancer is lost.
     """
     servers = s.nodes("Server")
-    load(s, 6.0, rate=14.0, regulars=40)
-    for ids in (sorted(s.random.sample(servers, len(servers) - 1)), servers):
+    run_load(s, 6.0, rate=14.0, regulars=40)
+    all_but_one = sorted(s.random.sample(servers, len(servers) - 1))
+    for ids in (all_but_one, servers):
         tell(s, CROWD, "Servers", ids=ids)
         s.wait(4.0)
-    load(s, 5.0, rate=18.0, regulars=40, star=0.7)
+    run_load(s, 5.0, rate=18.0, regulars=40, star=0.7)
     s.crash(s.random.choice(s.nodes("Balancer")))
-    load(s, 1.0, rate=14.0, regulars=40)
-    load(s, SOON)
+    run_load(s, 1.0, rate=14.0, regulars=40)
+    drain(s, REPLY_DEADLINE)
 
 
 @scenario
 def rush(s: Scenario) -> None:
     """For five seconds there are twice as many orders as can be done, and then half as many."""
-    load(s, 1.0, rate=20.0)
-    load(s, 5.0, rate=80.0)
-    load(s, 4.0, rate=20.0)
-    load(s, PATIENCE + 0.5)
+    run_load(s, 1.0, rate=20.0)
+    run_load(s, 5.0, rate=80.0)
+    run_load(s, 4.0, rate=20.0)
+    drain(s, OVERLOAD_DEADLINE + 0.5)
 
 
 def operator(s: Scenario, changes: int) -> Process:
-    """Changes the list of servers, while orders are open and servers are in trouble."""
+    """Change the list of servers, while orders are open and servers are faulty."""
     rng = s.rng("operator")
     servers = s.nodes("Server")
     for _ in range(changes):
@@ -177,29 +212,34 @@ def operator(s: Scenario, changes: int) -> Process:
 @scenario
 def adversary(s: Scenario) -> None:
     rng = s.random
-    day: dict[str, Any] = {
-        "rate": rng.uniform(6, 11),
-        "regulars": rng.choice([0, 4, 8, 8]),
-        "star": rng.choice([0.0, 0.0, 0.5]),
-    }
-    load(s, 1.0, **day)
-    s.spawn(operator(s, rng.choice([0, 0, 1, 3])))
-    s.attack(MODEL, rng.choice([1.5, EPISODE]))
-    load(s, SETTLED)
-    load(s, 1.5, **day)
-    load(s, EVENTUALLY + 0.1)
+    rate = rng.uniform(6, 11)  # about what a single server completes, as only one may be left
+    clients = rng.choice([0, 4, 8, 8])  # few, so that each returns often
+    star = rng.choice([0.0, 0.0, 0.5])
+    run_load(s, 1.0, rate, regulars=clients, star=star)
+    s.spawn(operator(s, changes=rng.choice([0, 0, 1, 3])))
+    s.attack(MODEL, seconds=rng.choice([1.5, MAX_FAULT_SECONDS]))
+
+    # Once the servers count as healthy again, orders must return to their homes.
+    drain(s, READMIT_TIME)
+    run_load(s, 1.5, rate, regulars=clients, star=star)
+    drain(s, RECOVERY_DEADLINE + 0.1)
 
 
 TAIL = Measure(
-    "tail latency (mean of the slowest 5%)", "s", rules.slowest, reference=0.915, full=2.2, none=3.0
+    "tail latency (mean of the slowest 5%)",
+    "s",
+    rules.tail_latency,
+    reference=0.915,
+    full=2.2,
+    none=3.0,
 )
 LATE = Measure(
     "orders not done in time",
     "of all orders",
-    partial(rules.unserved, patience=PATIENCE),
-    0.369,
-    1.2,
-    1.6,
+    partial(rules.late_share, deadline=OVERLOAD_DEADLINE),
+    reference=0.369,
+    full=1.2,
+    none=1.6,
 )
 part = partial(Part, roles=roles())
 
@@ -212,7 +252,7 @@ exercise = Exercise(
             "Every order is processed once, and equal servers get equal work",
             1.5,
             quiet,
-            (answers, rules.spread, few_retries(1.1), served(SOON)),
+            (answers, rules.spread, few_retries(1.1), served(REPLY_DEADLINE)),
         ),
         part(
             "tail",
@@ -227,15 +267,22 @@ exercise = Exercise(
             "A server crashes, slows down or fails every order, and no client notices",
             1.5,
             trouble,
-            (answers, served(SOON), rules.ejection),
-            runs=6,
-        ),  # one run for each pair of troubles
+            (answers, served(REPLY_DEADLINE), rules.ejection),
+            runs=6,  # one for each ordered pair of faults
+        ),
         part(
             "sticky",
             "A client's orders go to the same server, unless it is full",
             1.5,
             regulars,
-            (answers, independence, routing, rules.even_homes, rules.mostly_sticky, served(SOON)),
+            (
+                answers,
+                independence,
+                routing,
+                rules.even_homes,
+                rules.mostly_sticky,
+                served(REPLY_DEADLINE),
+            ),
             roles=roles(4, 2),
             defended=False,
         ),
@@ -251,7 +298,7 @@ exercise = Exercise(
             2.5,
             MODEL,
             adversary,
-            (answers, independence, routing, served(EVENTUALLY, Past.when_stable)),
+            (answers, independence, routing, served(RECOVERY_DEADLINE, Past.when_stable)),
             runs=1000,
             strict_runs=35,
         ),

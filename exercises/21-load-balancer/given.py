@@ -1,5 +1,6 @@
 """The given cells of load-balancer.ipynb. `labkit release` generates this file."""
 
+import math
 from collections import deque
 
 from labkit import Cluster, Message, Node, on
@@ -38,11 +39,11 @@ class Pace(Message):  # from an operator to a server: multiply the service time 
 
 
 def room(open, n):
-    """The most orders that one server may have, including the next, when `open` orders are open at
-    n servers.
+    """Return how many orders one server may have, including the next.
+
+    The limit is twice the average, when `open` orders are open at n servers, and at least 3.
     """
-    # ceil(2 * (open + 1) / n), twice the average; and at least 3
-    return max(3, -(-2 * (open + 1) // n))
+    return max(3, math.ceil(2 * (open + 1) / n))
 
 
 class Server(Node):
@@ -56,12 +57,12 @@ class Server(Node):
     def start(self):
         self.queue = 0
         self.active = 0
-        self._line = deque()
+        self._waiting = deque()
         self._times = 1.0
 
     @on(Pace)
     def pace(self, msg, sender):
-        if sender not in self.peers:  # only an operator may
+        if sender not in self.peers:  # only an operator may change this
             self._times = msg.times
 
     @on(Order)
@@ -71,17 +72,17 @@ class Server(Node):
         except OSError:
             return Failed(number=msg.number)
         later = self.later()
-        self._line.append((msg.number, later))
+        self._waiting.append((msg.number, later))
         self.work()
         return later
 
     def work(self):
-        if self._line and not self.active:
+        if self._waiting and not self.active:
             self.active = 1
-            self.after(
-                self.random.uniform(0.02, 0.18) * self._times, self.finish, *self._line.popleft()
-            )
-        self.queue = len(self._line)
+            seconds = self.random.uniform(0.02, 0.18) * self._times
+            number, later = self._waiting.popleft()
+            self.after(seconds, self.finish, number, later)
+        self.queue = len(self._waiting)
 
     def finish(self, number, later):
         self.active = 0
@@ -96,16 +97,19 @@ class Crowd(Node):
     """
 
     def start(self):
-        self.asked = self.done = self.refused = 0
+        self.asked = 0
+        self.done = 0
+        self.refused = 0
         self._today = Today(rate=0.0)
-        self._day = 0
+        self._day = 0  # counts the Today messages, so that timers of an earlier rate are ignored
         self._balancers = [id for id in self.peers if id.startswith("b")]
 
     @on(Today)
     def today(self, msg, sender):
-        if sender not in self.peers:  # only an operator may
-            self._today, self._day = msg, self._day + 1
-            self.next(self._day)
+        if sender not in self.peers:  # only an operator may change this
+            self._today = msg
+            self._day += 1
+            self.schedule(self._day)
 
     @on(Servers)
     def news(self, msg, sender):
@@ -113,24 +117,21 @@ class Crowd(Node):
             for balancer in self._balancers:
                 self.send(balancer, msg)
 
-    def next(self, day):
+    def schedule(self, day):
         if self._today.rate and day == self._day:
             self.after(self.random.expovariate(self._today.rate), self.arrive, day)
 
     def arrive(self, day):
         if day == self._day:
             self.asked += 1
-            customer = (
-                f"customer {self.random.randrange(self._today.regulars)}"
-                if self._today.regulars
-                else ""
-            )
+            customer = ""
+            if self._today.regulars:
+                customer = f"customer {self.random.randrange(self._today.regulars)}"
             if self.random.random() < self._today.star:
                 customer = "star"
-            self.send(
-                self.random.choice(self._balancers), Order(number=self.asked, customer=customer)
-            )
-            self.next(day)
+            balancer = self.random.choice(self._balancers)
+            self.send(balancer, Order(number=self.asked, customer=customer))
+            self.schedule(day)
 
     @on(Done)
     def is_done(self, msg, sender):

@@ -2,6 +2,7 @@
 
 The course supplies the crowd and the servers, and they take instructions only from an operator. Any
 message from a balancer to a server that has an order's `number` counts as an attempt at that order.
+
 Sources: "Site Reliability Engineering", 2016, chapter 21; Karger et al., "Consistent Hashing and
 Random Trees", STOC 1997; Mirrokni, Thorup and Zadimoghaddam, "Consistent Hashing with Bounded
 Loads", SODA 2018.
@@ -23,26 +24,45 @@ from .given import room
 
 CROWD = "crowd"
 ANSWERS = ("Done", "Failed", "Busy")
-FEW = 3  # open orders at a server: with fewer, no order is refused
-SETTLED = 3.0  # seconds after its recovery from which a server must be treated as healthy
-# seconds without an answer after which a balancer that retries may also eject the server
-SUSPECT = 0.3
-# so many seconds after it broke, a server gets PROBES orders a second and one burst
-NOTICED = 1.8
-PROBES = 4
-BURST = 3
-UNEVEN = 2.5  # times the average: no server is the home of more clients
-# of the orders of returning clients: so many go to the same server as before, whatever is excused
-STAYING = 0.4
-REFUSED = 5.0  # seconds that a refused order counts as
-TROUBLES = {"crash": "is down", "slow": "is slow", "faulty": "fails every order"}
+FAULT_DESCRIPTIONS = {"crash": "is down", "slow": "is slow", "faulty": "fails every order"}
+
+MIN_CAPACITY = 3  # no order may be refused while a healthy server has fewer open orders than this
+MAX_PILE = 10  # the open orders that a server may have while another one has none
+READMIT_TIME = 3.0  # seconds after its recovery from which a server must be treated as healthy
+# A retry after this many seconds counts as a timeout, for which a balancer may eject the server.
+# An earlier retry counts as a broadcast.
+MIN_TIMEOUT = 0.3
+EXTRA_RETRIES = 15  # allowed on top of the ratio, which means little at the start of a run
+
+# From EJECT_TIME seconds after it broke, a server may get only a few orders, as probes.
+EJECT_TIME = 1.8
+PROBES_PER_SECOND = 4
+PROBE_BURST = 3
+
+MAX_HOME_RATIO = 2.5  # no server is the home of more than this times the average number of clients
+# At least this share of the orders goes to the same server as their client's previous order.
+MIN_STICKY_SHARE = 0.4
+REFUSAL_LATENCY = 5.0  # the seconds that a refused order counts as in the tail latency
+
+
+def is_server(node: str) -> bool:
+    return node.startswith("s")
+
+
+def is_balancer(node: str) -> bool:
+    return node.startswith("b")
 
 
 @dataclass
 class Order:
     """A client's order.
 
-    attempts: the balancer's messages to servers. replies: the class of each one's last reply.
+    Attributes:
+        request: The message from the crowd to a balancer.
+        attempts: The balancer's messages to servers.
+        replies: For each server, the class of its last reply.
+        answers: How many replies the balancer has sent to the crowd.
+        open_at: The server whose reply the balancer is waiting for.
     """
 
     request: Envelope
@@ -57,98 +77,117 @@ class Order:
 
 
 class Orders:
-    """The orders of a run so far, and what the balancers know of the servers."""
+    """The orders of a run so far, and what the balancers know about the servers."""
 
     def __init__(self) -> None:
         self.by_number: dict[int, Order] = {}
         self.attempts = 0
-        self.open: dict[str, Counter[str]] = defaultdict(Counter)  # by balancer and server
-        # balancer: each list of servers that it got
+        self.open: dict[str, Counter[str]] = defaultdict(Counter)  # balancer -> server -> count
+        # balancer -> the lists of servers that it has been sent, oldest first
         self.announced: dict[str, list[list[str]]] = defaultdict(list)
-        self.trouble: dict[str, Event] = {}  # server: its current fault
-        self.recovered: dict[str, float] = defaultdict(lambda: -math.inf)
-        self.suspected: dict[str, float] = defaultdict(lambda: -math.inf)
-        self.notes: dict[Any, Any] = {}  # of the rule
+        self.faults: dict[str, Event] = {}  # server -> its current fault
+        self.recovered_at: dict[str, float] = defaultdict(lambda: -math.inf)
+        self.timed_out_at: dict[str, float] = defaultdict(lambda: -math.inf)
+
+        # Each of these is filled by one rule.
+        self.probes: Counter[int] = Counter()  # a fault's event number -> orders sent despite it
+        self.homes: dict[str, str] = {}  # client -> the server of its first order
+        # (client, number of announcements) -> the attempt that revealed the client's home
+        self.home_attempts: dict[tuple[str, int], Envelope] = {}
 
     def of(self, message: Envelope) -> Order | None:
-        return self.by_number.get(number) if type(number := message["number"]) is int else None
+        """Return the order whose number this message has, if any."""
+        number = message["number"]
+        return self.by_number.get(number) if type(number) is int else None
 
     def attempted(self, message: Envelope) -> Order | None:
-        """The order that this message gives to a server, if it does."""
-        return self.of(message) if message.sender[0] == "b" and message.receiver[0] == "s" else None
+        """Return the order that this message gives to a server, if any."""
+        if is_balancer(message.sender) and is_server(message.receiver):
+            return self.of(message)
+        return None
 
     def answered(self, message: Envelope) -> Order | None:
-        """The order that this message answers, if it does."""
-        return self.of(message) if message.receiver == CROWD and message.kind in ANSWERS else None
+        """Return the order whose client this message answers, if any."""
+        if message.receiver == CROWD and message.kind in ANSWERS:
+            return self.of(message)
+        return None
 
-    def servers(self, past: Past, balancer: str, epoch: int = -1) -> list[str]:
-        return [[id for id in past.nodes if id[0] == "s"], *self.announced[balancer]][epoch]
+    def server_lists(self, past: Past, balancer: str) -> list[list[str]]:
+        """Return each list of servers that a balancer has had. At first it has all servers."""
+        return [[node for node in past.nodes if is_server(node)], *self.announced[balancer]]
+
+    def servers(self, past: Past, balancer: str) -> list[str]:
+        return self.server_lists(past, balancer)[-1]
 
     def healthy(self, past: Past, server: str) -> bool:
-        return server not in self.trouble and self.recovered[server] < past.now - SETTLED
+        return server not in self.faults and self.recovered_at[server] < past.now - READMIT_TIME
 
     def trusted(self, past: Past, server: str) -> bool:
-        """Whether no balancer has a reason to avoid this server."""
-        return self.healthy(past, server) and self.suspected[server] < past.now - SETTLED
+        """Return whether no balancer has a reason to avoid this server."""
+        return self.healthy(past, server) and self.timed_out_at[server] < past.now - READMIT_TIME
 
     def free(self, past: Past, balancer: str, below: int) -> list[str]:
-        """The healthy servers with fewer open orders than `below`."""
+        """Return the healthy servers with fewer open orders than `below`."""
         return [
-            id
-            for id in self.servers(past, balancer)
-            if self.healthy(past, id) and self.open[balancer][id] < below
+            server
+            for server in self.servers(past, balancer)
+            if self.healthy(past, server) and self.open[balancer][server] < below
         ]
 
-    def sent(self, past: Past, message: Envelope) -> None:
+    def track_send(self, past: Past, message: Envelope) -> None:
         if message.sender == CROWD and message.kind == "Order":
             self.by_number[message["number"]] = Order(message)
         elif order := self.attempted(message):
-            if order.open_at and order.attempts[-1].time <= past.now - SUSPECT:
-                self.suspected[order.open_at] = past.now
-            self._move(order, message.receiver)
+            if order.open_at and order.attempts[-1].time <= past.now - MIN_TIMEOUT:
+                self.timed_out_at[order.open_at] = past.now
+            self._set_open_at(order, message.receiver)
             order.attempts.append(message)
             self.attempts += 1
         elif order := self.answered(message):
-            self._move(order, None)
+            self._set_open_at(order, None)
             order.answers += 1
 
-    def received(self, past: Past, step: Step) -> None:
+    def track_receive(self, past: Past, step: Step) -> None:
         message = step.message
-        if message and message.sender == CROWD and message.kind == "Servers":
+        if message is None:
+            return
+        if message.sender == CROWD and message.kind == "Servers":
             self.announced[step.node].append(message["ids"])
-        elif message and message.sender[0] == "s" and (order := self.of(message)):
+        elif is_server(message.sender) and (order := self.of(message)):
             order.replies[message.sender] = message.kind
             if order.open_at == message.sender:
-                self._move(order, None)
+                self._set_open_at(order, None)
 
-    def _move(self, order: Order, server: str | None) -> None:
-        for id, change in ((order.open_at, -1), (server, 1)):
-            if id is not None:
-                self.open[order.request.receiver][id] += change
+    def _set_open_at(self, order: Order, server: str | None) -> None:
+        counts = self.open[order.request.receiver]
+        if order.open_at is not None:
+            counts[order.open_at] -= 1
+        if server is not None:
+            counts[server] += 1
         order.open_at = server
 
-    def fault(self, past: Past, event: Event) -> None:
+    def track_fault(self, past: Past, event: Event) -> None:
+        """Record that a server has crashed, slowed down or filled its disk, or the end of that."""
         if event.kind == "crash" or event.data.get("seconds") or event.data.get("full"):
-            self.trouble[str(event.node)] = event
+            self.faults[str(event.node)] = event
         elif event.node in past.up:
-            self.recover(past, str(event.node))
+            self.track_recovery(past, str(event.node))
 
-    def recover(self, past: Past, server: str) -> None:
-        if self.trouble.pop(server, None):
-            self.recovered[server] = past.now
+    def track_recovery(self, past: Past, server: str) -> None:
+        if self.faults.pop(server, None):
+            self.recovered_at[server] = past.now
 
 
 def _rule(
     title: str, statement: str, kind: Literal["safety", "liveness", "cost"] = "safety"
 ) -> Rule:
-    """A rule whose memory is the up-to-date `Orders`."""
-    rule = Rule(title, statement, kind, Orders)
-    rule.on_receive("Servers", "Done", "Failed")(
-        lambda past, step: past.memory.received(past, step)
-    )
-    rule.on_send()(lambda past, message: past.memory.sent(past, message))
-    rule.on_fault(*TROUBLES)(lambda past, event: past.memory.fault(past, event))
-    rule.on_boot(lambda past, step: past.memory.recover(past, step.node))
+    """Create a rule whose memory is the up-to-date `Orders`."""
+    rule = Rule(title, statement, kind, memory=Orders)
+    on_reply_or_announcement = rule.on_receive("Servers", "Done", "Failed")
+    on_reply_or_announcement(lambda past, step: past.memory.track_receive(past, step))
+    rule.on_send()(lambda past, message: past.memory.track_send(past, message))
+    rule.on_fault(*FAULT_DESCRIPTIONS)(lambda past, event: past.memory.track_fault(past, event))
+    rule.on_boot(lambda past, step: past.memory.track_recovery(past, step.node))
     return rule
 
 
@@ -161,88 +200,86 @@ answers = _rule(
 
 
 @answers.on_send(*ANSWERS)
-def _wrong_answer(past: Past, message: Envelope) -> Finding | None:
-    orders = past.memory
+def _check_answer(past: Past, message: Envelope) -> Finding | None:
     balancer = message.sender
-    if (order := orders.answered(message)) is None:
+    order = past.memory.answered(message)
+    if order is None:
         return None
     if order.answers > 1:
         hint = "If two servers reply, is only the first reply passed on?"
         return Finding(f"{balancer} answered {order} twice", [balancer], hint, "twice")
     if message.kind == "Failed":
+        text = f"{balancer} answered {order} with Failed"
         hint = "Clients must not notice a server's failure. Retry the order on another server"
-        return Finding(
-            f"{balancer} answered {order} with Failed", [balancer], hint, "failure-passed-on"
-        )
-    if message.kind == "Done" and "Done" not in order.replies.values():
+        return Finding(text, [balancer], hint, "failure-passed-on")
+    if message.kind == "Busy":
+        return _check_refusal(past, balancer, order)
+    if "Done" not in order.replies.values():
         text = f"{balancer} reported {order} as done before any server had done so"
         return Finding(text, [balancer], "Reply only after a server has replied Done", "not-done")
-    free = orders.free(past, balancer, FEW) if message.kind == "Busy" else []
-    if free := [id for id in free if not order.request["customer"] or orders.trusted(past, id)]:
-        text = (
-            f"{balancer} rejected {order}, although {free[0]}, which was healthy, had only "
-            f"{orders.open[balancer][free[0]]} open orders"
-        )
-        hint = f"Reject an order only if every healthy server has at least {FEW} open orders"
-        return Finding(text, [balancer, free[0]], hint, "needless-refusal")
     return None
+
+
+def _check_refusal(past: Past, balancer: str, order: Order) -> Finding | None:
+    orders = past.memory
+    free = orders.free(past, balancer, below=MIN_CAPACITY)
+    if order.request["customer"]:
+        free = [server for server in free if orders.trusted(past, server)]
+    if not free:
+        return None
+    text = (
+        f"{balancer} rejected {order}, although {free[0]}, which was healthy, had only "
+        f"{orders.open[balancer][free[0]]} open orders"
+    )
+    hint = f"Reject an order only if every healthy server has at least {MIN_CAPACITY} open orders"
+    return Finding(text, [balancer, free[0]], hint, "needless-refusal")
 
 
 def served(
     seconds: float, defer: Callable[[Past, float, Callable[[], Any]], None] = Past.after
 ) -> Rule:
-    """The rule that each order is answered in time, unless its balancer is lost.
+    """Create the rule that each order is answered in time, unless its balancer is lost.
 
-    defer: the clock that counts.
+    With `defer=Past.when_stable`, only the time in a stable period counts.
     """
     rule = _rule("Progress", f"An order is answered within {seconds:g} s.", "liveness")
 
-    def overdue(past: Past, order: Order) -> Finding | None:
-        if order.answers or (balancer := order.request.receiver) not in past.up:
+    def check_answered(past: Past, order: Order) -> Finding | None:
+        balancer = order.request.receiver
+        if order.answers or balancer not in past.up:
             return None
-        why, hint, diagnosis = _why_unanswered(past, order)
-        return Finding(
-            f"{order} has no reply after {seconds:g} s: {why}", [balancer], hint, diagnosis
-        )
+        fact, hint, diagnosis = _why_unanswered(past, order)
+        text = f"{order} has no reply after {seconds:g} s: {fact}"
+        return Finding(text, [balancer], hint, diagnosis)
 
     @rule.on_send("Order")
-    def _ordered(past: Past, message: Envelope) -> None:
+    def set_deadline(past: Past, message: Envelope) -> None:
         if message.sender == CROWD:
-            defer(past, seconds, partial(overdue, past, past.memory.of(message)))
+            defer(past, seconds, partial(check_answered, past, past.memory.of(message)))
 
     return rule
 
 
 def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
+    """Return what has happened to an unanswered order, a hint and a diagnosis."""
     if not order.attempts:
-        return (
-            "it was not sent to any server",
-            "Send it to a server, and reply once that server has replied",
-            "not-forwarded",
-        )
+        hint = "Send it to a server, and reply once that server has replied"
+        return "it was not sent to any server", hint, "not-forwarded"
     if "Done" in order.replies.values():
-        return (
-            "a server has processed it",
-            "Is the reply passed on, even if it comes late or after a retry?",
-            "not-relayed",
-        )
+        hint = "Is the reply passed on, even if it comes late or after a retry?"
+        return "a server has processed it", hint, "not-relayed"
     last = order.attempts[-1]
-    times = len(order.attempts)
     if order.open_at is None:
         return f"it failed on {last.receiver}", "Retry it on another server", "no-retry"
-    text = (
-        f"it was sent to {id_list([one.receiver for one in order.attempts])}, most recently at "
-        f"{last.time:.2f} s"
-    )
+
+    servers = id_list([attempt.receiver for attempt in order.attempts])
+    fact = f"it was sent to {servers}, most recently at {last.time:.2f} s"
     if past.crashed.get(last.receiver, -1.0) >= last.time or last.dropped:
-        text += "; that server has crashed"
-    if times == 1:
-        return text, "How long do you wait before you try another server?", "no-timeout"
-    return (
-        text,
-        "Does a retry come soon enough, and go to a server that is likely to reply?",
-        "retries-fail",
-    )
+        fact += "; that server has crashed"
+    if len(order.attempts) == 1:
+        return fact, "How long do you wait before you try another server?", "no-timeout"
+    hint = "Does a retry come soon enough, and go to a server that is likely to reply?"
+    return fact, hint, "retries-fail"
 
 
 # --- towards servers
@@ -256,56 +293,51 @@ ejection = _rule(
 
 
 @spread.on_send()
-def _pile(past: Past, message: Envelope) -> Finding | None:
+def _check_pile(past: Past, message: Envelope) -> Finding | None:
     orders = past.memory
+    if not orders.attempted(message):
+        return None
     balancer = message.sender
     server = message.receiver
-    if orders.attempted(message) and (count := orders.open[balancer][server]) > 10:
-        for idle in orders.free(past, balancer, 1):
-            text = f"{server} has {count} open orders, while {idle} has none"
-            return Finding(
-                text, [balancer, server, idle], "Prefer a server that has few open orders", "pile"
-            )
+    count = orders.open[balancer][server]
+    if count > MAX_PILE and (idle := orders.free(past, balancer, below=1)):
+        text = f"{server} has {count} open orders, while {idle[0]} has none"
+        hint = "Prefer a server that has few open orders"
+        return Finding(text, [balancer, server, idle[0]], hint, "pile")
     return None
 
 
 @spread.on_end
-def _starved(past: Past) -> Finding | None:
-    given = {id: len(past.sent("b1", to=id)) for id in past.memory.servers(past, "b1")}
-    if min(given.values()) >= sum(given.values()) / len(given) / 2:
+def _check_starvation(past: Past) -> Finding | None:
+    servers = past.memory.servers(past, "b1")
+    counts = {server: len(past.sent("b1", to=server)) for server in servers}
+    average = sum(counts.values()) / len(servers)
+    if min(counts.values()) >= average / 2:
         return None
-    text = (
-        "equally fast servers were given unequal work: "
-        f"{', '.join(f'{id} {n}' for id, n in given.items())}"
-    )
-    return Finding(
-        text, list(given), "Which server is chosen if several are equally good?", "starved"
-    )
+    listing = ", ".join(f"{server} {count}" for server, count in counts.items())
+    text = f"equally fast servers were given unequal work: {listing}"
+    return Finding(text, servers, "Which server is chosen if several are equally good?", "starved")
 
 
-def few_retries(times: float) -> Rule:
-    """The rule that the servers get at most `times` as many orders as the clients place."""
+def few_retries(ratio: float) -> Rule:
+    """Create the rule that the servers get at most `ratio` times the orders that clients place."""
     rule = _rule(
         "Few retries",
-        f"The servers receive at most {times:g} times as many orders as the clients place.",
+        f"The servers receive at most {ratio:g} times as many orders as the clients place.",
         "cost",
     )
 
     @rule.on_send()
-    def _amplified(past: Past, message: Envelope) -> Finding | None:
+    def check_amplification(past: Past, message: Envelope) -> Finding | None:
         orders = past.memory
-        if orders.attempts <= times * len(orders.by_number) + 15 or not (
-            order := orders.attempted(message)
-        ):
+        placed = len(orders.by_number)
+        order = orders.attempted(message)
+        if order is None or orders.attempts <= ratio * placed + EXTRA_RETRIES:
             return None
-        text = (
-            f"{message.sender} has sent servers {orders.attempts} requests for "
-            f"{len(orders.by_number)} orders"
-        )
-        if past.now - order.attempts[0].time < SUSPECT:
-            return Finding(
-                text, [message.sender], "Retry on another server only after a timeout", "broadcast"
-            )
+        text = f"{message.sender} has sent servers {orders.attempts} requests for {placed} orders"
+        if past.now - order.attempts[0].time < MIN_TIMEOUT:
+            hint = "Retry on another server only after a timeout"
+            return Finding(text, [message.sender], hint, "broadcast")
         hint = (
             "Each retry adds work. Would orders time out if you admitted only what can be "
             "processed in time?"
@@ -316,49 +348,47 @@ def few_retries(times: float) -> Rule:
 
 
 @ejection.on_send()
-def _not_ejected(past: Past, message: Envelope) -> Finding | None:
+def _check_ejected(past: Past, message: Envelope) -> Finding | None:
     orders = past.memory
     balancer = message.sender
     server = message.receiver
-    if (
-        not (fault := orders.trouble.get(server))
-        or fault.kind == "slow"
-        or not orders.attempted(message)
-    ):
+    fault = orders.faults.get(server)
+    if not fault or fault.kind == "slow" or not orders.attempted(message):
         return None
-    others = [
-        orders.open[balancer][id]
-        for id in orders.servers(past, balancer)
-        if id not in orders.trouble
-    ]
-    if (late := past.now - fault.time - NOTICED) < 0 or min(others) >= FEW:
+    overdue = past.now - fault.time - EJECT_TIME
+    working = [other for other in orders.servers(past, balancer) if other not in orders.faults]
+    # A balancer whose working servers are all busy may try the faulty one.
+    if overdue < 0 or all(orders.open[balancer][other] >= MIN_CAPACITY for other in working):
         return None
-    count = orders.notes[fault.seq] = orders.notes.get(fault.seq, 0) + 1
-    if count <= PROBES * late + BURST:
+
+    orders.probes[fault.seq] += 1
+    count = orders.probes[fault.seq]
+    if count <= PROBES_PER_SECOND * overdue + PROBE_BURST:
         return None
     text = (
-        f"{server} {TROUBLES[fault.kind]} (since {fault.time:.2f} s), and got {count} orders in "
-        f"the last {late:.2f} s"
+        f"{server} {FAULT_DESCRIPTIONS[fault.kind]} (since {fault.time:.2f} s), and got {count} "
+        f"orders in the last {overdue:.2f} s"
     )
-    hint = (
-        "It never looks busy. " * (fault.kind == "faulty")
-        + "Do you eject a server that keeps failing?"
-    )
+    hint = "Do you eject a server that keeps failing?"
+    if fault.kind == "faulty":
+        hint = f"It never looks busy. {hint}"
     return Finding(text, [balancer, server], hint, "not-ejected")
 
 
 @ejection.on_end
-def _not_readmitted(past: Past) -> Finding | None:
-    for server, time in past.memory.recovered.items():
-        begin = time + SETTLED
-        end = time + SETTLED + 2
-        sent = [one for one in past.sent(since=begin) if one.time <= end] if time > 0 else []
-        placed = sum(one.sender == CROWD for one in sent)
-        given = sum(one.receiver == server for one in sent)
-        if placed >= 20 and given < 2 and server not in past.memory.trouble:
+def _check_readmitted(past: Past) -> Finding | None:
+    """Check that each recovered server gets work in the first 2 s in which it counts as healthy."""
+    for server, recovered_at in past.memory.recovered_at.items():
+        if recovered_at <= 0 or server in past.memory.faults:
+            continue
+        begin = recovered_at + READMIT_TIME
+        sent = [message for message in past.sent(since=begin) if message.time <= begin + 2]
+        placed = sum(message.sender == CROWD for message in sent)
+        given = sum(message.receiver == server for message in sent)
+        if placed >= 20 and given < 2:  # with fewer orders, it could be chance
             text = (
-                f"{server} recovered at {time:.2f} s, and got {given} of {placed} orders after "
-                f"{begin:.2f} s"
+                f"{server} recovered at {recovered_at:.2f} s, and got {given} of {placed} orders "
+                f"after {begin:.2f} s"
             )
             hint = (
                 "Do you ever try an ejected server again? Do orders that it will never answer "
@@ -379,8 +409,8 @@ routing = _rule(
 )
 mostly_sticky = _rule(
     "Mostly sticky",
-    f"While all servers are healthy, at least {STAYING:.0%} of the orders go to the same server "
-    "as their client's previous order.",
+    f"While all servers are healthy, at least {MIN_STICKY_SHARE:.0%} of the orders go to the same "
+    "server as their client's previous order.",
     "cost",
 )
 even_homes = _rule(
@@ -389,156 +419,180 @@ even_homes = _rule(
 
 
 @independence.on_send()
-def _coordinates(past: Past, message: Envelope) -> Finding | None:
-    if message.receiver[0] != "b" or message.sender[0] != "b" or message.sender == message.receiver:
+def _check_independence(past: Past, message: Envelope) -> Finding | None:
+    sender = message.sender
+    receiver = message.receiver
+    if sender == receiver or not (is_balancer(sender) and is_balancer(receiver)):
         return None
-    text = f"{message.sender} sent {message.kind} to {message.receiver}"
-    hint = "Compute a client's home from its name"
-    return Finding(text, [message.sender, message.receiver], hint, "coordinates")
+    text = f"{sender} sent {message.kind} to {receiver}"
+    return Finding(text, [sender, receiver], "Compute a client's home from its name", "coordinates")
 
 
 @routing.on_send()
-def _misrouted(past: Past, message: Envelope) -> Finding | None:
+def _check_route(past: Past, attempt: Envelope) -> Finding | None:
     orders = past.memory
-    balancer = message.sender
-    server = message.receiver
-    if (order := orders.attempted(message)) is None:
+    order = orders.attempted(attempt)
+    if order is None:
         return None
+    balancer = attempt.sender
+    server = attempt.receiver
     servers = orders.servers(past, balancer)
     text = f"{balancer} sent {order} to {server}"
-    if message.kind != "Order":
-        text = f"{balancer} sent {order} to {server} as {message.kind}"
+    if attempt.kind != "Order":
+        text += f" as {attempt.kind}"
         return Finding(text, [balancer, server], "Forward each Order unchanged", "not-an-order")
     if server not in servers:
+        text += ", which has been removed"
         hint = "Do new orders and retries both use the latest Servers?"
-        return Finding(
-            f"{text}, which has been removed", [balancer, server], hint, "removed-server"
-        )
-    if len(order.attempts) > 1 or not (client := order.request["customer"]):
-        return None
-    before = orders.open[balancer] - Counter([server])
-    steady = all(orders.trusted(past, id) for id in servers)
-    if steady and before[server] >= (most := room(before.total(), len(servers))):
-        text += (
-            f", which had {before[server]} of {before.total()} open orders, with a limit of {most}"
-        )
-        return Finding(
-            text,
-            [balancer, server],
-            "If a client's home is full, another server takes the order",
-            "full",
-        )
-    limit = room(sum(before[id] for id in servers), len(servers)) if steady else FEW
-    usable = [id for id in servers if before[id] < limit and orders.trusted(past, id)]
+        return Finding(text, [balancer, server], hint, "removed-server")
+    if len(order.attempts) > 1 or not order.request["customer"]:
+        return None  # a retry, or an order without a client, may go to any server
+
+    # The load bound applies only while all servers are trusted. Otherwise the balancer may have
+    # ejected some, and the rest must take more.
+    open_before = orders.open[balancer] - Counter([server])
+    trusted = [other for other in servers if orders.trusted(past, other)]
+    capacity = MIN_CAPACITY
+    if trusted == servers:
+        # Orders that are open at removed servers may count or not, so each check is lenient.
+        limit = room(open_before.total(), len(servers))
+        if open_before[server] >= limit:
+            text += (
+                f", which had {open_before[server]} of {open_before.total()} open orders, with a "
+                f"limit of {limit}"
+            )
+            hint = "If a client's home is full, another server takes the order"
+            return Finding(text, [balancer, server], hint, "full")
+        capacity = room(sum(open_before[other] for other in servers), len(servers))
+    usable = [other for other in trusted if open_before[other] < capacity]
+    return _check_home(past, attempt, order, usable)
+
+
+def _check_home(past: Past, attempt: Envelope, order: Order, usable: list[str]) -> Finding | None:
+    """Check that an order goes to its client's home, if that is one of the `usable` servers.
+
+    The rule knows no hash function. It learns a client's home from an order that was sent while
+    all servers were usable, and learns it again after each change of the list of servers.
+    """
+    orders = past.memory
+    balancer = attempt.sender
+    server = attempt.receiver
+    client = order.request["customer"]
     epoch = len(orders.announced[balancer])
-    if first := orders.notes.get((client, epoch)):
-        if first.receiver == server or first.receiver not in usable:
+    text = f"{balancer} sent {order} to {server}"
+
+    if first := orders.home_attempts.get((client, epoch)):
+        home = first.receiver
+        if home == server or home not in usable:
             return None
-        text += (
-            f", although {first.receiver} has room, and {first.sender} chose it at "
-            f"{first.time:.2f} s"
-        )
+        text += f", although {home} has room, and {first.sender} chose it at {first.time:.2f} s"
         if first.sender != balancer:
             hint = "Is a client's home determined solely by its name and the list of servers?"
             return Finding(text, [balancer, first.sender, server], hint, "balancers-disagree")
         hint = "What else does the choice depend on? Are the counts of open orders right?"
-        return Finding(text, [balancer, first.receiver, server], hint, "moved")
+        return Finding(text, [balancer, home, server], hint, "moved")
+
+    servers = orders.servers(past, balancer)
     if usable != servers:
-        return None  # the order may have been diverted
-    orders.notes[client, epoch], old = message, orders.notes.get((client, epoch - 1))
-    if (
-        old
-        and old.receiver != server
-        and old.receiver in servers
-        and server in orders.servers(past, balancer, -2)
-    ):
+        return None  # the order may have been diverted from its home
+    orders.home_attempts[client, epoch] = attempt
+
+    previous = orders.home_attempts.get((client, epoch - 1))
+    if previous is None:
+        return None
+    old_home = previous.receiver
+    previous_servers = orders.server_lists(past, balancer)[-2]
+    if old_home != server and old_home in servers and server in previous_servers:
         text += (
-            f" after the servers changed, although its home {old.receiver} is still in the list "
-            f"and {server} is not new"
+            f" after the servers changed, although its home {old_home} is still in the list and "
+            f"{server} is not new"
         )
         hint = (
             "Does the home depend on the number or the order of the servers? With consistent "
             "hashing it does not"
         )
-        return Finding(text, [balancer, old.receiver, server], hint, "reshuffled")
+        return Finding(text, [balancer, old_home, server], hint, "reshuffled")
     return None
 
 
 @mostly_sticky.on_end
-def _scattered(past: Past) -> Finding | None:
-    """A retry suspends `routing`, and a balancer can cause retries.
+def _check_sticky_share(past: Past) -> Finding | None:
+    """Catch a balancer that provokes timeouts, which exempt it from the rule `routing`.
 
-    The star's orders overflow, and do not count.
+    The orders of the busiest client, "star", overflow their home and do not count.
     """
-    last: dict[str, str] = {}
+    last_server: dict[str, str] = {}
     stayed: list[bool] = []
     for order in past.memory.by_number.values():
-        if order.attempts and (client := order.request["customer"]) not in ("", "star"):
+        client = order.request["customer"]
+        if order.attempts and client not in ("", "star"):
             server = order.attempts[0].receiver
-            stayed += [last[client] == server] if client in last else []
-            last[client] = server
-    if len(stayed) < 100 or sum(stayed) >= STAYING * len(stayed):
+            if client in last_server:
+                stayed.append(last_server[client] == server)
+            last_server[client] = server
+    if len(stayed) < 100:  # too few to judge
+        return None
+    if sum(stayed) >= MIN_STICKY_SHARE * len(stayed):
         return None
     text = (
         f"only {sum(stayed)} of {len(stayed)} orders went to the same server as their client's "
         "previous order"
     )
-    return Finding(
-        text, [], "Does the choice of a server depend on the client's name?", "scattered"
-    )
+    hint = "Does the choice of a server depend on the client's name?"
+    return Finding(text, [], hint, "scattered")
 
 
 @even_homes.on_send()
-def _crowded(past: Past, message: Envelope) -> Finding | None:
+def _check_homes(past: Past, message: Envelope) -> Finding | None:
     orders = past.memory
-    servers = past.memory.servers(past, "b1")
-    if (order := orders.attempted(message)) is None or any(orders.announced.values()):
+    order = orders.attempted(message)
+    if order is None or any(orders.announced.values()):
         return None
-    orders.notes.setdefault(order.request["customer"], message.receiver)
-    homes = Counter(orders.notes.values())
-    if homes.total() < 30 or max(homes.values()) <= UNEVEN * homes.total() / len(servers):
+    orders.homes.setdefault(order.request["customer"], message.receiver)
+    if len(orders.homes) < 30:  # too few to judge
         return None
-    text = (
-        "the clients' homes are spread unevenly: "
-        f"{', '.join(f'{id} {homes[id]}' for id in servers)}"
-    )
-    return Finding(
-        text,
-        servers,
-        "Do you hash the whole name, and put each server on the ring many times?",
-        "uneven",
-    )
+    servers = orders.servers(past, "b1")
+    counts = Counter(orders.homes.values())
+    if max(counts.values()) <= MAX_HOME_RATIO * len(orders.homes) / len(servers):
+        return None
+    listing = ", ".join(f"{server} {counts[server]}" for server in servers)
+    hint = "Do you hash the whole name, and put each server on the ring many times?"
+    return Finding(f"the clients' homes are spread unevenly: {listing}", servers, hint, "uneven")
 
 
 # --- measures
 
 
 def latencies(past: Past, refused: float = math.inf) -> dict[Envelope, float]:
-    """The seconds that each of the crowd's orders took: `refused` if it was refused, and math.inf
-    without a reply.
+    """Return the seconds that each of the crowd's orders took.
+
+    That is `refused` for an order that was refused, and infinite for one without a reply.
     """
-    told = {
-        repr(one["number"]): one for one in reversed(past.received(CROWD)) if one.kind in ANSWERS
-    }
-    pairs = ((order, told.get(repr(order["number"]))) for order in past.sent(CROWD, "Order"))
-    return {
-        order: math.inf
-        if reply is None
-        else (reply.delivered or 0) - order.time
-        if reply.kind == "Done"
-        else refused
-        for order, reply in pairs
-    }
+    first_replies: dict[str, Envelope] = {}  # by repr, as a learner's number need not be hashable
+    for message in past.received(CROWD):
+        if message.kind in ANSWERS:
+            first_replies.setdefault(repr(message["number"]), message)
+
+    seconds = {}
+    for order in past.sent(CROWD, "Order"):
+        reply = first_replies.get(repr(order["number"]))
+        if reply is None:
+            seconds[order] = math.inf
+        elif reply.kind == "Done":
+            seconds[order] = (reply.delivered or 0) - order.time
+        else:
+            seconds[order] = refused
+    return seconds
 
 
-def slowest(trace: Trace) -> float:
-    """The mean latency of the slowest 5% of the orders, in seconds."""
-    took = sorted(latencies(Past.of(trace), REFUSED).values())
-    worst = took[-math.ceil(len(took) / 20) :]
-    return sum(worst) / len(worst)
+def tail_latency(trace: Trace) -> float:
+    """Return the mean latency of the slowest 5% of the orders, in seconds."""
+    seconds = sorted(latencies(Past.of(trace), REFUSAL_LATENCY).values())
+    slowest = seconds[-math.ceil(len(seconds) / 20) :]
+    return sum(slowest) / len(slowest)
 
 
-def unserved(trace: Trace, patience: float) -> float:
-    """The share of the orders that were not done within `patience` seconds."""
-    took = latencies(Past.of(trace)).values()
-    return sum(seconds > patience for seconds in took) / len(took)
+def late_share(trace: Trace, deadline: float) -> float:
+    """Return the share of the orders that were not done within `deadline` seconds."""
+    seconds = latencies(Past.of(trace)).values()
+    return sum(latency > deadline for latency in seconds) / len(seconds)
