@@ -26,39 +26,44 @@ from . import rules
 from .given import PATIENCE
 from .rules import CROWD, DATABASE, SERVER, amplification, availability, honesty, retries, tiers
 
-# orders a second; the database can process 20
-NORMAL = 11.0
-SURGE = 40.0
+# Orders a second. The database can process 20.
+NORMAL_RATE = 11.0
+SURGE_RATE = 40.0
 SLOWDOWN = 3.0  # times the usual service time
-LOSS = 0.03  # of the messages between clients and server, in normal operation
-# seconds without a fault, in which a retry budget without a limit saves enough for a storm
-QUIET = 90.0
-STALL = 3.0  # seconds that the database pauses at most
-# seconds from the end of the trouble to normal operation; the same for the server alone
-RECOVERY = 15.0
-QUICKLY = 3.0
+LOSS_RATE = 0.03  # of the messages between clients and server, in normal operation
+# In this many seconds without a fault, a retry budget that has no cap saves enough for a storm.
+SAVING_TIME = 90.0
+MAX_STALL = 3.0  # seconds that the database is paused or down
+# Seconds from the end of the trouble until normal operation. Admission control at the server
+# restores the service sooner than retry budgets at the clients do.
+RECOVERY_TIME = 15.0
+SERVER_RECOVERY_TIME = 3.0
 
 
 def roles(client: str = "Client", server: str = "Server", clients: int = 2) -> dict[str, str]:
-    front = {f"client{n}": client for n in range(1, clients + 1)}
-    return {CROWD: "Crowd", **front, SERVER: server, DATABASE: "Database"}
+    client_roles = {f"client{number}": client for number in range(1, clients + 1)}
+    return {CROWD: "Crowd", **client_roles, SERVER: server, DATABASE: "Database"}
 
 
 MODEL = SystemModel(
     clusters=(roles(clients=1), roles(), roles(clients=3)),
     faults=(
-        Crashes(of=("Server", "Database"), downtime=(0.0, STALL)),
-        Pauses(of=("Database",), up_to=STALL),
+        Crashes(of=("Server", "Database"), downtime=(0.0, MAX_STALL)),
+        Pauses(of=("Database",), up_to=MAX_STALL),
         MessageLoss(of=("Client", "Server", "Database")),
     ),
     assumptions=(
-        f"Users may place up to {SURGE:g} orders a second, and the database may be up to "
-        f"{SLOWDOWN:g} times slower.",
+        (
+            f"Users may place up to {SURGE_RATE:g} orders a second, and the database may be up to "
+            f"{SLOWDOWN:g} times slower."
+        ),
         "All clocks agree. An order fails unless its user gets Done by its deadline.",
-        f"In normal operation, users place at most {NORMAL:g} orders a second, and the only fault "
-        f"is the loss of up to {LOSS:.0%} of the messages between clients and server. It begins "
-        f"{RECOVERY:g} s after any other trouble has ended, or after {QUICKLY:g} s in the parts "
-        "that test only your server.",
+        (
+            f"In normal operation, users place at most {NORMAL_RATE:g} orders a second, and the "
+            f"only fault is the loss of up to {LOSS_RATE:.0%} of the messages between clients and "
+            f"server. It begins {RECOVERY_TIME:g} s after any other trouble has ended, or after "
+            f"{SERVER_RECOVERY_TIME:g} s in the parts that test only your server."
+        ),
         availability.statement,
         retries.statement,
         amplification.statement,
@@ -67,34 +72,36 @@ MODEL = SystemModel(
 )
 
 
-def phase(s: Scenario, seconds: float, rate: float = NORMAL) -> None:
+def phase(s: Scenario, seconds: float, rate: float = NORMAL_RATE) -> None:
     """Run for `seconds` with `rate` orders a second."""
     tell(s, CROWD, "Today", rate=rate)
     s.wait(seconds)
 
 
-def lose_some(s: Scenario) -> None:
+def make_links_lossy(s: Scenario) -> None:
     for client in s.nodes("Client"):
-        s.cluster.link(client, SERVER, loss=LOSS)
+        s.cluster.link(client, SERVER, loss=LOSS_RATE)
 
 
-def return_to_normal(s: Scenario, recovery: float, seconds: float, rate: float = NORMAL) -> None:
+def return_to_normal(
+    s: Scenario, recovery: float, seconds: float, rate: float = NORMAL_RATE
+) -> None:
     """Allow for the recovery, operate normally for `seconds`, and wait for the last deadline."""
     phase(s, recovery)
     phase(s, seconds, rate)
     phase(s, PATIENCE + 0.1, rate=0.0)
 
 
-def stall(s: Scenario) -> None:
-    """After a while the database pauses. The orders that it gets meanwhile join its queue."""
+def stall_database(s: Scenario) -> None:
+    """Pause the database after a while. The orders that it gets meanwhile join its queue."""
     phase(s, s.random.uniform(2.0, 8.0))
     s.cluster.pause(DATABASE)
-    phase(s, STALL)
+    phase(s, MAX_STALL)
     s.cluster.resume(DATABASE)
 
 
 def crash(s: Scenario, seconds: float, delay: float = 0.0) -> None:
-    """After `delay` seconds and a while longer, the database crashes, and loses its queue."""
+    """Crash the database, which loses its queue, after `delay` seconds and a while longer."""
     phase(s, delay + s.random.uniform(2.0, 8.0))
     s.crash(DATABASE)
     phase(s, seconds)
@@ -104,7 +111,7 @@ def crash(s: Scenario, seconds: float, delay: float = 0.0) -> None:
 @scenario
 def lossy(s: Scenario) -> None:
     """Nothing but normal operation."""
-    lose_some(s)
+    make_links_lossy(s)
     phase(s, 25.0)
     phase(s, PATIENCE + 0.1, rate=0.0)
 
@@ -113,14 +120,14 @@ def lossy(s: Scenario) -> None:
 def long_outage(s: Scenario) -> None:
     """No attempt can succeed for ten seconds.
 
-    In every fourth run, a long time without any retries comes first.
+    In every fourth run, a long time without any need for retries comes first.
     """
     if s.cluster.seed % 4 == 3:
-        crash(s, 10.0, delay=QUIET)
+        crash(s, 10.0, delay=SAVING_TIME)
     else:
-        lose_some(s)
+        make_links_lossy(s)
         crash(s, 10.0)
-    return_to_normal(s, RECOVERY, 15.0)
+    return_to_normal(s, RECOVERY_TIME, 15.0)
 
 
 @scenario
@@ -129,25 +136,25 @@ def short_outage(s: Scenario) -> None:
 
     Two attempts for each order are more than the database can process.
     """
-    lose_some(s)
-    stall(s)
-    return_to_normal(s, RECOVERY, 15.0)
+    make_links_lossy(s)
+    stall_database(s)
+    return_to_normal(s, RECOVERY_TIME, 15.0)
 
 
 @scenario
 def outages(s: Scenario) -> None:
     """The database pauses, and later it crashes."""
-    stall(s)
+    stall_database(s)
     crash(s, 2.0)
-    return_to_normal(s, QUICKLY, 8.0)
+    return_to_normal(s, SERVER_RECOVERY_TIME, 8.0)
 
 
 @scenario
 def surge(s: Scenario) -> None:
     """Users place twice as many orders as the database can process."""
     phase(s, s.random.uniform(1.0, 3.0))
-    phase(s, 6.0, rate=SURGE)
-    return_to_normal(s, QUICKLY, 8.0)
+    phase(s, 6.0, rate=SURGE_RATE)
+    return_to_normal(s, SERVER_RECOVERY_TIME, 8.0)
 
 
 @scenario
@@ -157,70 +164,77 @@ def slowdown(s: Scenario) -> None:
     tell(s, DATABASE, "Pace", times=SLOWDOWN)
     phase(s, 12.0)
     tell(s, DATABASE, "Pace", times=1.0)
-    return_to_normal(s, QUICKLY, 8.0)
+    return_to_normal(s, SERVER_RECOVERY_TIME, 8.0)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
     phase(s, s.random.uniform(0.5, 2.0))
     tell(s, DATABASE, "Pace", times=s.random.choice([1.0, 1.0, SLOWDOWN]))
-    phase(s, 0.1, rate=s.random.choice([NORMAL, NORMAL, SURGE]))
+    phase(s, 0.1, rate=s.random.choice([NORMAL_RATE, NORMAL_RATE, SURGE_RATE]))
     s.attack(MODEL, s.random.choice([2.0, 6.0]))
     tell(s, DATABASE, "Pace", times=1.0)
-    # in hundreds of runs, bursts at a higher rate would fail by chance
-    return_to_normal(s, RECOVERY, 5.0, rate=6.0)
+    # A low rate, because in hundreds of runs some burst at the normal rate would fail by chance.
+    return_to_normal(s, RECOVERY_TIME, 5.0, rate=6.0)
 
 
 ATTEMPTS = Measure(
-    "load amplification", "attempts per order", rules.attempts_per_order, 1.2, full=1.25, none=1.6
+    "load amplification",
+    "attempts per order",
+    rules.attempts_per_order,
+    reference=1.2,
+    full=1.25,
+    none=1.6,
 )
-RECOVERED = Measure("time to recover", "s", rules.time_to_recover, 4.0, full=2.5, none=3.5)
+RECOVERED = Measure(
+    "time to recover", "s", rules.time_to_recover, reference=4.0, full=2.5, none=3.5
+)
 goodput = partial(Measure, "time per successful order (1 / goodput)", "ms", rules.time_per_success)
-SERVED = (tiers, honesty, availability)
-client = partial(
-    Part, properties=(*SERVED, retries, amplification), roles=roles(server="NaiveServer")
+SERVICE_RULES = (tiers, honesty, availability)
+client_part = partial(
+    Part, properties=(*SERVICE_RULES, retries, amplification), roles=roles(server="NaiveServer")
 )
-server = partial(Part, properties=SERVED, roles=roles(client="NaiveClient"))
+server_part = partial(Part, properties=SERVICE_RULES, roles=roles(client="NaiveClient"))
 
 exercise = Exercise(
     "Surviving overload",
     ("Client", "Server"),
     (
-        client("retries", "Client: orders succeed although some messages are lost", 1, lossy),
-        client(
+        client_part("retries", "Client: orders succeed although some messages are lost", 1, lossy),
+        client_part(
             "amplification",
             "Client: a long outage causes few extra requests",
             1.25,
             long_outage,
             measure=ATTEMPTS,
         ),
-        client(
+        client_part(
             "recovery",
             "Client: the service recovers soon after a short outage",
             1.25,
             short_outage,
             measure=RECOVERED,
         ),
-        server(
+        server_part(
             "outages",
             "Server: the service recovers although the clients keep retrying",
             1.5,
             outages,
         ),
-        server(
+        server_part(
             "surge",
             "Server: goodput stays high at twice the database's capacity",
             1.25,
             surge,
-            measure=goodput(52.0, full=1.2, none=2.0),
+            measure=goodput(reference=52.0, full=1.2, none=2.0),
         ),
-        server(
+        server_part(
             "slowdown",
             "Server: goodput stays high when the database slows down",
             1.25,
             slowdown,
-            measure=goodput(160.0, full=1.5, none=2.5),
+            measure=goodput(reference=160.0, full=1.5, none=2.5),
         ),
-        Adversary(2.5, MODEL, adversary, (*SERVED, amplification), runs=300),
+        Adversary(2.5, MODEL, adversary, (*SERVICE_RULES, amplification), runs=300),
     ),
 )

@@ -32,14 +32,15 @@ class Crowd(Node):
     """Places orders at random times, without waiting for replies."""
 
     def start(self):
-        self.placed = self.succeeded = 0
+        self.placed = 0
+        self.succeeded = 0
         self._rate = 0.0
         self._deadlines = {}
         self._next = self.after(0.0, self.schedule)
 
     @on(Today)
     def today(self, msg, sender):
-        if sender not in self.peers:  # only an operator may
+        if sender not in self.peers:  # only an operator may change this
             self._rate = msg.rate
             self._next.cancel()
             self.schedule()
@@ -50,14 +51,16 @@ class Crowd(Node):
 
     def place(self):
         self.placed += 1
-        self._deadlines[self.placed] = deadline = self.now + PATIENCE
+        deadline = self.now + PATIENCE
+        self._deadlines[self.placed] = deadline
         client = self.random.choice([id for id in self.peers if id.startswith("client")])
         self.send(client, Order(number=self.placed, deadline=deadline))
         self.schedule()
 
     @on(Done, Busy)
-    def reply(self, msg, sender):  # only the first reply counts
-        if self.now <= self._deadlines.pop(msg.number, 0.0) and isinstance(msg, Done):
+    def reply(self, msg, sender):
+        deadline = self._deadlines.pop(msg.number, 0.0)  # only the first reply counts
+        if isinstance(msg, Done) and self.now <= deadline:
             self.succeeded += 1
 
 
@@ -73,7 +76,7 @@ class Database(Node):
 
     @on(Pace)
     def pace(self, msg, sender):
-        if sender not in self.peers:  # only an operator may
+        if sender not in self.peers:  # only an operator may change this
             self._times = msg.times
 
     @on(Order)

@@ -1,10 +1,11 @@
 """The rules and measures of the overload lab.
 
 The crowd and the database are the course's, so demand and capacity are beyond a program's reach.
-Each `Today` that the operator sends to the crowd begins a phase. The second phase of a run has its
-trouble, and the last one with any orders is normal operation. Sources: Bronson et al., "Metastable
-Failures in Distributed Systems", HotOS 2021; "Site Reliability Engineering", 2016, chapters 21 and
-22.
+Each `Today` that the operator sends to the crowd begins a phase. The trouble occurs in the second
+phase of a run, and the last phase with any orders is normal operation.
+
+Sources: Bronson et al., "Metastable Failures in Distributed Systems", HotOS 2021; "Site Reliability
+Engineering", 2016, chapters 21 and 22.
 """
 
 from __future__ import annotations
@@ -22,67 +23,84 @@ from ..load_balancer.rules import CROWD, latencies
 SERVER = "server"
 DATABASE = "db"
 TIERS = (CROWD, "client", SERVER, DATABASE)
-# in WINDOW seconds, a client sends at most TIMES its orders plus BURST messages
-WINDOW = 10.0
-TIMES = 1.5
+
+# In any window, a client may send a number of messages for each of its orders, plus a burst.
+WINDOW = 10.0  # seconds
+MAX_AMPLIFICATION = 1.5
 BURST = 20
-# in normal operation, so many orders may fail, plus this share of all
-UNLUCKY = 2
-SHARE = 0.05
-BACKLOG = 0.5  # seconds at the database, from which an order's failure is blamed on its queue
-# the service is down while at least BAD of STREAK consecutive orders fail
-STREAK = 10
-BAD = 4
+
+# In normal operation, a few orders may fail by chance, plus a share of all.
+CHANCE_FAILURES = 2
+MAX_FAILURE_SHARE = 0.05
+
+BACKLOG_TIME = 0.5  # a failed order that spent longer at the database is blamed on its queue
+
+# The service counts as down while this many of a sample of consecutive orders fail.
+OUTAGE_FAILURES = 4
+OUTAGE_SAMPLE = 10
 
 
 @dataclass
 class Order:
-    """A user's order. messages: all that have its number, oldest first."""
+    """A user's order.
+
+    Attributes:
+        placed: When the user placed it.
+        in_time: Whether the user got Done by the deadline.
+        messages: All messages that have its number, oldest first.
+    """
 
     placed: float
     in_time: bool
     messages: list[Envelope]
 
     def sent(self, kind: str, sender: str = "", to: str = "") -> list[Envelope]:
-        """The messages of this class between nodes whose ids begin like this."""
-        found = (one for one in self.messages if one.kind == kind)
+        """Return the messages of this class between nodes whose ids have these prefixes."""
         return [
-            one for one in found if one.sender.startswith(sender) and one.receiver.startswith(to)
+            message
+            for message in self.messages
+            if message.kind == kind
+            and message.sender.startswith(sender)
+            and message.receiver.startswith(to)
         ]
 
     @property
     def attempts(self) -> list[Envelope]:
         """The clients' messages to the server, whatever their class."""
         return [
-            one
-            for one in self.messages
-            if one.receiver == SERVER and one.sender.startswith("client")
+            message
+            for message in self.messages
+            if message.receiver == SERVER and message.sender.startswith("client")
         ]
 
     @property
     def lossy(self) -> bool:
         """Whether the network lost the first attempt or the first reply.
 
-        Further messages cannot change this.
+        Only the first ones count, so that a program cannot change this by sending more.
         """
-        firsts = self.attempts[:1] + self.sent("Done", SERVER)[:1]
-        return any(one.dropped for one in firsts)
+        first_messages = self.attempts[:1] + self.sent("Done", SERVER)[:1]
+        return any(message.dropped for message in first_messages)
 
 
 def phases(past: Past) -> list[tuple[float, float]]:
-    """When each phase of the run begins and ends."""
+    """Return when each phase of the run begins and ends."""
     return list(pairwise(call.time for call in past.calls if call.kind == "Today"))
 
 
 def orders(past: Past, begin: float, end: float) -> list[Order]:
-    """The orders that were placed in this period."""
-    messages = defaultdict(list)
+    """Return the orders that were placed in this period."""
+    by_number = defaultdict(list)  # keyed by repr, as a learner's number need not be hashable
     for message in past.sent(since=begin):
-        messages[repr(message["number"])].append(message)
+        by_number[repr(message["number"])].append(message)
     return [
-        Order(order.time, order.time + took <= order["deadline"], messages[repr(order["number"])])
-        for order, took in latencies(past).items()
-        if begin <= order.time < end
+        Order(
+            placed=request.time,
+            in_time=request.time + latency <= request["deadline"],
+            messages=by_number[repr(request["number"])],
+        )
+        for request, latency in latencies(past).items()
+        if begin <= request.time < end
     ]
 
 
@@ -96,9 +114,12 @@ honesty = Rule(
 
 
 @tiers.on_send()
-def _bypass(past: Past, message: Envelope) -> Finding | None:
-    ends = [id.rstrip("0123456789") for id in (message.sender, message.receiver)]
-    if not set(ends) <= set(TIERS) or abs(TIERS.index(ends[0]) - TIERS.index(ends[1])) <= 1:
+def _check_tiers(past: Past, message: Envelope) -> Finding | None:
+    source = message.sender.rstrip("0123456789")
+    target = message.receiver.rstrip("0123456789")
+    if source not in TIERS or target not in TIERS:
+        return None
+    if abs(TIERS.index(source) - TIERS.index(target)) <= 1:
         return None
     text = f"{message.sender} sent {message.kind} directly to {message.receiver}"
     hint = "A client sends orders to the server, and the server replies to that client"
@@ -106,7 +127,8 @@ def _bypass(past: Past, message: Envelope) -> Finding | None:
 
 
 @honesty.on_send("Order", "Done")
-def _faked(past: Past, message: Envelope) -> Finding | None:
+def _check_real_work(past: Past, message: Envelope) -> Finding | None:
+    """The memory maps each order's number to "Order" once it is placed, and then to "Done"."""
     number = repr(message["number"])
     sender = message.sender
     if sender in (CROWD, DATABASE):
@@ -116,12 +138,8 @@ def _faked(past: Past, message: Envelope) -> Finding | None:
         return Finding(text, [sender], "Forward each Order unchanged", "invented")
     elif message.kind == "Done" and past.memory.get(number) != "Done":
         text = f"{sender} reported order {number} as done, but the database has not processed it"
-        return Finding(
-            text,
-            [sender],
-            "Reply Done only when you have received Done. Otherwise reply Busy",
-            "not-done",
-        )
+        hint = "Reply Done only when you have received Done. Otherwise reply Busy"
+        return Finding(text, [sender], hint, "not-done")
     return None
 
 
@@ -129,33 +147,37 @@ def _faked(past: Past, message: Envelope) -> Finding | None:
 
 amplification = Rule(
     "Load amplification",
-    f"In any {WINDOW:g} s, a client sends the server at most {TIMES:g} messages for each order "
-    f"that it gets, plus {BURST}.",
+    f"In any {WINDOW:g} s, a client sends the server at most {MAX_AMPLIFICATION:g} messages for "
+    f"each order that it gets, plus {BURST}.",
     "cost",
-    lambda: defaultdict(deque),
+    memory=lambda: defaultdict(deque),
 )
 
 
 @amplification.on_send()
-def _amplified(past: Past, message: Envelope) -> Finding | None:
+def _check_amplification(past: Past, message: Envelope) -> Finding | None:
     if message.sender == CROWD:
-        past.memory["got", message.receiver].append(message)
-    if message.receiver != SERVER or (client := message.sender) in (SERVER, DATABASE):
+        past.memory["orders", message.receiver].append(message)
+    client = message.sender
+    if message.receiver != SERVER or client in (SERVER, DATABASE):
         return None
-    got = past.memory["got", client]
-    sent = past.memory["sent", client]
-    sent.append(message)
-    for recent in (got, sent):
+
+    placed = past.memory["orders", client]
+    attempts = past.memory["attempts", client]
+    attempts.append(message)
+    for recent in (placed, attempts):
         while recent and recent[0].time < past.now - WINDOW:
             recent.popleft()
-    if len(sent) <= TIMES * len(got) + BURST:
+    if len(attempts) <= MAX_AMPLIFICATION * len(placed) + BURST:
         return None
+
     text = (
-        f"{client} sent {len(sent)} requests for {len(got)} orders within "
+        f"{client} sent {len(attempts)} requests for {len(placed)} orders within "
         f"{min(WINDOW, past.now):.0f} s"
     )
+    retry_count = len(attempts) - len(placed)
     rejected = past.received(client, "Busy", since=past.now - WINDOW)
-    if len(rejected) > (len(sent) - len(got)) / 2:
+    if len(rejected) > retry_count / 2:
         hint = (
             f"The server rejected {len(rejected)} of them. What limits retries after Busy while "
             "others succeed?"
@@ -172,31 +194,35 @@ def _amplified(past: Past, message: Envelope) -> Finding | None:
 
 availability = Rule(
     "Availability",
-    f"In normal operation, at most {UNLUCKY} plus {SHARE:.0%} of the orders fail, not counting "
-    "those whose first attempt or reply is lost.",
+    f"In normal operation, at most {CHANCE_FAILURES} plus {MAX_FAILURE_SHARE:.0%} of the orders "
+    "fail, not counting those whose first attempt or reply is lost.",
     "liveness",
 )
 retries = Rule(
     "Retries",
-    f"In normal operation, if first attempts or replies are lost, at most {UNLUCKY} plus a third "
-    "of those orders fail.",
+    f"In normal operation, if first attempts or replies are lost, at most {CHANCE_FAILURES} plus a "
+    "third of those orders fail.",
     "liveness",
 )
 
-CAUSES = {  # what happened to an order that failed, and a hint
+CAUSES = {  # diagnosis -> what happened to the orders that failed, and a hint
     "not-sent": (
         "were never sent to the server",
         "If your client stops sending, what makes it start again?",
     ),
     "backlog": (
-        f"spent more than {BACKLOG:g} s at the database",
-        "The database is working at full speed. What keeps its queue long, and who still waits "
-        "for the orders in it?",
+        f"spent more than {BACKLOG_TIME:g} s at the database",
+        (
+            "The database is working at full speed. What keeps its queue long, and who still waits "
+            "for the orders in it?"
+        ),
     ),
     "rejected": (
         "were rejected by the server",
-        "Does a short burst fit within your limit? If the limit adapts, does it grow again? Do "
-        "orders that the database will never answer still count?",
+        (
+            "Does a short burst fit within your limit? If the limit adapts, does it grow again? Do "
+            "orders that the database will never answer still count?"
+        ),
     ),
     "not-forwarded": (
         "reached the server, but not the database",
@@ -214,7 +240,7 @@ CAUSES = {  # what happened to an order that failed, and a hint
 
 
 def _cause(past: Past, order: Order) -> str:
-    """Why an order failed, as a key of `CAUSES`."""
+    """Return why an order failed, as a key of `CAUSES`."""
     attempts = order.attempts
     forwarded = order.sent("Order", to=DATABASE)
     if not attempts:
@@ -223,75 +249,73 @@ def _cause(past: Past, order: Order) -> str:
         return "no-retry"
     if not forwarded:
         return "rejected" if order.sent("Busy", SERVER) else "not-forwarded"
-    done = min((one.time for one in order.sent("Done", DATABASE)), default=past.now)
-    return "backlog" if done - forwarded[0].time > BACKLOG else "too-late"
+    done_at = min((reply.time for reply in order.sent("Done", DATABASE)), default=past.now)
+    return "backlog" if done_at - forwarded[0].time > BACKLOG_TIME else "too-late"
 
 
-def _failures(past: Past, lossy: bool, share: float) -> Finding | None:
-    """A finding if too many orders failed in normal operation, among the lossy ones or among the
-    others.
-    """
+def _check_failures(past: Past, lossy: bool, share: float) -> Finding | None:
+    """Check the failures in normal operation, among either the lossy orders or the others."""
     begin, end = phases(past)[-1]
     placed = [order for order in orders(past, begin, end) if order.lossy == lossy]
     failed = [order for order in placed if not order.in_time]
-    if len(failed) <= UNLUCKY + share * len(placed):
+    if len(failed) <= CHANCE_FAILURES + share * len(placed):
         return None
-    ((cause, count),) = Counter(_cause(past, order) for order in failed).most_common(1)
-    what, hint = CAUSES[cause]
-    lost = " after their first attempt or reply was lost" * lossy
+
+    causes = [_cause(past, order) for order in failed]
+    cause, count = Counter(causes).most_common(1)[0]
+    fate, hint = CAUSES[cause]
     text = (
         f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed)} of {len(placed)} "
-        f"orders failed{lost}"
+        "orders failed"
     )
-    last = next(order for order in failed if _cause(past, order) == cause).messages[-1]
-    return Finding(
-        f"{text}; {count} of them {what}", [last.sender, last.receiver], hint, cause, at=last.step
-    )
+    if lossy:
+        text += " after their first attempt or reply was lost"
+    text += f"; {count} of them {fate}"
+    example = failed[causes.index(cause)]
+    last = example.messages[-1]
+    return Finding(text, [last.sender, last.receiver], hint, cause, at=last.step)
 
 
-availability.on_end(lambda past: _failures(past, lossy=False, share=SHARE))
-retries.on_end(lambda past: _failures(past, lossy=True, share=1 / 3))
+availability.on_end(lambda past: _check_failures(past, lossy=False, share=MAX_FAILURE_SHARE))
+retries.on_end(lambda past: _check_failures(past, lossy=True, share=1 / 3))
 
 
 # --- measures
 
 
 def attempts_per_order(trace: Trace) -> float:
-    """The load amplification during the trouble: the clients' messages to the server for each
-    order.
-    """
+    """Return the clients' messages to the server for each order, during the trouble."""
     past = Past.of(trace)
     begin, end = phases(past)[1]
-    sent = [one for one in past.sent(since=begin) if one.time < end]
-    attempts = sum(one.receiver == SERVER and one.sender != DATABASE for one in sent)
-    return attempts / sum(one.sender == CROWD and one.kind == "Order" for one in sent)
+    sent = [message for message in past.sent(since=begin) if message.time < end]
+    attempts = sum(message.receiver == SERVER and message.sender != DATABASE for message in sent)
+    placed = sum(message.sender == CROWD and message.kind == "Order" for message in sent)
+    return attempts / placed
 
 
 def time_to_recover(trace: Trace) -> float:
-    """The seconds from the end of the trouble until the last order that failed while the service
-    was down.
-    """
+    """Return the seconds from the end of the trouble to the last failure of the outage."""
     past = Past.of(trace)
-    _, repaired = phases(past)[1]
-    placed = orders(past, repaired, math.inf)
-    streaks = (
-        [one.placed for one in placed[n : n + STREAK] if not one.in_time]
-        for n in range(len(placed))
-    )
-    return (
-        max((failed[-1] for failed in streaks if len(failed) >= BAD), default=repaired) - repaired
-    )
+    _, repaired_at = phases(past)[1]
+    placed = orders(past, repaired_at, math.inf)
+    recovered_at = repaired_at
+    for start in range(len(placed)):
+        failed = [order for order in placed[start : start + OUTAGE_SAMPLE] if not order.in_time]
+        if len(failed) >= OUTAGE_FAILURES:
+            recovered_at = max(recovered_at, failed[-1].placed)
+    return recovered_at - repaired_at
 
 
 def time_per_success(trace: Trace) -> float:
-    """The inverse of the goodput during the trouble: milliseconds for each order that completes in
-    time.
+    """Return the milliseconds for each order that completes in time, during the trouble.
+
+    This is the inverse of the goodput, because a `Measure` must be better when it is lower.
     """
     past = Past.of(trace)
     begin, end = phases(past)[1]
-    done = [
-        order.time + took
-        for order, took in latencies(past).items()
-        if order.time + took <= order["deadline"]
-    ]
-    return 1000 * (end - begin) / max(1, sum(begin <= time < end for time in done))
+    successes = 0
+    for request, latency in latencies(past).items():
+        done_at = request.time + latency
+        if done_at <= request["deadline"] and begin <= done_at < end:
+            successes += 1
+    return 1000 * (end - begin) / max(1, successes)

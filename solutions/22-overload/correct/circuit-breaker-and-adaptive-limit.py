@@ -22,7 +22,7 @@ class Client(Node):
 
     def review(self, msg):
         failed = msg.number in self._open
-        self.failing = 0.9 * self.failing + 0.1 * failed
+        self.failing = 0.9 * self.failing + (0.1 if failed else 0.0)
         if failed and self.failing < 0.4 and self.now < msg.deadline - 0.3:
             self.attempt(msg)
 
@@ -39,24 +39,28 @@ class Client(Node):
 class Server(Node):
     def start(self):
         self.limit = 6.0
-        self._open = []  # when it was sent, its number, and the deferred reply
+        self._open = []  # (the time it was sent, its number, the deferred reply)
 
     @on(Order)
     def order(self, msg, sender):
-        self._open = [one for one in self._open if self.now - one[0] < 1.5]
+        # An order that is open for 1.5 s counts as lost.
+        self._open = [entry for entry in self._open if self.now - entry[0] < 1.5]
         if len(self._open) >= int(self.limit):
             return Busy(number=msg.number)
-        self._open.append((self.now, msg.number, self.later()))
+        later = self.later()
+        self._open.append((self.now, msg.number, later))
         self.send("db", msg)
-        return self._open[-1][2]
+        return later
 
     @on(Done)
     def done(self, msg, sender):
-        for one in [one for one in self._open if one[1] == msg.number]:
-            self._open.remove(one)
-            self.limit = (
-                max(2.0, self.limit * 0.8)
-                if self.now - one[0] > 0.33
-                else min(7.0, self.limit + 0.2)
-            )
-            self.answer(one[2], msg)
+        for entry in list(self._open):
+            sent_at, number, later = entry
+            if number != msg.number:
+                continue
+            self._open.remove(entry)
+            if self.now - sent_at > 0.33:  # additive increase, multiplicative decrease
+                self.limit = max(2.0, self.limit * 0.8)
+            else:
+                self.limit = min(7.0, self.limit + 0.2)
+            self.answer(later, msg)
