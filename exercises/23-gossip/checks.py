@@ -1,11 +1,13 @@
-"""Checks for the gossip lab: an available, convergent add-wins set (Shapiro et al. 2011, section
-3.3.5), whose adds are broadcast within the targets of Gossip Glomers' challenges 3d and 3e.
+"""Checks for the gossip lab: an available, convergent add-wins set.
+
+The set is that of Shapiro et al. 2011, section 3.3.5. Its adds must be broadcast within the targets
+of Gossip Glomers' challenges 3d and 3e.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import count, cycle
 from typing import Any
 
@@ -26,15 +28,27 @@ from labkit.authoring import (
     scenario,
 )
 
-from .rules import ANSWER, LOAD, NEARBY, PROBE, RATE, RULES, SETTLE, Cost, efficiency
+from .rules import (
+    CLIENT_LATENCY,
+    LOAD_RATE,
+    LOAD_SECONDS,
+    PROBE,
+    REPLY_DEADLINE,
+    RULES,
+    SETTLE,
+    Cost,
+    efficiency,
+)
 
-TIMEOUT = ANSWER + 0.1  # seconds for which a client waits
-# the replicas under load, and the seconds that a message between them takes
-LARGE = 25
-LINK = 0.1
-FAST = Cost(30, 0.4, 0.6)
-FRUGAL = Cost(20, 1.0, 2.0)
-PROBES = 8  # how often each replica is read within the target for the median latency
+TIMEOUT = REPLY_DEADLINE + 0.1  # seconds for which a client waits
+LONG_PARTITION = 20.0  # seconds; outlasts a design that retries only for a while
+
+# The setting and the targets of Gossip Glomers' challenges.
+LOAD_CLUSTER_SIZE = 25
+LOAD_LATENCY = 0.1  # seconds that a message between replicas takes
+FAST = Cost(messages=30, median=0.4, maximum=0.6)
+FRUGAL = Cost(messages=20, median=1.0, maximum=2.0)
+PROBES_PER_MEDIAN = 8  # how often each replica is read within the target for the median latency
 
 MODEL = SystemModel(
     clusters=(2, 3, 3, 4, 5),
@@ -47,13 +61,20 @@ MODEL = SystemModel(
         ClockSkew(jump=60.0),
     ),
     assumptions=(
-        "A partition or a crash may last for any time. Messages of clients are never lost or "
-        "duplicated.",
-        f"A replica must reply within {ANSWER:g} s, even if it reaches no other.",
-        f"After {SETTLE:g} s without updates and faults, any two replicas that can reach each "
-        "other must agree.",
-        f"In the parts `fast` and `frugal`, there are {LARGE} nodes, and a message between them "
-        f"takes {LINK * 1000:g} ms. Faults occur there only after the measurement.",
+        (
+            "A partition or a crash may last for any time. Messages of clients are never lost or "
+            "duplicated."
+        ),
+        f"A replica must reply within {REPLY_DEADLINE:g} s, even if it reaches no other.",
+        (
+            f"After {SETTLE:g} s without updates and faults, any two replicas that can reach each "
+            "other must agree."
+        ),
+        (
+            f"In the parts `fast` and `frugal`, there are {LOAD_CLUSTER_SIZE} nodes, and a message "
+            f"between them takes {LOAD_LATENCY * 1000:g} ms. Faults occur there only after the "
+            "measurement."
+        ),
     ),
 )
 
@@ -64,9 +85,7 @@ def add(s: Scenario, node: str, element: int) -> None:
 
 
 def remove(s: Scenario, node: str, element: int) -> None:
-    """Remove an element between two reads, which show what the replica has observed and what it has
-    done.
-    """
+    """Remove an element between two reads, which show what the remove has observed and done."""
     read(s, node)
     s.call("c1", node, "Remove", element=element, timeout=TIMEOUT)
     read(s, node)
@@ -89,16 +108,17 @@ def settle(s: Scenario) -> None:
     read(s)
 
 
-def fresh(s: Scenario, number: int) -> list[int]:
-    """Distinct elements that depend on the seed. One of them is 0."""
-    return s.random.sample([0, *s.random.sample(range(1, 100), number - 1)], number)
+def distinct_elements(s: Scenario, number: int) -> list[int]:
+    """Return random elements. One of them is 0, which exposes code that tests for truth."""
+    elements = [0, *s.random.sample(range(1, 100), number - 1)]
+    return s.random.sample(elements, number)
 
 
 @scenario
 def spreads(s: Scenario) -> None:
     """Each replica adds an element on a healthy network, and one element is added twice."""
     read(s, "n1")
-    elements = fresh(s, 5)
+    elements = distinct_elements(s, 5)
     for node, element in zip(s.others(), [*elements[:-1], elements[0]], strict=True):
         add(s, node, element)
         read(s, node)
@@ -109,17 +129,17 @@ def spreads(s: Scenario) -> None:
 def heals(s: Scenario) -> None:
     """Both sides of a long partition add elements.
 
-    In some runs, a later add follows those that were lost.
+    In half of the runs, a later add follows those that were lost, and leaves a gap before it.
     """
     alone, *rest = s.others()
-    elements = fresh(s, 6)
+    elements = distinct_elements(s, 6)
     add(s, alone, elements.pop())
     s.wait(0.3)
     s.isolate(alone)
     for node in (alone, alone, *rest):
         add(s, node, elements.pop())
     read(s)
-    s.wait(20.0 if s.cluster.seed % 2 else 1.0)
+    s.wait(LONG_PARTITION if s.cluster.seed % 2 else 1.0)
     s.cluster.heal()
     if s.cluster.seed % 4 < 2:
         add(s, alone, elements.pop())
@@ -144,13 +164,12 @@ def relays(s: Scenario) -> None:
 
 @scenario
 def removes(s: Scenario) -> None:
-    """Elements are removed where they were not added, and a replica with the old set returns from a
-    partition.
+    """Elements are removed where they were not added, and a stale replica returns from a partition.
 
     One element was added twice, one is added again, and one is removed before it exists.
     """
     first, second, stale = s.others()
-    once, twice, again, absent, kept = fresh(s, 5)
+    once, twice, again, absent, kept = distinct_elements(s, 5)
     remove(s, second, absent)
     s.isolate(first)
     for node, element in (
@@ -169,22 +188,24 @@ def removes(s: Scenario) -> None:
     add(s, second, again)
     add(s, first, absent)
     read(s)
-    s.wait(20.0 if s.cluster.seed % 2 else 0.5)
+    s.wait(LONG_PARTITION if s.cluster.seed % 2 else 0.5)
     s.cluster.heal()
     settle(s)
 
 
 @scenario
 def conflicts(s: Scenario) -> None:
-    """The sides of a partition add and remove the same elements, in either order and with skewed
-    clocks.
+    """The sides of a partition add and remove the same elements, in either order.
 
-    The remover is the busier side. Two replicas remove one element concurrently, and it is then
-    added again.
+    Clocks are skewed and the remover is the busier side, so that neither a timestamp nor a counter
+    makes the add win. Two replicas remove one element concurrently, and it is then added again.
     """
     adder, remover, third = s.others()
     s.cluster.clock(s.random.choice([adder, remover]), offset=30.0)
-    before, after, unseen, both, cycled = elements = fresh(s, 5)
+    elements = distinct_elements(s, 5)
+    # The adder adds `before` and `unseen` before the removes, and `after` after them. The remover
+    # has never seen `unseen`. Every replica removes `both`, and only the remover updates `cycled`.
+    before, after, unseen, both, cycled = elements
     for element in (before, after, both, cycled):
         add(s, s.random.choice([adder, remover]), element)
     settle(s)
@@ -206,13 +227,12 @@ def conflicts(s: Scenario) -> None:
 
 @scenario
 def restarts(s: Scenario) -> None:
-    """An isolated replica restarts after each update, and adds an element that it has removed
-    before.
+    """An isolated replica restarts after each update, and adds an element that it has removed.
 
-    Later, all restart, and none can ask another.
+    Later, all replicas restart, and none can ask another.
     """
     node, other, _ = s.others()
-    own, again, learned, gone = fresh(s, 4)
+    own, again, learned, gone = distinct_elements(s, 4)
     add(s, node, again)
     add(s, other, learned)
     add(s, other, gone)
@@ -231,90 +251,110 @@ def restarts(s: Scenario) -> None:
     read(s)
 
 
-def _requests(s: Scenario, prefix: str, pause: float, requests: Any) -> Process:
-    """Send each (node, kind, fields) after a pause, from as few clients as the replies allow."""
+def _send_requests(
+    s: Scenario, prefix: str, pause: float, requests: Iterable[tuple[str, str, dict[str, int]]]
+) -> Process:
+    """Send each (node, kind, fields) at a steady pace, from as few clients as the replies allow."""
     for node, kind, fields in requests:
-        clients = (s.cluster.client(f"{prefix}{number}") for number in count(1))
-        client = next(
-            one for one in clients if not one.operations or one.operations[-1].outcome != "pending"
-        )
+        for number in count(1):
+            client = s.cluster.client(f"{prefix}{number}")
+            if not client.operations or client.operations[-1].outcome != "pending":
+                break
         s.invoke(client.id, node, kind, timeout=TIMEOUT, **fields)
         yield pause
 
 
 def load(s: Scenario, target: Cost) -> bool:
-    """Clients add and read at random replicas, while probes read all replicas in turn.
+    """Let clients add and read at random replicas, while probes read all replicas in turn.
 
-    Returns False if it has to abort the run, because the replicas send more than twice the messages
-    that the whole load may take.
+    Returns False if it has to abort the run, because the replicas have sent more than twice the
+    messages that the whole load may take.
     """
-    s.cluster.link(latency=NEARBY)
-    s.cluster.link(latency=None, clients=False)
-    s.wait(0.0, 0.2)
+    s.cluster.link(latency=CLIENT_LATENCY)
+    s.cluster.link(latency=None, clients=False)  # links between replicas keep their latency
+    s.wait(0.0, 0.2)  # so that the load is not in phase with the replicas' timers
     nodes = s.nodes()
     start = s.now
-    operations = round(RATE * LOAD)
-    elements = s.random.sample(range(100, 1000), operations)
-    kinds = [
-        ("Read", {}) if place % 2 else ("Add", {"element": one})
-        for place, one in enumerate(elements)
-    ]
-    s.spawn(_requests(s, "user", 1 / RATE, [(s.random.choice(nodes), *kind) for kind in kinds]))
+    end = start + LOAD_SECONDS
+
+    operations = round(LOAD_RATE * LOAD_SECONDS)
+    requests: list[tuple[str, str, dict[str, int]]] = []
+    for index, element in enumerate(s.random.sample(range(100, 1000), operations)):
+        node = s.random.choice(nodes)
+        if index % 2:
+            requests.append((node, "Read", {}))
+        else:
+            requests.append((node, "Add", {"element": element}))
+    s.spawn(_send_requests(s, "user", 1 / LOAD_RATE, requests))
+
+    probe_pause = target.median / PROBES_PER_MEDIAN / LOAD_CLUSTER_SIZE
     probes = s.spawn(
-        _requests(
-            s, PROBE, target.median / PROBES / LARGE, ((id, "Read", {}) for id in cycle(nodes))
-        )
+        _send_requests(s, PROBE, probe_pause, ((node, "Read", {}) for node in cycle(nodes)))
     )
-    while s.now < start + LOAD + 1.2 * target.maximum:
+
+    message_limit = 2 * target.messages * operations
+    while s.now < end + 1.2 * target.maximum:  # until a late add has clearly missed the target
         s.wait(0.2)
-        if s.now < start + LOAD and _messages(s, start).total() > 2 * target.messages * operations:
+        if s.now < end and _message_counts(s, since=start).total() > message_limit:
             return False
-        if s.now > start + LOAD and _agree(read(s)):
+        if s.now > end and _agree(read(s)):
             break
     s.stop(probes)
     return True
 
 
-def _messages(s: Scenario, since: float) -> Counter[str | None]:
-    """How many messages each replica has sent to the others."""
+def _message_counts(s: Scenario, since: float) -> Counter[str | None]:
+    """Count the messages that each replica has sent to the others."""
     nodes = set(s.nodes())
-    sends = s.cluster.trace.select("send")
     return Counter(
-        one.node for one in sends if one.time >= since and one.node in nodes and one.peer in nodes
+        event.node
+        for event in s.cluster.trace.select("send")
+        if event.time >= since and event.node in nodes and event.peer in nodes
     )
 
 
 def _agree(values: list[Any]) -> bool:
-    return all(
-        isinstance(value, list) and sorted(map(str, value)) == sorted(map(str, values[0]))
-        for value in values
-    )
+    """Return whether these replies are lists with the same elements, whatever their types."""
+    if not all(isinstance(value, list) for value in values):
+        return False
+    contents = [sorted(str(element) for element in value) for value in values]
+    return all(content == contents[0] for content in contents)
 
 
 def under_load(target: Cost) -> Callable[[Cluster], None]:
-    """The scenario that measures a broadcast.
+    """Create the scenario that measures a broadcast.
 
-    Faults follow, so that the measured program is the reliable one: the busiest replica crashes for
-    good, and all others add while they are cut off, so that luck does not decide.
+    Faults follow the measurement, so that a program cannot be cheap in large clusters and reliable
+    only in small ones. The busiest replica crashes for good, and all others add elements while they
+    are cut off, so that luck does not decide.
     """
 
     @scenario
     def broadcast(s: Scenario) -> None:
         if not load(s, target):
             return
-        busiest = max(s.nodes(), key=_messages(s, 0.0).__getitem__)
-        alone, other, *_ = rest = s.others(busiest)
+        counts = _message_counts(s, since=0.0)
+        busiest = max(s.nodes(), key=lambda node: counts[node])
+        survivors = s.others(busiest)
+        alone, other, *_ = survivors
+
+        # One replica misses an add whose origin then crashes.
         s.isolate(alone)
         add(s, busiest, 1)
         s.wait(0.4)
         s.crash(busiest)
-        s.cluster.partition(*({id} for id in rest))
-        for element, node in ((2, alone), (2, other), *enumerate(rest, 3)):
+
+        # Element 2 is added twice and removed concurrently. Each replica adds one of its own.
+        s.cluster.partition(*({node} for node in survivors))
+        add(s, alone, 2)
+        add(s, other, 2)
+        for element, node in enumerate(survivors, start=3):
             add(s, node, element)
         remove(s, alone, 2)
-        s.restart(*rest)
+        s.restart(*survivors)
         read(s, alone)
         s.wait(0.2)
+
         s.cluster.heal()
         deadline = s.now + SETTLE
         while s.now <= deadline and not _agree(read(s)):
@@ -325,28 +365,34 @@ def under_load(target: Cost) -> Callable[[Cluster], None]:
     return broadcast
 
 
-def client(s: Scenario, name: str, elements: list[int], pause: float) -> Process:
-    """Updates a few elements at random replicas, and often reads before and after."""
+def client(s: Scenario, name: str, elements: list[int], max_pause: float) -> Process:
+    """Update a few elements at random replicas, and often read before and after."""
     rng = s.rng(name)
     while True:
-        yield rng.uniform(0, pause)
+        yield rng.uniform(0, max_pause)
         node = rng.choice(s.running() or s.nodes())
         kind = rng.choice(["Add", "Remove"])
-        for request in ["Read"] * (rng.random() < 0.5) + [kind] + ["Read"] * (rng.random() < 0.5):
-            fields = {} if request == "Read" else {"element": rng.choice(elements)}
-            yield s.invoke(name, node, request, timeout=TIMEOUT, **fields)
+        reads_before = rng.random() < 0.5
+        reads_after = rng.random() < 0.5
+        if reads_before:
+            yield s.invoke(name, node, "Read", timeout=TIMEOUT)
+        yield s.invoke(name, node, kind, timeout=TIMEOUT, element=rng.choice(elements))
+        if reads_after:
+            yield s.invoke(name, node, "Read", timeout=TIMEOUT)
 
 
 @scenario
 def adversary(s: Scenario) -> None:
-    elements = s.random.sample(range(-2, 10), s.random.choice([1, 2, 4, 12]))
-    pause = s.random.choice([0.02, 0.1, 0.4])
-    clients = s.spawn(*(client(s, name, elements, pause) for name in ("ann", "bob")))
-    s.attack(MODEL, s.random.choice([0.5, 1.0, 2.0]))
+    element_count = s.random.choice([1, 2, 4, 12])  # few elements make many conflicts
+    elements = s.random.sample(range(-2, 10), element_count)
+    max_pause = s.random.choice([0.02, 0.1, 0.4])
+    clients = s.spawn(*(client(s, name, elements, max_pause) for name in ("ann", "bob")))
+    s.attack(MODEL, seconds=s.random.choice([0.5, 1.0, 2.0]))
     s.stop(clients)
     if s.random.random() < 0.3:  # the others must agree without one replica
         s.wait(0.05)
-        read(s, victim := s.random.choice(s.nodes()))
+        victim = s.random.choice(s.nodes())
+        read(s, victim)
         s.crash(victim)
     settle(s)
     survivor = s.random.choice(s.running())
@@ -355,15 +401,14 @@ def adversary(s: Scenario) -> None:
 
 
 def _cost_part(name: str, title: str, target: Cost) -> Part:
-    rules = (*RULES, efficiency(target))
     return Part(
         name,
         title,
         1,
         under_load(target),
-        rules,
-        LARGE,
-        latency=LINK,
+        (*RULES, efficiency(target)),
+        size=LOAD_CLUSTER_SIZE,
+        latency=LOAD_LATENCY,
         defended=False,
         runs=1,
         shrunk=False,

@@ -4,6 +4,7 @@ The checks cannot look inside a replica, so they bound what it has seen from bot
 have seen an update only if a chain of messages leads from that update to it. It *must* have seen
 what it has acknowledged, what its reads have revealed, and, after a quiet period, what its
 reachable peers must have seen. A read is wrong only if no state between these bounds explains it.
+
 Sets of updates are integers, with one bit for each update.
 """
 
@@ -15,13 +16,18 @@ from typing import NamedTuple
 
 from labkit.authoring import Call, Past, Step
 
+Cause = tuple[str, str]  # a diagnosis and a hint
+
 
 @dataclass(eq=False)
 class Update:
     """An Add or a Remove that has reached its replica.
 
-    observed: the updates that the replica may have seen when it replied or crashed; None until
-    then.
+    Attributes:
+        call: The client's request.
+        bit: The bit that stands for it in sets of updates.
+        observed: The updates that the replica may have seen when it replied or crashed; None
+            until then.
     """
 
     call: Call
@@ -52,30 +58,30 @@ class Knowledge:
         self.updates: dict[Call, Update] = {}
         self.adds: dict[int, list[Update]] = defaultdict(list)  # by element
         self.removes: dict[int, list[Update]] = defaultdict(list)
-        self.possible: Counter[str] = Counter()  # by node
-        self.possible_at: dict[Step | None, int] = {}  # for each step that has sent something
-        self.certain: dict[str, Certain] = defaultdict(Certain)
-        self.certain_at: dict[Call, Certain] = {}  # when each request was made
+        self.possible: Counter[str] = Counter()  # node -> the updates that it may have seen
+        self.possible_at: dict[Step | None, int] = {}  # the same at each step that sent something
+        self.certain: dict[str, Certain] = defaultdict(Certain)  # by node
+        self.certain_at: dict[Call, Certain] = {}  # the same at the moment of each request
         self.last_read: dict[str, Call] = {}  # by node
-        self.last_update = 0.0
+        self.last_update = 0.0  # a time
 
-    def take(self, past: Past, step: Step) -> None:
+    def track_step(self, past: Past, step: Step) -> None:
         """Follow the flow of information through one step."""
         message = step.message
         if message is not None and message.sender in past.nodes:
             self.possible[step.node] |= self.possible_at.get(message.step, 0)
         elif message is not None and message.kind != "Read":
             call = past.last_call(message.sender)
-            update = self.updates[call] = Update(call, 1 << len(self.updates))
-            (self.adds if call.kind == "Add" else self.removes)[call.request["element"]].append(
-                update
-            )
+            update = Update(call, bit=1 << len(self.updates))
+            self.updates[call] = update
+            by_element = self.adds if call.kind == "Add" else self.removes
+            by_element[call.request["element"]].append(update)
             self.possible[step.node] |= update.bit
             self.last_update = step.time
         if step.sent:
             self.possible_at[step] = self.possible[step.node]
 
-    def crashed(self, node: str) -> None:
+    def track_crash(self, node: str) -> None:
         """End the updates that were in progress at a node."""
         for update in self.updates.values():
             if update.call.node == node and update.observed is None:
@@ -89,12 +95,15 @@ class Knowledge:
         seen = 0
         removed = 0
         if call.kind == "Read":
-            shown = set(call.reply["value"])
+            returned = set(call.reply["value"])
             for element, adds in self.adds.items():
-                if element not in shown:
+                if element not in returned:
                     removed |= _bits(adds) & before.seen
-                elif (causes := _bits(adds) & possible & ~before.removed).bit_count() == 1:
-                    seen |= causes
+                    continue
+                # If only one add can explain the element, the replica must have seen that one.
+                explanations = _bits(adds) & possible & ~before.removed
+                if explanations.bit_count() == 1:
+                    seen |= explanations
             self.last_read[call.node] = call
         else:
             self.updates[call].observed = possible
@@ -105,127 +114,112 @@ class Knowledge:
         self.certain[call.node] = self.certain[call.node].union(Certain(seen, removed))
 
     def possible_for(self, call: Call) -> int:
-        """The updates that may have influenced the reply to a call."""
+        """Return the updates that may have influenced the reply to a call."""
         return self.possible_at[call.answer.step] if call.answer else 0
 
+    def visible_to(self, read: Call, updates: list[Update]) -> list[Update]:
+        """Select the updates that may have influenced a read."""
+        possible = self.possible_for(read)
+        return [update for update in updates if update.bit & possible]
+
     def may_observe(self, later: Update, earlier: Update) -> bool:
-        """Whether the replica of one update may have seen another by then."""
-        return bool(
-            earlier.bit
-            & (self.possible[later.call.node] if later.observed is None else later.observed)
-        )
+        """Return whether the replica of one update may have seen another by then."""
+        observed = self.possible[later.call.node] if later.observed is None else later.observed
+        return bool(earlier.bit & observed)
 
     def missing(self, read: Call, certain: Certain) -> Update | None:
-        """A certain add whose element the read lacks, although no remove can have observed it."""
-        possible = self.possible_for(read)
+        """Return a certain add that the read lacks, although no remove can have observed it."""
         for element in sorted(self.adds.keys() - elements(read)):
-            removes = [remove for remove in self.removes[element] if remove.bit & possible]
+            removes = self.visible_to(read, self.removes[element])
             for add in self.adds[element]:
-                if add.bit & certain.seen and not any(
-                    self.may_observe(remove, add) for remove in removes
-                ):
+                if not add.bit & certain.seen:
+                    continue
+                if not any(self.may_observe(remove, add) for remove in removes):
                     return add
         return None
 
     def surplus(self, read: Call, certain: Certain) -> int | None:
-        """An element of the read that no add explains, because none has arrived or all are
-        certainly removed.
-        """
-        alive = self.possible_for(read) & ~certain.removed
-        return next(
-            (element for element in elements(read) if not _bits(self.adds[element]) & alive), None
-        )
+        """Return an element of the read whose adds have not arrived or are certainly removed."""
+        possibly_alive = self.possible_for(read) & ~certain.removed
+        for element in elements(read):
+            if not _bits(self.adds[element]) & possibly_alive:
+                return element
+        return None
 
 
 def _bits(updates: list[Update]) -> int:
-    return updates[0].bit if len(updates) == 1 else sum(update.bit for update in updates)
+    if len(updates) == 1:  # a shortcut for the usual case under load
+        return updates[0].bit
+    return sum(update.bit for update in updates)
 
 
 def elements(read: Call) -> list[int]:
-    """The elements that a read has returned."""
+    """Return the elements that a read has returned."""
     return list(read.reply["value"]) if read.reply else []
 
 
-def _restarted(past: Past, known: Knowledge, read: Call, element: int) -> tuple[str, str] | None:
-    """The diagnosis if the replica has restarted since it last told a client anything about the
-    element.
-    """
-    node = read.node
-    told = [one.call for one in known.adds[element] + known.removes[element]] + [
-        known.last_read.get(node)
-    ]
-    times = [call.answer.time for call in told if call and call.node == node and call.answer]
-    if times and max(times) <= past.crashed.get(node, -1.0):
-        return (
-            "not-durable",
-            f"{node} has restarted since. What was on its disk when it last replied?",
-        )
+def _blame_restart(past: Past, knowledge: Knowledge, node: str, element: int) -> Cause | None:
+    """Blame the disk if a replica has restarted since its last reply that involved an element."""
+    updates = knowledge.adds[element] + knowledge.removes[element]
+    calls = [update.call for update in updates if update.call.node == node]
+    if node in knowledge.last_read:
+        calls.append(knowledge.last_read[node])
+    reply_times = [call.answer.time for call in calls if call.answer]
+    if reply_times and max(reply_times) <= past.crashed.get(node, -1.0):
+        hint = f"{node} has restarted since. What was on its disk when it last replied?"
+        return "not-durable", hint
     return None
 
 
-def why_lost(past: Past, known: Knowledge, read: Call, add: Update) -> tuple[str, str]:
-    """The diagnosis and the hint for a read that lacks the element of an add that its replica has
-    seen.
-    """
+def why_lost(past: Past, knowledge: Knowledge, read: Call, add: Update) -> Cause:
+    """Explain why a read lacks the element of an add that its replica has seen."""
     element = add.call.request["element"]
-    if restarted := _restarted(past, known, read, element):
-        return restarted
-    removes = [remove for remove in known.removes[element] if remove.bit & known.possible_for(read)]
+    if cause := _blame_restart(past, knowledge, read.node, element):
+        return cause
+    removes = knowledge.visible_to(read, knowledge.removes[element])
+    if not removes:
+        return "lost", (
+            "No remove of it has reached this replica. Where does it store an add, and what can "
+            "overwrite that?"
+        )
     for remove in removes:
-        if not known.may_observe(add, remove):
-            hint = (
+        if not knowledge.may_observe(add, remove):
+            return "concurrent-remove", (
                 f"{remove} was concurrent with that add. How does a replica tell which adds a "
                 "remove has observed?"
             )
-            return "concurrent-remove", hint
-    if removes:
-        hint = (
-            f"{removes[-1]} came before that add. Can a replica tell the new add from all earlier "
-            "ones"
-        )
-        again = past.crashed.get(add.call.node, past.now) < add.call.time
-        return "earlier-remove", hint + (", even after a restart?" if again else "?")
-    return (
-        "lost",
-        "No remove of it has reached this replica. Where does it store an add, and what can "
-        "overwrite that?",
+    hint = (
+        f"{removes[-1]} came before that add. Can a replica tell the new add from all earlier ones"
     )
+    if past.crashed.get(add.call.node, past.now) < add.call.time:
+        hint += ", even after a restart"
+    return "earlier-remove", f"{hint}?"
 
 
-def why_present(past: Past, known: Knowledge, read: Call, element: int) -> tuple[str, str]:
-    """The diagnosis and the hint for a read that has an element which its replica must know to be
-    removed.
-    """
-    if restarted := _restarted(past, known, read, element):
-        return restarted
-    last = known.last_read.get(read.node)
-    if last and element not in elements(last):
-        return (
-            "resurrected",
-            "Its previous read lacked the element. What if a message brings the old add again?",
-        )
-    return (
-        "not-removed",
-        "Does a remove cancel every add that its replica has seen, and does that survive a merge?",
+def why_present(past: Past, knowledge: Knowledge, read: Call, element: int) -> Cause:
+    """Explain why a read has an element that its replica must know to be removed."""
+    if cause := _blame_restart(past, knowledge, read.node, element):
+        return cause
+    previous = knowledge.last_read.get(read.node)
+    if previous and element not in elements(previous):
+        hint = "Its previous read lacked the element. What if a message brings the old add again?"
+        return "resurrected", hint
+    hint = (
+        "Does a remove cancel every add that its replica has seen, and does that survive a merge?"
     )
+    return "not-removed", hint
 
 
-def why_behind(past: Past, read: Call, update: Update) -> tuple[str, str]:
-    """The diagnosis and the hint for a read that does not reflect an update after a quiet period."""
+def why_behind(past: Past, read: Call, update: Update) -> Cause:
+    """Explain why a read does not reflect an update after a quiet period."""
     origin = update.call.node
     node = read.node
     if not past.connected(origin, node):
-        return (
-            "not-relayed",
-            f"{node} cannot reach {origin}. Does a replica pass on what it has learned from "
-            "others?",
+        return "not-relayed", (
+            f"{node} cannot reach {origin}. Does a replica pass on what it has learned from others?"
         )
     if any(message.dropped for message in past.sent(to=node, since=update.call.time)):
-        return (
-            "not-repaired",
-            f"Messages to {node} were lost. Who sends the update again, how soon, and how often?",
-        )
-    return (
-        "not-spread",
-        f"Which message should bring the update to {node}, and what does {node} do with it?",
-    )
+        hint = f"Messages to {node} were lost. Who sends the update again, how soon, and how often?"
+        return "not-repaired", hint
+    hint = f"Which message should bring the update to {node}, and what does {node} do with it?"
+    return "not-spread", hint

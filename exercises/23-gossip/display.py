@@ -1,19 +1,17 @@
-"""Measures the learner's broadcast, for the lab's notebook."""
+"""Measure the learner's broadcast, for the lab's notebook."""
 
 from __future__ import annotations
 
 from labkit import Cluster, Node
 from labkit.authoring import Past, Scenario
 
-from .checks import FAST, FRUGAL, LARGE, LINK, load
+from .checks import FAST, FRUGAL, LOAD_CLUSTER_SIZE, LOAD_LATENCY, load
 from .rules import availability, cost, valid_replies
 
 
 def measure(replica: type[Node], seed: int = 1) -> None:
-    """Print the cost of this class under the load of the part `frugal`, beside the targets of both
-    parts.
-    """
-    cluster = Cluster(replica, size=LARGE, seed=seed, latency=LINK)
+    """Print this class's cost under the load of the part `frugal`, and both parts' targets."""
+    cluster = Cluster(replica, size=LOAD_CLUSTER_SIZE, seed=seed, latency=LOAD_LATENCY)
     load(Scenario(cluster, "measure"), FRUGAL)
     if violation := availability(cluster.trace) or valid_replies(cluster.trace):
         print(f"There is nothing to measure yet: {violation.message}.")

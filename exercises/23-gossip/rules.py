@@ -1,10 +1,10 @@
-"""The guarantees of a replicated add-wins set, judged by what clients are told, and its cost as a
-broadcast.
+"""The guarantees of a replicated add-wins set, and its cost as a broadcast.
+
+The guarantees are judged only by what clients are told.
 """
 
 from __future__ import annotations
 
-from functools import reduce
 from typing import NamedTuple
 
 from labkit import Event
@@ -12,13 +12,12 @@ from labkit.authoring import Call, Finding, Past, Rule, Step, brief
 
 from .diagnose import Certain, Knowledge, elements, why_behind, why_lost, why_present
 
-ANSWER = 0.1  # seconds in which a replica replies
+REPLY_DEADLINE = 0.1  # seconds in which a replica replies
 SETTLE = 5.0  # seconds without updates and faults, after which replicas agree
-# operations per second, and for how many seconds: longer loads strain the grader's memory
-RATE = 100
-LOAD = 2.0
+LOAD_RATE = 100  # operations per second
+LOAD_SECONDS = 2.0  # a longer load would strain the grader's memory
 WARM_UP = 0.4  # seconds of load before messages are counted, so that postponing them does not help
-NEARBY = 0.0005  # seconds that a message of a client takes under load
+CLIENT_LATENCY = 0.0005  # seconds that a client's message takes under load
 PROBE = "probe"  # the prefix of the clients whose reads only measure
 
 # This rule comes first, and maintains the `Knowledge` that the others read.
@@ -27,66 +26,74 @@ valid_replies = Rule(
 )
 availability = Rule(
     "Availability",
-    f"A replica replies within {ANSWER:g} s, even if it reaches no other.",
+    f"A replica replies within {REPLY_DEADLINE:g} s, even if it reaches no other.",
     "liveness",
 )
 
 
-def _known(past: Past) -> Knowledge:
-    known: Knowledge = past.shared["knowledge"]
-    return known
+def _knowledge(past: Past) -> Knowledge:
+    knowledge: Knowledge = past.shared["knowledge"]
+    return knowledge
 
 
 @availability.on_receive("Add", "Remove", "Read")
-def _asked(past: Past, step: Step) -> None:
+def _expect_reply(past: Past, step: Step) -> None:
     if step.message is None or step.message.sender in past.nodes:
         return
     call = past.last_call(step.message.sender)
 
-    def overdue() -> Finding | None:
-        if call.answer and call.answer.time <= step.time + ANSWER + 1e-9:
+    def check_replied() -> Finding | None:
+        if call.answer and call.answer.time <= step.time + REPLY_DEADLINE + 1e-9:
             return None
-        text = f"{call.node} has not replied to {call.client}'s {call.kind} within {ANSWER:g} s"
+        if past.crashed.get(call.node, -1) >= step.time:
+            return None
+        text = (
+            f"{call.node} has not replied to {call.client}'s {call.kind} within "
+            f"{REPLY_DEADLINE:g} s"
+        )
         hint = (
             f"Does the handler return {call.kind}Ok? It must not depend on a reply from another "
             "replica"
         )
-        return (
-            None
-            if past.crashed.get(call.node, -1) >= step.time
-            else Finding(text, [call.node], hint, "no-reply")
-        )
+        return Finding(text, [call.node], hint, "no-reply")
 
-    past.after(ANSWER + 0.03, overdue)  # by then, a timely reply has reached the client
+    past.after(REPLY_DEADLINE + 0.03, check_replied)  # by then, a timely reply has arrived
 
 
 @valid_replies.on_step
-def _step(past: Past, step: Step) -> None:
-    past.shared.setdefault("knowledge", past.memory).take(past, step)
+def _track_step(past: Past, step: Step) -> None:
+    past.shared["knowledge"] = past.memory
+    past.memory.track_step(past, step)
 
 
 @valid_replies.on_fault("crash")
-def _crash(past: Past, event: Event) -> None:
-    past.memory.crashed(event.node)
+def _track_crash(past: Past, event: Event) -> None:
+    past.memory.track_crash(event.node)
 
 
 @valid_replies.on_request()
-def _request(past: Past, call: Call) -> None:
+def _track_request(past: Past, call: Call) -> None:
     past.memory.certain_at[call] = past.memory.certain[call.node]
 
 
+def _is_set_of_ints(value: object) -> bool:
+    if not isinstance(value, list) or any(type(element) is not int for element in value):
+        return False
+    return len(set(value)) == len(value)
+
+
 @valid_replies.on_reply()
-def _malformed(past: Past, call: Call) -> Finding | None:
+def _check_reply(past: Past, call: Call) -> Finding | None:
     assert call.reply is not None
-    value = call.reply["value"] if call.kind == "Read" else []
-    valid = isinstance(value, list) and {*map(type, value)} <= {int} and len({*value}) == len(value)
-    if call.reply["$"] == f"{call.kind}Ok" and valid:
+    expected = f"{call.kind}Ok"
+    is_read = call.kind == "Read"
+    if call.reply["$"] == expected and (not is_read or _is_set_of_ints(call.reply["value"])):
         return None
-    text = (
-        f"{call.node} replies to {call.kind} with "
-        f"{brief(call.answer.message if call.answer else None, 80)}"
-    )
-    hint = f"Return {call.kind}Ok" + ", with each element once" * (call.kind == "Read")
+    reply = brief(call.answer.message if call.answer else None, 80)
+    text = f"{call.node} replies to {call.kind} with {reply}"
+    hint = f"Return {expected}"
+    if is_read:
+        hint += ", with each element once"
     return Finding(text, [call.node], hint, "wrong-reply")
 
 
@@ -104,11 +111,12 @@ convergence = Rule(
 
 
 @add_wins.on_reply("Read")
-def _lost(past: Past, read: Call) -> Finding | None:
-    known = _known(past)
-    if (add := known.missing(read, known.certain_at[read])) is None:
+def _check_lost_element(past: Past, read: Call) -> Finding | None:
+    knowledge = _knowledge(past)
+    add = knowledge.missing(read, knowledge.certain_at[read])
+    if add is None:
         return None
-    diagnosis, hint = why_lost(past, known, read, add)
+    diagnosis, hint = why_lost(past, knowledge, read, add)
     text = (
         f"{read.node} has seen {add}, which no remove has observed, but its read lacks the element"
     )
@@ -116,84 +124,86 @@ def _lost(past: Past, read: Call) -> Finding | None:
 
 
 @removal.on_reply("Read")
-def _present(past: Past, read: Call) -> Finding | None:
-    known = _known(past)
-    if (element := known.surplus(read, known.certain_at[read])) is None:
+def _check_surplus_element(past: Past, read: Call) -> Finding | None:
+    knowledge = _knowledge(past)
+    element = knowledge.surplus(read, knowledge.certain_at[read])
+    if element is None:
         return None
-    possible = known.possible_for(read)
-    if not any(add.bit & possible for add in known.adds[element]):
+    if not knowledge.visible_to(read, knowledge.adds[element]):
         text = f"{read.node} returns {element}, but no add of it can have reached {read.node}"
         return Finding(text, [read.node], "Where does the element come from?", "invented")
-    diagnosis, hint = why_present(past, known, read, element)
-    remove = [remove for remove in known.removes[element] if remove.bit & possible][-1]
-    return Finding(
-        f"{read.node} returns {element} after {remove}, without a new add",
-        [read.node],
-        hint,
-        diagnosis,
-    )
+    diagnosis, hint = why_present(past, knowledge, read, element)
+    remove = knowledge.visible_to(read, knowledge.removes[element])[-1]
+    text = f"{read.node} returns {element} after {remove}, without a new add"
+    return Finding(text, [read.node], hint, diagnosis)
 
 
 @convergence.on_reply()
-def _diverged(past: Past, call: Call) -> Finding | None:
-    known = _known(past)
-    if call.kind == "Read" and _settled(past, call):
-        group = [node for node in past.nodes if past.connected(node, call.node)]
-        certain = reduce(Certain.union, (known.certain[node] for node in group), Certain())
-        others = [
-            read for node, read in known.last_read.items() if node in group and _settled(past, read)
+def _check_convergence(past: Past, call: Call) -> Finding | None:
+    knowledge = _knowledge(past)
+    if call.kind == "Read" and _is_settled(past, call):
+        # By now the replica must know all that any replica within its reach must know.
+        reachable = [node for node in past.nodes if past.connected(node, call.node)]
+        certain = Certain()
+        for node in reachable:
+            certain = certain.union(knowledge.certain[node])
+        other_reads = [
+            read
+            for node, read in knowledge.last_read.items()
+            if node in reachable and _is_settled(past, read)
         ]
-        if found := _behind(past, call, certain) or _differs(call, others):
-            return found
-        known.certain[call.node] = Certain(certain.seen & known.possible_for(call), certain.removed)
-    known.learn(call)  # last, because the diagnoses of all rules need what was known before
+        if finding := _check_up_to_date(past, call, certain) or _check_agreement(call, other_reads):
+            return finding
+        seen = certain.seen & knowledge.possible_for(call)
+        knowledge.certain[call.node] = Certain(seen, certain.removed)
+    knowledge.learn(call)  # last, because the diagnoses of all rules need what was known before
     return None
 
 
-def _settled(past: Past, read: Call) -> bool:
-    return max(past.now - past.stable_for, _known(past).last_update) <= read.time - SETTLE
+def _is_settled(past: Past, read: Call) -> bool:
+    """Return whether the last fault and the last update were long enough before this read."""
+    quiet_since = max(past.now - past.stable_for, _knowledge(past).last_update)
+    return quiet_since <= read.time - SETTLE
 
 
-def _behind(past: Past, read: Call, certain: Certain) -> Finding | None:
-    known = _known(past)
-    if update := known.missing(read, certain):
+def _check_up_to_date(past: Past, read: Call, certain: Certain) -> Finding | None:
+    knowledge = _knowledge(past)
+    text = f"after {SETTLE:g} quiet seconds, {read.node} "
+    if update := knowledge.missing(read, certain):
         added = update.call.request["element"]
-        text = (
-            f"after {SETTLE:g} quiet seconds, {read.node} lacks {added}, although no remove has "
-            f"observed {update}"
-        )
-        if removes := [
-            remove for remove in known.removes[added] if remove.bit & known.possible_for(read)
-        ]:
+        text += f"lacks {added}, although no remove has observed {update}"
+        if removes := knowledge.visible_to(read, knowledge.removes[added]):
             hint = (
                 f"Has {removes[-1]} cancelled an add that it had not seen, or has the add not "
                 "arrived?"
             )
             return Finding(text, [read.node, update.call.node], hint, "add-missing")
-    elif (element := known.surplus(read, certain)) is not None:
-        update = known.removes[element][-1]
-        text = (
-            f"after {SETTLE:g} quiet seconds, {read.node} still returns {element} despite {update}"
-        )
+    elif (element := knowledge.surplus(read, certain)) is not None:
+        update = knowledge.removes[element][-1]
+        text += f"still returns {element} despite {update}"
     else:
         return None
     diagnosis, hint = why_behind(past, read, update)
     return Finding(text, [read.node, update.call.node], hint, diagnosis)
 
 
-def _differs(read: Call, others: list[Call]) -> Finding | None:
-    for other in others:
-        if different := sorted({*elements(read)} ^ {*elements(other)}):
-            has, lacks = (read, other) if different[0] in elements(read) else (other, read)
-            text = (
-                f"after {SETTLE:g} quiet seconds, {has.node} returns {different[0]}, but "
-                f"{lacks.node} does not"
-            )
-            hint = (
-                "Does every stored update reach every replica, and is the result independent of "
-                "their order?"
-            )
-            return Finding(text, [has.node, lacks.node], hint, "diverged")
+def _check_agreement(read: Call, other_reads: list[Call]) -> Finding | None:
+    for other in other_reads:
+        disputed = set(elements(read)) ^ set(elements(other))
+        if not disputed:
+            continue
+        element = min(disputed)
+        has = read if element in elements(read) else other
+        lacks = other if has is read else read
+        text = (
+            f"after {SETTLE:g} quiet seconds, {has.node} returns {element}, but {lacks.node} does "
+            "not"
+        )
+        hint = (
+            "Does every stored update reach every replica, and is the result independent of their "
+            "order?"
+        )
+        return Finding(text, [has.node, lacks.node], hint, "diverged")
     return None
 
 
@@ -201,8 +211,12 @@ RULES = (valid_replies, availability, add_wins, removal, convergence)
 
 
 class Cost(NamedTuple):
-    """The cost of a broadcast: messages between replicas per operation, and the median and the
-    maximum of the seconds until an added element is visible at every replica.
+    """The cost of a broadcast.
+
+    Attributes:
+        messages: The messages between replicas for each operation.
+        median: The median of the seconds until an added element is visible at every replica.
+        maximum: The maximum of those seconds.
     """
 
     messages: float
@@ -221,45 +235,44 @@ class Delay(NamedTuple):
     read: Call
 
 
-def _load(past: Past) -> list[Call]:
-    end = past.calls[0].time + LOAD
+def _load_calls(past: Past) -> list[Call]:
+    end = past.calls[0].time + LOAD_SECONDS
     return [call for call in past.calls if call.time < end and not call.client.startswith(PROBE)]
 
 
-def _delays(past: Past) -> list[Delay]:
-    """The latencies of the adds of the load, the shortest first."""
-    delays = {
-        call.request["element"]: Delay(0.0, call, call)
-        for call in _load(past)
-        if call.kind == "Add"
-    }
+def _median_and_longest_delay(past: Past) -> tuple[Delay, Delay]:
+    adds = [call for call in _load_calls(past) if call.kind == "Add"]
+    delays = {add.request["element"]: Delay(0.0, add, add) for add in adds}
     for read in past.calls:
         if read.kind == "Read" and read.answer:
             for element in delays.keys() - elements(read):
                 longest, add, _ = delays[element]
-                if (latency := read.answer.time - add.time - NEARBY) > longest:
+                latency = read.answer.time - add.time - CLIENT_LATENCY
+                if latency > longest:
                     delays[element] = Delay(latency, add, read)
-    return sorted(delays.values(), key=lambda delay: delay.seconds)
+    ranked = sorted(delays.values(), key=lambda delay: delay.seconds)
+    return ranked[len(ranked) // 2], ranked[-1]
 
 
-def _messages(past: Past) -> float:
-    """The messages per operation after the warm-up, or from the start if the load was aborted."""
+def _messages_per_operation(past: Past) -> float:
+    """Count after the warm-up, or from the start if the load was aborted."""
     start = past.calls[0].time
-    since = start + WARM_UP if past.now >= start + LOAD else start
-    sent = sum(
-        one.receiver in past.nodes and one.time < start + LOAD for one in past.sent(since=since)
-    )
-    return sent / sum(call.time >= since for call in _load(past))
+    end = start + LOAD_SECONDS
+    since = start + WARM_UP if past.now >= end else start
+    sent = past.sent(since=since)
+    messages = sum(message.receiver in past.nodes and message.time < end for message in sent)
+    operations = sum(call.time >= since for call in _load_calls(past))
+    return messages / operations
 
 
 def cost(past: Past) -> Cost:
     """Measure the load with which a run begins."""
-    delays = _delays(past)
-    return Cost(_messages(past), delays[len(delays) // 2].seconds, delays[-1].seconds)
+    median, longest = _median_and_longest_delay(past)
+    return Cost(_messages_per_operation(past), median.seconds, longest.seconds)
 
 
 def efficiency(target: Cost) -> Rule:
-    """The rule that the load at the beginning of a run costs less than the target."""
+    """Create the rule that the load at the beginning of a run costs less than the target."""
     statement = (
         f"Under load there are fewer than {target.messages:g} messages per operation, the median "
         f"latency is under {target.median:g} s, and the maximum is under {target.maximum:g} s."
@@ -267,8 +280,9 @@ def efficiency(target: Cost) -> Rule:
     rule = Rule("Efficiency", statement, "cost")
 
     @rule.on_end
-    def _too_expensive(past: Past) -> Finding | None:
-        if (messages := _messages(past)) >= target.messages:
+    def check_cost(past: Past) -> Finding | None:
+        messages = _messages_per_operation(past)
+        if messages >= target.messages:
             text = (
                 f"the replicas send {messages:.1f} messages per operation; the target is under "
                 f"{target.messages:g}"
@@ -277,23 +291,23 @@ def efficiency(target: Cost) -> Rule:
                 "How many messages does one add cause, and how many does each timer? Can updates "
                 "share a message?"
             )
-            return Finding(text, [], hint, "messages", at=_load(past)[-1])
-        delays = _delays(past)
-        for name, (latency, add, read) in (
-            ("median", delays[len(delays) // 2]),
-            ("maximum", delays[-1]),
-        ):
-            if latency >= (limit := getattr(target, name)):
-                text = (
-                    f"{read.node} still lacks {add.request['element']}, {latency:.2f} s after it "
-                    f"was added at {add.node}. This add has the {name} latency, which must be "
-                    f"under {limit:g} s"
-                )
-                hint = (
-                    "How many hops does an element take to the last replica, and how long does "
-                    "it wait at each?"
-                )
-                return Finding(text, [read.node, add.node], hint, name, at=read)
-        return None
+            return Finding(text, [], hint, "messages", at=_load_calls(past)[-1])
+        median, longest = _median_and_longest_delay(past)
+        finding = _check_delay("median", median, target.median)
+        return finding or _check_delay("maximum", longest, target.maximum)
 
     return rule
+
+
+def _check_delay(statistic: str, delay: Delay, limit: float) -> Finding | None:
+    seconds, add, read = delay
+    if seconds < limit:
+        return None
+    text = (
+        f"{read.node} still lacks {add.request['element']}, {seconds:.2f} s after it was added at "
+        f"{add.node}. This add has the {statistic} latency, which must be under {limit:g} s"
+    )
+    hint = (
+        "How many hops does an element take to the last replica, and how long does it wait at each?"
+    )
+    return Finding(text, [read.node, add.node], hint, statistic, at=read)

@@ -1,7 +1,7 @@
 """The optimized OR-set of Bieniusa and others (2012): a version vector stands for the tombstones.
 
 A replica sends its state to all after a local update, and otherwise to one peer. It writes to its
-disk only when it replies, which is late.
+disk only before a reply, and delays each reply a little.
 """
 
 
@@ -13,7 +13,9 @@ class State(Message):
 class Replica(Node):
     def start(self):
         self._live, self._vector = self.disk.get("state", ({}, {}))
-        self._dirty, self._unsaved, self._ticks = True, False, self.random.randrange(100)
+        self._dirty = True  # whether the next tick sends to all peers
+        self._unsaved = False
+        self._ticks = self.random.randrange(100)
         self.every(0.25, self.tick)
 
     def tick(self):
@@ -51,12 +53,13 @@ class Replica(Node):
 
     @on(State)
     def merge(self, msg, sender):
-        for tag in self._live.keys() - msg.live.keys():
-            if tag[1] <= msg.vector.get(tag[0], 0):
-                del self._live[tag]
-        for tag in sorted(msg.live.keys() - self._live.keys()):
-            if tag[1] > self._vector.get(tag[0], 0):
-                self._live[tag] = msg.live[tag]
+        # A tag that one side has seen but no longer has was removed there.
+        for origin, number in self._live.keys() - msg.live.keys():
+            if number <= msg.vector.get(origin, 0):
+                del self._live[origin, number]
+        for origin, number in sorted(msg.live.keys() - self._live.keys()):
+            if number > self._vector.get(origin, 0):
+                self._live[origin, number] = msg.live[origin, number]
         for origin, number in msg.vector.items():
             self._vector[origin] = max(number, self._vector.get(origin, 0))
         self._unsaved = True

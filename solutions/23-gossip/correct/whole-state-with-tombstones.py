@@ -1,6 +1,4 @@
-"""State-based: each change is mailed to everybody, and the whole state goes to one peer after
-another.
-"""
+"""State-based: each change is sent to all, and the whole state goes to one peer after another."""
 
 
 class State(Message):
