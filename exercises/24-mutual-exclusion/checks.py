@@ -1,5 +1,7 @@
-"""Checks for the shared-memory lab: mutual exclusion (Dijkstra 1965), consensus from stronger
-objects (Herlihy 1991), and a register built from messages (Attiya, Bar-Noy and Dolev 1995).
+"""Checks for the shared-memory lab.
+
+It covers mutual exclusion (Dijkstra 1965), consensus from stronger objects (Herlihy 1991), and a
+register built from messages (Attiya, Bar-Noy and Dolev 1995).
 """
 
 from __future__ import annotations
@@ -36,9 +38,9 @@ from labkit.shared_memory import (
     play,
 )
 
-from .rules import ANSWER, linearizability, progress
+from .rules import REPLY_DEADLINE, linearizability, progress
 
-# --- schedules: the locks of the exercise's given cell
+# --- schedules. These are copies of the locks in the given cell, so a learner cannot alter them.
 
 
 class Careless(Lock):
@@ -80,22 +82,19 @@ LOCKS: dict[str, type[Lock]] = {"careless": Careless, "hyman": Hyman}
 def schedules(build: Build, seeds: Sequence[int]) -> SearchVerdict:
     """Run the learner's schedule for each lock."""
     try:
-        found = initial_state(build, "Schedules")
+        answers = initial_state(build, "Schedules")
         for name, lock in LOCKS.items():
-            if not isinstance(schedule := found.get(name), list) or not schedule:
+            schedule = answers.get(name)
+            if not isinstance(schedule, list) or not schedule:
                 raise WrongAnswer(
                     f"self.{name} is {schedule!r}: use a list such as [0, 1, 0], with one process "
                     "per step"
                 )
-            if (run := play(lock, 2, schedule)).violation is None:
-                where = ", ".join(
-                    f"p{me} is in its {phase} section"
-                    if phase in (CRITICAL, REMAINDER)
-                    else f"p{me} is {phase}, and its next step is {run.locals[me].step}"
-                    for me, phase in enumerate(run.phases)
-                )
+            run = play(lock, 2, schedule)
+            if run.violation is None:
                 text = (
-                    f"self.{name} does not break the lock: after its {len(schedule)} steps, {where}"
+                    f"self.{name} does not break the lock: after its {len(schedule)} steps, "
+                    f"{_describe_positions(run)}"
                 )
                 return SearchVerdict(False, text, "Counterexample", diagnosis="no-violation")
     except (LabkitError, WrongAnswer) as error:
@@ -103,106 +102,104 @@ def schedules(build: Build, seeds: Sequence[int]) -> SearchVerdict:
     return SearchVerdict(True, "both schedules bring both processes into the critical section")
 
 
+def _describe_positions(run: Any) -> str:
+    """Say where each process is at the end of a run."""
+    positions = []
+    for process, phase in enumerate(run.phases):
+        if phase in (CRITICAL, REMAINDER):
+            positions.append(f"p{process} is in its {phase} section")
+        else:
+            next_step = run.locals[process].step
+            positions.append(f"p{process} is {phase}, and its next step is {next_step}")
+    return ", ".join(positions)
+
+
 # --- locks
 
 Explanation = tuple[str, str, str]  # a diagnosis, what the counterexample shows, and a hint
 
 
-def explain_lock(finding: Counterexample) -> Explanation:
-    """What a counterexample shows about a lock."""
-    run = finding.run
-    if finding.property == "Mutual exclusion":
-        return _together(
-            {
-                me: _acquire(run.steps[me])
-                for me, phase in enumerate(run.phases)
-                if phase == CRITICAL
-            }
-        )
-    if finding.property == "Deadlock freedom":
-        if EXITING in run.phases:
-            return (
-                "release-waits",
-                f"p{run.phases.index(EXITING)} waits in release",
-                "Does release need to wait?",
-            )
-        if idle := [
-            f"p{me}" for me, phase in enumerate(run.phases) if phase in (REMAINDER, "done")
-        ]:
+def explain_lock(counterexample: Counterexample) -> Explanation:
+    """Explain what a counterexample shows about a lock."""
+    run = counterexample.run
+    if counterexample.property == "Mutual exclusion":
+        inside = [process for process, phase in enumerate(run.phases) if phase == CRITICAL]
+        return _why_both_entered({process: _last_acquire(run.steps[process]) for process in inside})
+    if counterexample.property == "Deadlock freedom":
+        return _why_deadlocked(run.phases)
+    if counterexample.property == "Starvation freedom":
+        hint = "What makes a process yield to one that is waiting?"
+        return "overtaken", "other processes keep overtaking it", hint
+    return "", "", ""
+
+
+def _why_deadlocked(phases: Sequence[str]) -> Explanation:
+    if EXITING in phases:
+        fact = f"p{phases.index(EXITING)} waits in release"
+        return "release-waits", fact, "Does release need to wait?"
+    for process, phase in enumerate(phases):
+        if phase in (REMAINDER, "done"):
+            fact = f"p{process} is not trying to enter, and may never try again"
             hint = (
                 "Does acquire wait for a process that is not trying? Does release undo all that "
                 "acquire wrote?"
             )
-            return (
-                "idle-process",
-                f"{idle[0]} is not trying to enter, and may never try again",
-                hint,
+            return "idle-process", fact, hint
+    hint = "What decides who goes first if all try at once?"
+    return "all-wait", "all processes are waiting in acquire", hint
+
+
+def _last_acquire(steps: Sequence[MemoryStep]) -> list[MemoryStep]:
+    """Return the steps that a process has taken since it last left its remainder section."""
+    start = max(index for index, step in enumerate(steps) if step.op == REMAINDER)
+    return [step for step in steps[start + 1 :] if step.op != CRITICAL]
+
+
+def _why_both_entered(acquires: dict[int, list[MemoryStep]]) -> Explanation:
+    """Find a common mistake in the steps by which each process entered the critical section."""
+    written = {
+        process: [step.place for step in steps if step.op == "write"]
+        for process, steps in acquires.items()
+    }
+    for process, registers in written.items():
+        if not registers:
+            fact = f"p{process} entered without having written anything"
+            return "no-write", fact, "How can the others know that it wants to enter?"
+    for process, steps in acquires.items():
+        if steps[0].op == "read":
+            fact = f"p{process} read before it announced that it wants to enter"
+            hint = "What can another process do between that read and the write?"
+            return "reads-first", fact, hint
+
+    written_by_all = set.intersection(*(set(registers) for registers in written.values()))
+    for process, registers in written.items():
+        if registers[0] in written_by_all:
+            fact = f"p{process} first wrote a register that the other writes too"
+            hint = (
+                "What can another process do before this one has announced that it wants to enter?"
             )
-        return (
-            "all-wait",
-            "all processes are waiting in acquire",
-            "What decides who goes first if all try at once?",
-        )
-    if finding.property == "Starvation freedom":
-        return (
-            "overtaken",
-            "other processes keep overtaking it",
-            "What makes a process yield to one that is waiting?",
-        )
-    return "", "", ""
-
-
-def _acquire(steps: Sequence[MemoryStep]) -> list[MemoryStep]:
-    """The steps of a process's last acquire."""
-    last = max(number for number, step in enumerate(steps) if step.op == REMAINDER)
-    return [step for step in steps[last + 1 :] if step.op != CRITICAL]
-
-
-def _together(acquires: dict[int, list[MemoryStep]]) -> Explanation:
-    """What the processes in the critical section did to enter it."""
-    writes = {me: [step for step in steps if step.op == "write"] for me, steps in acquires.items()}
-    shared = set.intersection(*({step.place for step in steps} for steps in writes.values()))
-    for me in (me for me in acquires if not writes[me]):
-        return (
-            "no-write",
-            f"p{me} entered without having written anything",
-            "How can the others know that it wants to enter?",
-        )
-    for me in (me for me, steps in acquires.items() if steps[0].op == "read"):
-        hint = "What can another process do between that read and the write?"
-        return "reads-first", f"p{me} read before it announced that it wants to enter", hint
-    for me in (me for me, steps in writes.items() if steps[0].place in shared):
-        hint = "What can another process do before this one has announced that it wants to enter?"
-        return (
-            "shared-register-first",
-            f"p{me} first wrote a register that the other writes too",
-            hint,
-        )
-    if shared:
+            return "shared-register-first", fact, hint
+    if written_by_all:
+        fact = "both wrote the same register, and the last to write it entered too"
         hint = "Which of them wrote it last, and what made that one stop waiting?"
-        return (
-            "last-writer-enters",
-            "both wrote the same register, and the last to write it entered too",
-            hint,
-        )
-    return (
-        "both-enter",
-        "",
-        "What had each process read when it entered, and what was written after that?",
-    )
+        return "last-writer-enters", fact, hint
+    hint = "What had each process read when it entered, and what was written after that?"
+    return "both-enter", "", hint
 
 
 REGISTERS = ("Register",)
-two = model_check("TwoLock", Lock, REGISTERS, (ModelSetting(2),), explain_lock)
+two = model_check("TwoLock", Lock, REGISTERS, (ModelSetting(n=2),), explain_lock)
+# The state space grows quickly with the number of processes, and is infinite for a lock with
+# unbounded tickets such as the bakery. So these searches are bounded.
 many = model_check(
     "ManyLock",
     Lock,
     REGISTERS,
     (
-        ModelSetting(2, None, 5_000),
-        ModelSetting(2, 2, 40_000, 10),
-        ModelSetting(3, 1, 60_000, 10),
-        ModelSetting(4, 1, 4_000, 20),
+        ModelSetting(n=2, limit=5_000),
+        ModelSetting(n=2, rounds=2, limit=40_000, random_walks=10),
+        ModelSetting(n=3, rounds=1, limit=60_000, random_walks=10),
+        ModelSetting(n=4, rounds=1, limit=4_000, random_walks=20),
     ),
     explain_lock,
 )
@@ -211,137 +208,147 @@ many = model_check(
 # --- consensus
 
 
-def explain_consensus(finding: Counterexample) -> Explanation:
-    """What a counterexample shows about a consensus protocol."""
-    run = finding.run
-    if finding.property == "Agreement":
-        if all(value == run.inputs[me] for me, value in run.results.items()):
-            return (
-                "own-value",
-                "each decides its own proposal",
-                "Only one can be first. What must the other decide?",
-            )
-        return (
-            "swapped",
-            "each decides the other's proposal",
-            "Which process must keep its own value?",
-        )
-    if finding.property == "Validity":
-        return (
-            "not-proposed",
-            "",
-            "Is the winner's proposal in a register by the time the other reads it?",
-        )
-    if finding.property == "Wait-freedom":
-        return (
-            "waits",
-            "",
+def explain_consensus(counterexample: Counterexample) -> Explanation:
+    """Explain what a counterexample shows about a consensus protocol."""
+    run = counterexample.run
+    if counterexample.property == "Agreement":
+        if all(value == run.inputs[process] for process, value in run.results.items()):
+            hint = "Only one can be first. What must the other decide?"
+            return "own-value", "each decides its own proposal", hint
+        hint = "Which process must keep its own value?"
+        return "swapped", "each decides the other's proposal", hint
+    if counterexample.property == "Validity":
+        hint = "Is the winner's proposal in a register by the time the other reads it?"
+        return "not-proposed", "", hint
+    if counterexample.property == "Wait-freedom":
+        hint = (
             "The other process may never take another step. Can it write its value before it "
-            "competes?",
+            "competes?"
         )
+        return "waits", "", hint
     return "", "", ""
 
 
 two_agree = model_check(
-    "TwoAgree", Consensus, ("Register", "TestAndSet"), (ModelSetting(2, 1),), explain_consensus
+    "TwoAgree",
+    Consensus,
+    ("Register", "TestAndSet"),
+    (ModelSetting(n=2, rounds=1),),
+    explain_consensus,
 )
 
 
 # --- a register made of messages
 
-
-SLOW = 1.0  # seconds that a message takes on a slow link
+SLOW_LATENCY = 1.0  # seconds; an operation that avoids the slow links ends long before that
+REQUEST_TIMEOUT = 60.0  # so long that a client never gives up
+EMPTY_WRITE = 5  # this write is of "", which exposes code that takes that for a missing value
 
 
 class Clients:
-    """The clients of one run. Every write has a value of its own, and one of them is ""."""
+    """The clients of one run. Every write has a value of its own."""
 
     def __init__(self, s: Scenario):
         self.s = s
-        self.numbers = count()
+        self.write_numbers = count()
 
-    def ask(self, replica: str, write: bool) -> Any:
+    def request(self, replica: str, *, write: bool) -> Any:
         """Begin a write or a read."""
-        value = (
-            {"value": "" if (number := next(self.numbers)) == 5 else f"v{number}"} if write else {}
-        )
-        return self.s.invoke(
-            self.s.idle_client(), replica, "Write" if write else "Read", timeout=60.0, **value
-        )
+        client = self.s.idle_client()
+        if not write:
+            return self.s.invoke(client, replica, "Read", timeout=REQUEST_TIMEOUT)
+        number = next(self.write_numbers)
+        value = "" if number == EMPTY_WRITE else f"v{number}"
+        return self.s.invoke(client, replica, "Write", timeout=REQUEST_TIMEOUT, value=value)
 
     def wait(self, *operations: Any) -> bool:
-        """Run until these operations have ended, or should have. Returns whether they have."""
-        return bool(
-            self.s.wait_until(
-                lambda: all(one.outcome != "pending" for one in operations), ANSWER + 0.1
-            )
-        )
+        """Run until these operations have ended or are overdue. Return whether they have ended."""
 
-    def through(self, replica: str, write: bool, slow: Sequence[str]) -> bool:
-        """Make one operation while the replica's messages to `slow` are late, which decides its
-        majority.
-        """
+        def all_ended() -> bool:
+            return all(operation.outcome != "pending" for operation in operations)
+
+        return bool(self.s.wait_until(all_ended, REPLY_DEADLINE + 0.1))
+
+    def run_avoiding(self, replica: str, slow: Sequence[str], *, write: bool) -> bool:
+        """Run one operation whose majority excludes the `slow` replicas. Return whether it ends."""
         for other in slow:
-            self.s.cluster.link(replica, other, one_way=True, latency=SLOW)
-        done = self.wait(self.ask(replica, write))
+            self.s.cluster.link(replica, other, one_way=True, latency=SLOW_LATENCY)
+        ended = self.wait(self.request(replica, write=write))
         self.s.cluster.link(replica, one_way=True, latency=None)
-        return done
+        return ended
 
 
-def _ties(s: Scenario, clients: Clients) -> bool:
-    """Two writes begin at once, at two replicas or at one; then each replica is read."""
-    return all(
-        clients.wait(*(clients.ask(id, True) for id in s.others()[:size] * (2 // size)))
-        and all(clients.wait(clients.ask(id, False)) for id in s.others())
-        for size in (2, 1, 2, 1)
-    )
+# Each of these phases returns whether all of its operations have ended.
 
 
-def _majorities(s: Scenario, clients: Clients) -> bool:
-    """One operation at a time, each with a majority of its own."""
-    rounds = (s.others() for _ in range(30))
-    return all(clients.through(id, s.random.random() < 0.5, rest[:2]) for id, *rest in rounds)
+def _concurrent_writes(s: Scenario, clients: Clients) -> bool:
+    """Begin two writes at once, at two replicas or at the same one, and then read each replica."""
+    for same_replica in (False, True, False, True):
+        first, second, *_ = s.others()
+        writers = (first, first) if same_replica else (first, second)
+        if not clients.wait(*(clients.request(replica, write=True) for replica in writers)):
+            return False
+        for replica in s.others():
+            if not clients.wait(clients.request(replica, write=False)):
+                return False
+    return True
+
+
+def _changing_majorities(s: Scenario, clients: Clients) -> bool:
+    """Run one operation at a time, each with a random majority."""
+    for _ in range(30):
+        replica, *others = s.others()
+        if not clients.run_avoiding(replica, slow=others[:2], write=s.random.random() < 0.5):
+            return False
+    return True
 
 
 def _unfinished_write(s: Scenario, clients: Clients) -> bool:
-    """A write reaches one other replica long before the rest, while different majorities are asked."""
-    writer, near, *rest = s.others()
-    for other in rest:
-        s.cluster.link(writer, other, one_way=True, latency=SLOW)
-    write = clients.ask(writer, True)
-    s.wait(SLOW + 0.06)
-    for id in (s.random.choice([near, *rest]), *s.others(among=rest)):
-        if not clients.through(
-            id, s.random.random() < 0.15, [writer, s.random.choice([near, near, *rest])]
-        ):
+    """Let a write reach one other replica long before the rest, and ask different majorities."""
+    writer, near, *far = s.others()
+    for replica in far:
+        s.cluster.link(writer, replica, one_way=True, latency=SLOW_LATENCY)
+    slow_write = clients.request(writer, write=True)
+    s.wait(SLOW_LATENCY + 0.06)  # until its first phase has ended, and `near` has the value
+
+    # Mostly reads follow. Some of them see the new value at `near`, and the others avoid it.
+    for replica in (s.random.choice([near, *far]), *s.others(among=far)):
+        write = s.random.random() < 0.15
+        slow = [writer, s.random.choice([near, near, *far])]
+        if not clients.run_avoiding(replica, slow, write=write):
             break
     s.repair()
-    return clients.wait(write)
+    return clients.wait(slow_write)
 
 
 @scenario
 def register(s: Scenario) -> None:
     """Slow links decide which majority each operation meets.
 
-    Then clients work at once while two replicas crash.
+    Then clients work concurrently while two replicas crash.
     """
     clients = Clients(s)
-    all(phase(s, clients) for phase in (_ties, _majorities, *[_unfinished_write] * 5))
-    # each seed has other ones
-    s.lost.update(lost := [s.nodes()[(s.cluster.seed + place) % 5] for place in (0, 2)])
+    for phase in (_concurrent_writes, _changing_majorities, *[_unfinished_write] * 5):
+        if not phase(s, clients):
+            break
 
-    def client(writes: float) -> Process:
+    # Over five consecutive seeds, every replica is lost.
+    lost = [s.nodes()[(s.cluster.seed + offset) % 5] for offset in (0, 2)]
+    s.lost.update(lost)
+
+    def client(write_share: float) -> Process:
         for _ in range(6):
             yield s.random.uniform(0, 0.1)
-            yield clients.ask(s.others(*lost)[0], s.random.random() < writes)
+            replica = s.others(*lost)[0]
+            yield clients.request(replica, write=s.random.random() < write_share)
 
     s.cluster.link(latency=(0.005, s.random.choice([0.03, 0.2])), clients=False)
-    processes = s.spawn(*map(client, (0.6, 0.6, 0.0, 0.0)))
+    processes = s.spawn(*(client(write_share) for write_share in (0.6, 0.6, 0.0, 0.0)))
     for replica in lost:
         s.wait(0.1, 0.5)
         s.crash(replica)
     s.repair()
-    s.join(processes, 6 * ANSWER)
+    s.join(processes, timeout=6 * REPLY_DEADLINE)
 
 
 REPLICAS = {f"n{number}": "Replica" for number in range(1, 6)}

@@ -1,5 +1,6 @@
-"""The guarantees of a read/write register: it is linearizable (Lamport 1986; Herlihy and Wing 1990)
-and answers every request.
+"""The guarantees of a read/write register: it is linearizable, and answers every request.
+
+For linearizability see Lamport 1986, and Herlihy and Wing 1990.
 
 Clients send `Read` or `Write(value)`, with unique values. The reply to a read has a `value`.
 """
@@ -9,8 +10,11 @@ from __future__ import annotations
 from labkit.authoring import Call, Finding, Past, Rule, requests_answered
 from labkit.check import answers_linearizable
 
-ANSWER = 3.0  # seconds of a stable period within which a request is answered
-_check = answers_linearizable("register")
+REPLY_DEADLINE = 3.0  # seconds of a stable period within which a request is answered
+
+Cause = tuple[str, str, str]  # what happened, a diagnosis, and a hint
+
+_find_violation = answers_linearizable("register")
 
 linearizability = Rule(
     "Linearizability",
@@ -20,79 +24,81 @@ linearizability = Rule(
 
 
 @linearizability.on_history
-def _history(past: Past) -> Finding | None:
-    if (violation := _check(past.trace)) is None or violation.seq > past.seq:
+def _check_history(past: Past) -> Finding | None:
+    violation = _find_violation(past.trace)
+    if violation is None or violation.seq > past.seq:
         return None
     read = next((call for call in past.calls if call.end_seq == violation.seq), None)
-    text, diagnosis, hint = (read and _stale(past, read)) or (
-        violation.message.rstrip("."),
-        "reordered",
-        "Do all replicas agree on which of two values is newer?",
-    )
-    return Finding(text, violation.nodes, hint, diagnosis, read, violation.verdict)
+    cause = _why_stale(past, read) if read and read.kind == "Read" else None
+    question = "Do all replicas agree on which of two values is newer?"
+    text, diagnosis, hint = cause or (violation.message.rstrip("."), "reordered", question)
+    return Finding(text, violation.nodes, hint, diagnosis, at=read, verdict=violation.verdict)
 
 
 def _value(call: Call) -> object:
-    return call.request["value"] if call.kind == "Write" else call.reply and call.reply["value"]
+    """Return the value that a call wrote or read."""
+    if call.kind == "Write":
+        return call.request["value"]
+    return call.reply["value"] if call.reply else None
 
 
-def _stale(past: Past, read: Call) -> tuple[str, str, str] | None:
-    """The text, diagnosis and hint for a read that returns an older value than an operation that
-    ended before it.
-    """
+def _newer_operation(read: Call, finished: list[Call]) -> Call | None:
+    """Return a finished operation, preferably a write, whose value is newer than the read's."""
     value = _value(read)
-    before = [call for call in past.calls if call.reply and (call.end_seq or 0) < read.seq]
-    writes = {repr(_value(call)): call for call in past.calls if call.kind == "Write"}
-    known = min((call.end_seq or 0 for call in before if _value(call) == value), default=read.seq)
-    later = [
+    # Another value is newer if its operation began after one with this value had ended.
+    ends = [call.end_seq or 0 for call in finished if _value(call) == value]
+    established = min(ends, default=read.seq)
+    newer = [
         call
-        for call in before
-        if _value(call) not in (None, value) and (value is None or known < call.seq)
+        for call in finished
+        if _value(call) not in (None, value) and (value is None or established < call.seq)
     ]
-    if read.kind != "Read" or not later:
+    writes = [call for call in newer if call.kind == "Write"]
+    candidates = writes or newer
+    return candidates[-1] if candidates else None
+
+
+def _why_stale(past: Past, read: Call) -> Cause | None:
+    """Explain a read that returns an older value than an operation that ended before it."""
+    finished = [call for call in past.calls if call.reply and (call.end_seq or 0) < read.seq]
+    other = _newer_operation(read, finished)
+    if other is None:
         return None
-    other = next((call for call in reversed(later) if call.kind == "Write"), later[-1])
-    newer = _value(other)
-    did = "written" if other.kind == "Write" else "read"
-    text = f"{read.client} reads {value!r}, although {other.client} had already {did} {newer!r}"
-    tags = {repr(one["value"]): one["tag"] for one in reversed(past.sent(kind="Update"))}
-    old = tags.get(repr(value))
-    new = tags.get(repr(newer))
-    if old is not None and old == new:
-        return (
-            text,
-            "same-tag",
-            f"Both values have the tag {old}. How do the tags of two concurrent writes differ?",
-        )
-    if (
-        other.kind == "Write"
-        and isinstance(old, list)
-        and isinstance(new, list)
-        and old[:1] >= new[:1]
-    ):
-        return (
-            text,
-            "tag-too-low",
-            f"The later write has the tag {new}, and the earlier one has {old}. How does it "
-            "choose its tag?",
-        )
-    if repr(newer) in writes and writes[repr(newer)] not in before:
-        return (
-            text,
-            "new-then-old",
-            "That write was still in progress. What must a read do before it returns a value?",
-        )
-    return (
-        text,
-        "stale",
-        "Two majorities overlap. Do both operations wait for one, and does the higher tag win?",
+    old_value = repr(_value(read))
+    new_value = repr(_value(other))
+    verb = "written" if other.kind == "Write" else "read"
+    text = (
+        f"{read.client} reads {old_value}, although {other.client} had already {verb} {new_value}"
     )
 
+    updates = reversed(past.sent(kind="Update"))  # so that each value keeps its first tag
+    tags = {repr(update["value"]): update["tag"] for update in updates}
+    old_tag = tags.get(old_value)
+    new_tag = tags.get(new_value)
+    if old_tag is not None and old_tag == new_tag:
+        hint = (
+            f"Both values have the tag {old_tag}. How do the tags of two concurrent writes differ?"
+        )
+        return text, "same-tag", hint
+    if isinstance(old_tag, list) and isinstance(new_tag, list):
+        is_new_number_too_low = other.kind == "Write" and old_tag[:1] >= new_tag[:1]
+        if is_new_number_too_low:
+            hint = (
+                f"The later write has the tag {new_tag}, and the earlier one has {old_tag}. How "
+                "does it choose its tag?"
+            )
+            return text, "tag-too-low", hint
 
-progress = requests_answered(
-    ANSWER,
-    explain=lambda past, call: (
-        "no-reply",
-        "A majority is running. Does the operation wait for more than a majority?",
-    ),
-)
+    writes = {repr(_value(call)): call for call in past.calls if call.kind == "Write"}
+    if new_value in writes and writes[new_value] not in finished:
+        hint = "That write was still in progress. What must a read do before it returns a value?"
+        return text, "new-then-old", hint
+    hint = "Two majorities overlap. Do both operations wait for one, and does the higher tag win?"
+    return text, "stale", hint
+
+
+def _why_unanswered(past: Past, call: Call) -> tuple[str, str]:
+    return "no-reply", "A majority is running. Does the operation wait for more than a majority?"
+
+
+progress = requests_answered(REPLY_DEADLINE, explain=_why_unanswered)

@@ -5,17 +5,17 @@ class Schedules(Node):
 
 
 class TwoLock(Lock):
-    """Dekker's."""
+    """Dekker's algorithm."""
 
     wants = Array(Register(0))
     favoured = Register("p0")
 
     async def acquire(self):
         mine = self.wants[self.me]
-        its = self.wants[1 - self.me]
+        theirs = self.wants[1 - self.me]
         await mine.write(1)
         while True:
-            if not await its.read():
+            if not await theirs.read():
                 return
             if await self.favoured.read() == f"p{self.me}":
                 continue
@@ -52,26 +52,28 @@ class ManyLock(Lock):
 
 
 class TwoAgree(Consensus):
-    """The winner's name is in the bit; what each proposes is in one register of its own."""
+    """Uses two named registers instead of an array, and wraps each proposal in a tuple."""
 
     first = Register()
     second = Register()
     won = TestAndSet()
 
     async def propose(self, value):
-        mine, its = (self.first, self.second) if self.me == 0 else (self.second, self.first)
+        registers = [self.first, self.second]
+        mine = registers[self.me]
+        theirs = registers[1 - self.me]
         await mine.write((value,))
         lost = await self.won.test_and_set()
-        (decided,) = await (its if lost else mine).read()
+        (decided,) = await (theirs if lost else mine).read()
         return decided
 
 
 class Replica(Node):
-    """No tasks: each operation is a generator that is told every answer."""
+    """Does without `ask_majority`: a callback handles each reply, even a late one."""
 
     def start(self):
-        self.known = [0, "", None]
-        self._operations = []
+        self.known = [0, "", None]  # the two parts of the tag, and the value
+        self._tasks = []
 
     @on(Query)
     def query(self, msg, sender):
@@ -86,32 +88,32 @@ class Replica(Node):
         if tuple(tag) > (self.known[0], self.known[1]):
             self.known = [*tag, value]
 
-    async def everybody(self, msg, use):
+    async def ask_all(self, msg, on_reply):
         enough = asyncio.get_running_loop().create_future()
         count = 1
 
-        async def one(peer):
+        async def ask(peer):
             nonlocal count
-            use(await self.call(peer, msg, timeout=None))
+            on_reply(await self.call(peer, msg, timeout=None))
             count += 1
             if count == 3:
                 enough.set_result(None)
 
         for peer in self.peers:
-            task = asyncio.ensure_future(one(peer))
-            self._operations.append(task)
+            task = asyncio.ensure_future(ask(peer))
+            self._tasks.append(task)
         await enough
 
     async def operate(self, new=None):
-        found = {(self.known[0], self.known[1]): self.known[2]}
-        await self.everybody(Query(), lambda have: found.update({have.tag: have.value}))
-        tag = max(found)
-        value = found[tag]
+        values = {(self.known[0], self.known[1]): self.known[2]}
+        await self.ask_all(Query(), lambda have: values.update({have.tag: have.value}))
+        tag = max(values)
+        value = values[tag]
         if new is not None:
             tag = (max(tag[0], self.known[0]) + 1, self.id)
             value = new
         self.learn(tag, value)
-        await self.everybody(Update(tag, value), lambda answer: None)
+        await self.ask_all(Update(tag, value), lambda answer: None)
         return value
 
     @on(Read)
