@@ -33,48 +33,64 @@ from labkit.protocols.tendermint import invariants
 
 from .given import TIMEOUT, valid
 
-# two hops take at least as long as one, so Start arrives before all other messages
+# Two hops take at least as long as one, so Start arrives before all other messages.
 LATENCY = (0.01, 0.02)
-PATIENCE = 5.0  # seconds from the end of the delays to the last decision
-ROUNDS = 5  # that the adversary interferes with
-FOREVER = 1000.0
-Lie = list[Any]  # seconds, receivers, class, signer and fields, as `Puppet` reads them
-Pattern = dict[str, Any]  # of messages to withhold
+DECISION_DEADLINE = 5.0  # seconds from the end of the delays to the last decision
+# How many timeouts fit into the deadline. A node that needs more than one for each missed round
+# cannot catch up with this many rounds in time.
+TIMEOUTS_PER_DEADLINE = int(DECISION_DEADLINE / TIMEOUT)
+# A scenario waits this long for a round, so that long timeouts do not outlast its delays.
+ROUND_WAIT = 3 * DECISION_DEADLINE
+ATTACKED_ROUNDS = 5  # the adversary interferes with this many rounds
+FOREVER = 1000.0  # a timeout that no run reaches
+
+Lie = list[Any]  # a delay, the receivers, a class name, a signer and fields, as `Puppet` reads them
+Pattern = dict[str, Any]  # the fields by which messages to withhold are recognized
 
 
 def pattern(kind: str, round: int, signer: str | None = None) -> Pattern:
-    return {"$": kind, "round": round} | ({"signer": signer} if signer else {})
+    fields = {"$": kind, "round": round}
+    if signer:
+        fields["signer"] = signer
+    return fields
 
 
 def withhold(s: Scenario, node: str, *patterns: Pattern) -> None:
-    """From now on, hold back these messages to a node, whoever forwards them, and release all
-    others.
-    """
+    """Hold back the matching messages to a node, whoever forwards them, and release all others."""
     s.cluster.link(None, node, one_way=True, withhold=list(patterns) or None)
 
 
 def members(s: Scenario) -> list[str]:
-    return [id for id in s.nodes() if not id.endswith("'")]
+    """Return the identities in the cluster: all nodes except twins, such as n1'."""
+    return [node for node in s.nodes() if not node.endswith("'")]
 
 
 def byzantine(s: Scenario) -> list[str]:
-    return [id for id in members(s) if id in s.nodes("Puppet") or f"{id}'" in s.nodes()]
+    """Return the members that are puppets or have a twin."""
+    return [node for node in members(s) if node in s.nodes("Puppet") or f"{node}'" in s.nodes()]
+
+
+def correct_nodes(s: Scenario) -> list[str]:
+    faulty = byzantine(s)
+    return [node for node in members(s) if node not in faulty]
 
 
 def precommit_in(s: Scenario, round: int) -> Callable[[], Any]:
-    """The condition that a validator precommits in this round or a later one."""
+    """Return the condition that a validator precommits in this round or a later one."""
     puppets = s.nodes("Puppet")
     return s.sends(
         "Precommit", lambda msg: msg["signer"] not in puppets and (msg["round"] or 0) >= round
     )
 
 
-class Round(NamedTuple):
-    """The adversary's plan for a round. value, valid_round: the proposal that it expects, or that a
-    puppet makes.
+class RoundPlan(NamedTuple):
+    """The adversary's plan for one round.
 
-    unaware: the nodes that are to miss that proposal. locking: those that are to see a quorum of
-    prevotes for it.
+    Attributes:
+        value: The value that it expects the proposer to propose, or that a puppet proposes.
+        valid_round: The `valid_round` of that proposal.
+        unaware: The nodes that are to miss the proposal.
+        locking: The nodes that are to see a quorum of prevotes for it.
     """
 
     value: str
@@ -83,40 +99,48 @@ class Round(NamedTuple):
     locking: list[str]
 
 
-def plot(s: Scenario) -> list[Round]:
-    """A plan in which nodes lock on different values in turn.
+def plan_rounds(s: Scenario) -> list[RoundPlan]:
+    """Plan rounds in which nodes lock on different values in turn.
 
-    A node whose lock would be in the way is left unaware.
+    The plan depends only on the seed, so that the delays and the puppets follow the same one.
     """
     rng = s.rng("plot")
-    ids = members(s)
-    plan: list[Round] = []
-    correct = [id for id in ids if id not in byzantine(s)]
-    f = (len(ids) - 1) // 3
-    locks: dict[str, tuple[str, int]] = {}
-    for round in range(ROUNDS):
-        proposer = ids[round % len(ids)]
-        value, claim = locks.get(proposer, (values(s)[round % len(ids)], -1))
+    nodes = members(s)
+    correct = correct_nodes(s)
+    f = (len(nodes) - 1) // 3
+    plan: list[RoundPlan] = []
+    locks: dict[str, tuple[str, int]] = {}  # node -> the value and round that it is to lock on
+    for round in range(ATTACKED_ROUNDS):
+        turn = round % len(nodes)
+        proposer = nodes[turn]
+        value, valid_round = locks.get(proposer, (values(s)[turn], -1))
         if proposer not in correct and plan and rng.random() < 0.8:
-            value = plan[claim := rng.randrange(round)].value
-            claim = rng.choice([claim, claim, -1, rng.randint(0, round)])
-        others = rng.sample(
-            [id for id in correct if id != proposer], len(correct) - (proposer in correct)
-        )
+            # A faulty proposer revives an earlier value, and may lie about its round.
+            earlier = rng.randrange(round)
+            value = plan[earlier].value
+            valid_round = rng.choice([earlier, earlier, -1, rng.randint(0, round)])
+
+        # Usually f nodes miss the proposal, the most that a quorum can do without. Usually they
+        # are those whose lock on another value would be in the way.
+        voters = [node for node in correct if node != proposer]
+        voters = rng.sample(voters, len(voters))
         if rng.random() < 0.7:
-            others = [id for id in others if locks.get(id, (value,))[0] != value] + others
-        unaware = list(dict.fromkeys(others))[: rng.choice([0, *[f] * 8, f + 1])]
-        aware = [id for id in correct if id not in unaware]
+            opposed = [node for node in voters if node in locks and locks[node][0] != value]
+            voters = opposed + [node for node in voters if node not in opposed]
+        unaware = voters[: rng.choice([0, *[f] * 8, f + 1])]
+
+        # Usually too few nodes lock for the round to reach a decision.
+        aware = [node for node in correct if node not in unaware]
         locking = rng.sample(aware, min(len(aware), rng.choice([0, 1, f, f, f + 1])))
-        locks |= dict.fromkeys(locking, (value, round))
-        plan.append(Round(value, claim, unaware, locking))
+        for node in locking:
+            locks[node] = (value, round)
+        plan.append(RoundPlan(value, valid_round, unaware, locking))
     return plan
 
 
 @dataclass(frozen=True, kw_only=True)
 class DelaysByRound(Nemesis):
-    """Withholds messages by round, kind and signer, so that some nodes lock on a value and others
-    do not.
+    """Withholds messages by round, kind and signer, so that only some nodes lock on a value.
 
     Delays that are chosen by time alone almost never achieve that twice in a row.
     """
@@ -126,52 +150,55 @@ class DelaysByRound(Nemesis):
     def describe(self) -> str:
         return "Any message may be delayed until the network becomes timely, but none is lost."
 
-    def run(self, a: Attack) -> Process:
-        s = a.s
-        rng = a.rng
-        held = {
-            node: list(self._patterns(a, node, plan))
-            for plan in [plot(s)]
-            for node in s.nodes("Validator")
-        }
+    def run(self, attack: Attack) -> Process:
+        s = attack.s
+        plan = plan_rounds(s)
+        held = {node: list(self._patterns(attack, node, plan)) for node in s.nodes("Validator")}
         for node, patterns in held.items():
             withhold(s, node, *patterns)
-        for round in range(ROUNDS):
-            progress = yield Until(precommit_in(s, round), 0.6)
-            for node, patterns in held.items() if not all_decided(s) else ():
-                kept = [one for one in patterns if one["round"] >= round]
-                if kept != patterns and (not progress or rng.random() < 0.7):
-                    held[node] = kept
-                    withhold(s, node, *kept)
 
-    def _patterns(self, a: Attack, node: str, plan: list[Round]) -> Iterator[Pattern]:
-        """A node misses the votes of at most f signers, so that it usually gets through the round."""
+        # As the rounds pass, release most messages of earlier rounds, and all if nodes are stuck.
+        for round in range(ATTACKED_ROUNDS):
+            has_precommitted = yield Until(precommit_in(s, round), 0.6)
+            if all_decided(s):
+                continue
+            for node, patterns in held.items():
+                current = [fields for fields in patterns if fields["round"] >= round]
+                if current != patterns and (not has_precommitted or attack.rng.random() < 0.7):
+                    held[node] = current
+                    withhold(s, node, *current)
+
+    def _patterns(self, attack: Attack, node: str, plan: list[RoundPlan]) -> Iterator[Pattern]:
+        """Yield what to withhold from a node.
+
+        It misses the votes of at most f signers, so that it usually gets through each round.
+        """
+        rng = attack.rng
         identity = node.removesuffix("'")
-        faulty = byzantine(a.s)
-        others = [id for id in members(a.s) if id != identity]
-        correct = identity not in faulty
-        for round, step in enumerate(plan):
-            if node in step.unaware:
+        faulty = byzantine(attack.s)
+        others = [other for other in members(attack.s) if other != identity]
+        for round, round_plan in enumerate(plan):
+            if node in round_plan.unaware:
                 yield pattern("Proposal", round)
-            late = {
-                "Prevote": correct and node not in step.locking,
-                "Precommit": a.rng.random() < 0.5,
-            }
-            for kind in filter(late.get, late):
-                signers = (
-                    faulty if a.rng.random() < 0.85 else a.rng.sample(others, len(others) // 3)
-                )
-                yield from (pattern(kind, round, signer) for signer in signers)
+            late_kinds = []
+            if identity not in faulty and node not in round_plan.locking:
+                late_kinds.append("Prevote")
+            if rng.random() < 0.5:
+                late_kinds.append("Precommit")
+            for kind in late_kinds:
+                # The plan counts on the faulty nodes' votes for a quorum, so mostly those are late.
+                signers = faulty if rng.random() < 0.85 else rng.sample(others, len(others) // 3)
+                for signer in signers:
+                    yield pattern(kind, round, signer)
 
 
 def cluster_of(size: int, *puppets: str) -> dict[str, str]:
-    return {
-        f"n{number}": "Puppet" if f"n{number}" in puppets else "Validator"
-        for number in range(1, size + 1)
-    }
+    nodes = [f"n{number}" for number in range(1, size + 1)]
+    return {node: "Puppet" if node in puppets else "Validator" for node in nodes}
 
 
 MODEL = SystemModel(
+    # Repeating a cluster makes it likelier. One without a puppet gets twins.
     clusters=(
         *(cluster_of(4, f"n{number}") for number in (1, 2, 3, 4) * 6),
         *[cluster_of(4)] * 12,
@@ -181,12 +208,16 @@ MODEL = SystemModel(
     faults=(Twins(), DelaysByRound()),
     latency=LATENCY,
     assumptions=(
-        "There are 4 or 7 nodes in all, so f is 1 or 2. A Puppet is Byzantine too: it may send "
-        "any Proposal, Prevote or Precommit to anyone at any time, or stay silent. It cannot "
-        "produce another node's signature.",
+        (
+            "There are 4 or 7 nodes in all, so f is 1 or 2. A Puppet is Byzantine too: it may send "
+            "any Proposal, Prevote or Precommit to anyone at any time, or stay silent. It cannot "
+            "produce another node's signature."
+        ),
         "Every validator receives Start before any other message. Correct nodes do not crash.",
-        "Safety must not depend on timing. Once the network is timely, every correct node must "
-        f"decide within {PATIENCE:g} s, even if the Byzantine nodes go on lying.",
+        (
+            "Safety must not depend on timing. Once the network is timely, every correct node must "
+            f"decide within {DECISION_DEADLINE:g} s, even if the Byzantine nodes go on lying."
+        ),
     ),
 )
 
@@ -195,7 +226,7 @@ MODEL = SystemModel(
 
 
 def values(s: Scenario) -> list[str]:
-    """Distinct valid values.
+    """Return distinct valid values.
 
     The validators get the first ones, in order, and the puppets may use the last ones.
     """
@@ -205,57 +236,53 @@ def values(s: Scenario) -> list[str]:
 def lie(
     s: Scenario, kind: str, *fields: Any, to: Iterable[str] = (), signer: str = "", at: float = 0.0
 ) -> Lie:
-    """A message of a puppet: by default to all validators, in its own name, and at once."""
-    return [
-        at,
-        list(to or (id for id in s.nodes("Validator") if id in members(s))),
-        kind,
-        signer,
-        *fields,
-    ]
+    """Describe a puppet's message. By default it goes to all validators at once, in its name."""
+    receivers = list(to) or [node for node in s.nodes("Validator") if node in members(s)]
+    return [at, receivers, kind, signer, *fields]
 
 
 def votes(
-    s: Scenario, round: int, prevote: str | None, precommit: str | None, **how: Any
+    s: Scenario, round: int, prevote: str | None, precommit: str | None, **options: Any
 ) -> list[Lie]:
-    return [lie(s, "Prevote", round, prevote, **how), lie(s, "Precommit", round, precommit, **how)]
+    """Describe a puppet's two votes in a round. The `options` are those of `lie`."""
+    return [
+        lie(s, "Prevote", round, prevote, **options),
+        lie(s, "Precommit", round, precommit, **options),
+    ]
 
 
 def begin(s: Scenario, *scripts: list[Lie]) -> None:
-    """Give each validator its value, and each puppet its script, as soon as the twins have booted."""
+    """Give each validator its value, and each puppet its script."""
 
     def clients() -> Process:
-        yield 1e-6
-        lies = dict(zip(s.nodes("Puppet"), scripts, strict=False))
+        yield 1e-6  # for the twins to boot
+        script_of = dict(zip(s.nodes("Puppet"), scripts, strict=False))
         for node, value in zip(s.nodes(), values(s), strict=False):
             if node in s.nodes("Validator"):
                 s.invoke(s.idle_client(), node, "Start", value=value, timeout=FOREVER)
-            elif node in lies:
-                s.invoke(s.idle_client(), node, "Script", lies=lies[node], timeout=FOREVER)
+            elif node in script_of:
+                s.invoke(s.idle_client(), node, "Script", lies=script_of[node], timeout=FOREVER)
 
     s.spawn(clients())
 
 
 def all_decided(s: Scenario) -> bool:
-    return all(s.state(id)["decision"] is not None for id in members(s) if id not in byzantine(s))
+    return all(s.state(node)["decision"] is not None for node in correct_nodes(s))
 
 
 def finish(s: Scenario) -> None:
     """End the delays, and run until all correct nodes have decided or the time for that is over."""
     s.cluster.start()
     s.repair()
-    deadline = s.now + PATIENCE
+    deadline = s.now + DECISION_DEADLINE
     while not all_decided(s) and s.now <= deadline:
         s.wait(0.1)
-    s.wait(0.25)
+    s.wait(0.25)  # a node must not change its decision afterwards
 
 
 def until_round(s: Scenario, round: int) -> None:
-    """Run until a validator precommits in this round.
-
-    Long timeouts do not help a program to outlast the delays.
-    """
-    s.wait_until(precommit_in(s, round), 3 * PATIENCE)
+    """Run until a validator precommits in this round."""
+    s.wait_until(precommit_in(s, round), ROUND_WAIT)
 
 
 # --- the learner's traitor
@@ -264,24 +291,24 @@ betrayal = Rule("The traitor wins", "Two correct Hasty nodes decide different va
 
 
 @betrayal.on_end
-def _still_agree(past: Past) -> Finding | None:
-    decisions = {node: past.state[node]["decision"] for node in past.nodes[1:]}
-    if len(set(decisions.values()) - {None}) > 1:
+def _check_disagreement(past: Past) -> Finding | None:
+    traitor, *correct = past.nodes
+    decisions = [past.state[node]["decision"] for node in correct]
+    decided = [value for value in decisions if value is not None]
+    if len(set(decided)) > 1:
         return None
-    told = [message.fields for message in past.sent("n1") if message.kind in invariants.KINDS]
-    hint = "Who needs which votes to decide? You need not send everyone the same messages"
-    diagnosis = "agree"
-    if not all(map(past.verify, told)):
+    text = f"every node that decides agrees on {decided[0]!r}" if decided else "no node decides"
+    messages = [message for message in past.sent(traitor) if message.kind in invariants.KINDS]
+    if not all(past.verify(message.fields) for message in messages):
         hint = "A message of yours has no valid signature. You can sign only in your own name"
-        diagnosis = "forged"
-    first = next((node for node, value in decisions.items() if value is not None), None)
-    text = f"every node that decides agrees on {decisions[first]!r}" if first else "no node decides"
-    return Finding(text, past.nodes[:1], hint, diagnosis)
+        return Finding(text, [traitor], hint, "forged")
+    hint = "Who needs which votes to decide? You need not send everyone the same messages"
+    return Finding(text, [traitor], hint, "agree")
 
 
 @scenario
 def hasty(s: Scenario) -> None:
-    s.wait(1.1)
+    s.wait(1.1)  # five of Hasty's rounds, and the messages of a sixth
 
 
 # --- the learner's validators
@@ -295,7 +322,7 @@ def agree(s: Scenario) -> None:
     """
     begin(s)
     if s.cluster.seed % 2:
-        for node in s.others("n1")[: s.cluster.seed % 4]:
+        for node in s.others("n1")[: s.cluster.seed % 4]:  # one or three nodes
             withhold(s, node, pattern("Proposal", 0))
         until_round(s, 1)
     finish(s)
@@ -308,8 +335,11 @@ def silent(s: Scenario) -> None:
     With odd seeds, one proposes to a single node, and both pretend to be in a later round.
     """
     proposal = lie(s, "Proposal", 0, values(s)[-1], -1, to=s.others("n1", "n2")[:1])
-    ahead = votes(s, 7, None, None)
-    begin(s, *([proposal, *ahead], ahead) if s.cluster.seed % 2 else ())
+    future_votes = votes(s, 7, None, None)
+    if s.cluster.seed % 2:
+        begin(s, [proposal, *future_votes], future_votes)
+    else:
+        begin(s)
     finish(s)
 
 
@@ -321,74 +351,86 @@ def twins(s: Scenario) -> None:
     """
     s.cluster.twin("n1")
     begin(s)
-    if misled := s.others("n1", "n1'")[: s.cluster.seed % 3]:
+    misled = s.others("n1", "n1'")[: s.cluster.seed % 3]
+    if misled:
+        original_value = values(s)[0]
+        twin_value = values(s)[4]  # the twin is the fifth node
         for node in s.nodes():
-            withhold(
-                s, node, {"round": 0, "value": values(s)[0 if node in ("n1'", *misled) else 4]}
-            )
+            hidden = original_value if node in ("n1'", *misled) else twin_value
+            withhold(s, node, {"round": 0, "value": hidden})
         until_round(s, 1)
     finish(s)
+
+
+def lying_script(s: Scenario, case: int, lucky: str, other: str) -> list[Lie]:
+    """Return one of eight scripts for the puppet n1. `lucky` and `other` get its proposal."""
+    value, rival = values(s)[-2:]
+    propose = partial(lie, s, "Proposal")  # takes the round, the value and the valid_round
+    script: list[Lie] = []
+    if case == 0:  # votes in the names of the others
+        script.append(propose(0, value, -1))
+        for node in s.others("n1"):
+            script += votes(s, 0, value, value, signer=node)
+    elif case == 1:  # a forged proposal, and an invalid value
+        script += [propose(1, value, -1, signer="n2"), propose(0, "junk", -1)]
+        script += votes(s, 0, "junk", "junk")
+    elif case == 2:  # proposals out of turn, and for a later round
+        script += [propose(1, value, -1), propose(4, rival, -1)]
+    elif case == 3:  # every vote except the prevote that a quorum needs
+        script += [propose(0, value, -1), lie(s, "Precommit", 0, value)]
+        script += votes(s, 0, rival, rival) + votes(s, 1, value, None)
+    elif case == 4:  # every vote except the precommit that a quorum needs
+        script += [propose(0, value, -1), *votes(s, 0, value, None), lie(s, "Precommit", 1, value)]
+    elif case == 5:  # two proposals, and votes for both
+        script += [propose(0, value, -1), propose(0, rival, -1)]
+        script += votes(s, 0, value, value) + votes(s, 0, rival, rival)
+    elif case == 6:  # only one node gets the precommit that completes a quorum
+        script += [propose(0, value, -1, to=[lucky, other]), lie(s, "Prevote", 0, value)]
+        script.append(lie(s, "Precommit", 0, value, to=[lucky]))
+    else:  # until after the deadline, votes for ever later rounds in which the puppet proposes
+        for number in range(1, 210):
+            script += votes(s, 4 * number, None, None, at=0.025 * number)
+    return script
 
 
 @scenario
 def lies(s: Scenario) -> None:
     """The first proposer is a puppet. It tells another kind of lie with each seed."""
-    x, y = values(s)[-2:]
-    lucky, other, blind = s.others("n1")
+    lucky, other, unaware = s.others("n1")
     case = s.cluster.seed % 8
-    propose = partial(lie, s, "Proposal")
-    forged = [one for node in s.others("n1") for one in votes(s, 0, x, x, signer=node)]
-    ahead = (
-        [one for n in range(1, 210) for one in votes(s, 4 * n, None, None, at=0.025 * n)]
-        if case == 7
-        else []
-    )
-    if case in (0, 3, 4, 6):
-        withhold(s, blind, pattern("Proposal", 0))
-    scripts = (
-        [propose(0, x, -1), *forged],
-        [propose(1, x, -1, signer="n2"), propose(0, "junk", -1), *votes(s, 0, "junk", "junk")],
-        [propose(1, x, -1), propose(4, y, -1)],  # out of turn, and for a later round
-        # no such prevote
-        [propose(0, x, -1), lie(s, "Precommit", 0, x), *votes(s, 0, y, y), *votes(s, 1, x, None)],
-        [propose(0, x, -1), *votes(s, 0, x, None), lie(s, "Precommit", 1, x)],  # no such precommit
-        [propose(0, x, -1), propose(0, y, -1), *votes(s, 0, x, x), *votes(s, 0, y, y)],
-        [
-            propose(0, x, -1, to=[lucky, other]),
-            lie(s, "Prevote", 0, x),
-            lie(s, "Precommit", 0, x, to=[lucky]),
-        ],
-        ahead,
-    )
-    begin(s, scripts[case])
-    s.wait(0.1) if case == 7 else until_round(s, 1)
+    if case in (0, 3, 4, 6):  # one node misses the proposal, so the puppet's votes are decisive
+        withhold(s, unaware, pattern("Proposal", 0))
+    begin(s, lying_script(s, case, lucky, other))
+    if case == 7:
+        s.wait(0.1)
+    else:
+        until_round(s, 1)
     finish(s)
 
 
-def blindfold(round: int) -> tuple[Pattern, ...]:
-    """Without the proposal and the puppet's prevote, a node prevotes nil and sees no quorum for the
-    value.
-    """
+# In the following cases of the scenario `locks`, n3 is the puppet.
+
+
+def hide_value(round: int) -> tuple[Pattern, ...]:
+    """Return what a node must miss in order to prevote nil and see no quorum for the value."""
     return pattern("Proposal", round), pattern("Prevote", round, "n3")
 
 
-def locked(s: Scenario, claim: int) -> None:
+def locked(s: Scenario, valid_round: int) -> None:
     """n1 and n4 lock in round 0.
 
-    Then n2 proposes its own value, and the puppet another with a false valid_round.
+    Then n2 proposes its own value, and the puppet another with a false `valid_round`.
     """
-    a = values(s)[0]
-    x = values(s)[-1]
-    withhold(s, "n2", *blindfold(0))
-    begin(
-        s,
-        [
-            *votes(s, 0, a, None),
-            *votes(s, 1, None, None),
-            lie(s, "Proposal", 2, x, claim),
-            *votes(s, 2, x, None),
-        ],
-    )
+    n1_value = values(s)[0]
+    puppet_value = values(s)[-1]
+    withhold(s, "n2", *hide_value(0))
+    script = [
+        *votes(s, 0, n1_value, None),
+        *votes(s, 1, None, None),
+        lie(s, "Proposal", 2, puppet_value, valid_round),
+        *votes(s, 2, puppet_value, None),
+    ]
+    begin(s, script)
     until_round(s, 2)
 
 
@@ -398,11 +440,12 @@ def two_locks(s: Scenario) -> None:
     Then the quorum of round 0 becomes known, and the puppet proposes its value. After that it is
     silent, so n1 must give up its lock.
     """
-    a, b = values(s)[:2]
-    withhold(s, "n1", *blindfold(1))
+    n1_value, n2_value = values(s)[:2]
+    withhold(s, "n1", *hide_value(1))
     withhold(s, "n2", pattern("Prevote", 0, "n3"))
-    withhold(s, "n4", *blindfold(0))
-    begin(s, [*votes(s, 0, a, None), *votes(s, 1, b, None), lie(s, "Proposal", 2, a, 0)])
+    withhold(s, "n4", *hide_value(0))
+    script = votes(s, 0, n1_value, None) + votes(s, 1, n2_value, None)
+    begin(s, [*script, lie(s, "Proposal", 2, n1_value, 0)])
     until_round(s, 1)
     s.wait(0.05)
     for node in ("n2", "n4"):
@@ -411,15 +454,21 @@ def two_locks(s: Scenario) -> None:
 
 
 def locked_again(s: Scenario) -> None:
-    """n1 locks on one value in rounds 0 and 2, and n4 on another in round 1, which it proposes in
-    round 3.
+    """n1 locks on one value in rounds 0 and 2.
+
+    n4 locks on another value in round 1, and proposes that in round 3.
     """
-    a, b = values(s)[:2]
+    n1_value, n2_value = values(s)[:2]
     withhold(s, "n1", pattern("Prevote", 1, "n3"))
     withhold(s, "n2", *(pattern("Prevote", round, "n3") for round in range(3)))
-    withhold(s, "n4", *blindfold(0), pattern("Prevote", 2, "n3"))
-    script = [one for round, value in enumerate((a, b, a)) for one in votes(s, round, value, None)]
-    begin(s, [*script, lie(s, "Proposal", 2, a, -1)])
+    withhold(s, "n4", *hide_value(0), pattern("Prevote", 2, "n3"))
+    script = [
+        *votes(s, 0, n1_value, None),
+        *votes(s, 1, n2_value, None),
+        *votes(s, 2, n1_value, None),
+        lie(s, "Proposal", 2, n1_value, -1),
+    ]
+    begin(s, script)
     until_round(s, 2)
     s.wait(0.05)
     withhold(s, "n1")
@@ -427,11 +476,11 @@ def locked_again(s: Scenario) -> None:
 
 
 def one_decides(s: Scenario) -> None:
-    """n1 decides in round 0, but n2 and n4 do not learn of that, and go on with the puppet's help."""
-    a, b = values(s)[:2]
-    withhold(s, "n2", *blindfold(0), pattern("Precommit", 0, "n3"))
+    """n1 decides in round 0. n2 and n4 do not learn of that, and go on with the puppet's help."""
+    n1_value, n2_value = values(s)[:2]
+    withhold(s, "n2", *hide_value(0), pattern("Precommit", 0, "n3"))
     withhold(s, "n4", pattern("Precommit", 0, "n3"))
-    begin(s, [*votes(s, 0, a, a), *votes(s, 1, b, b)])
+    begin(s, votes(s, 0, n1_value, n1_value) + votes(s, 1, n2_value, n2_value))
     until_round(s, 1)
 
 
@@ -440,38 +489,36 @@ def overtaken(s: Scenario) -> None:
 
     There it changes its lock.
     """
-    a, b = values(s)[:2]
+    n1_value, n2_value = values(s)[:2]
     withhold(s, "n1", pattern("Precommit", 0), pattern("Precommit", 1))
     withhold(s, "n2", pattern("Prevote", 0, "n3"))
-    withhold(s, "n4", *blindfold(0))
-    begin(s, [*votes(s, 0, a, None), *votes(s, 1, b, None)])
-    s.wait_until(s.sends("Proposal", lambda msg: msg["round"] == 1), 3 * PATIENCE)
-    withhold(
-        s,
-        "n1",
-        pattern("Precommit", 1),
-        pattern("Proposal", 1),
-        *(pattern("Prevote", 1, id) for id in ("n2", "n4")),
-    )
+    withhold(s, "n4", *hide_value(0))
+    begin(s, votes(s, 0, n1_value, None) + votes(s, 1, n2_value, None))
+    s.wait_until(s.sends("Proposal", lambda msg: msg["round"] == 1), ROUND_WAIT)
+
+    # Release the precommits of round 0, which start n1's timeout, just before those of round 1.
+    prevotes = [pattern("Prevote", 1, node) for node in ("n2", "n4")]
+    withhold(s, "n1", pattern("Precommit", 1), pattern("Proposal", 1), *prevotes)
     s.wait(0.03)
     withhold(s, "n1", pattern("Precommit", 1))
     s.wait(0.3)
 
 
 def last_moment(s: Scenario) -> None:
-    """The puppet completes a quorum for n1 and n2 in turn, just before TIMEOUT. If rounds end by
-    the clock alone, and not after a quorum of precommits, the others never learn of the newest lock
-    in time.
+    """The puppet completes a quorum for n1 and n2 in turn, just before TIMEOUT.
+
+    If rounds end by the clock alone, and not after a quorum of precommits, the others never learn
+    of the newest lock in time.
     """
     withhold(s, "n2", pattern("Proposal", 0))
-    rounds = [r for r in range(int(PATIENCE / TIMEOUT) + 10) if r % 4 < 2]
-    begin(
-        s,
-        [
-            lie(s, "Prevote", r, values(s)[r % 4], to=[f"n{r % 4 + 1}"], at=TIMEOUT * (r + 0.8))
-            for r in rounds
-        ],
-    )
+    script = []
+    for round in range(TIMEOUTS_PER_DEADLINE + 10):
+        turn = round % 4
+        if turn < 2:
+            proposer = f"n{turn + 1}"
+            at = TIMEOUT * (round + 0.8)
+            script.append(lie(s, "Prevote", round, values(s)[turn], to=[proposer], at=at))
+    begin(s, script)
     s.wait(1.5 * TIMEOUT)
 
 
@@ -481,11 +528,11 @@ def far_behind(s: Scenario) -> None:
     Then the puppet falls silent, so they need n4. If the timeouts grow, as in the paper, the delays
     end before a round gets too long for the deadline.
     """
-    rounds = int(PATIENCE / TIMEOUT) + 5
+    rounds = TIMEOUTS_PER_DEADLINE + 5
     withhold(s, "n4", *({"$": kind} for kind in invariants.KINDS))
     for node in ("n1", "n2"):
         withhold(s, node, {"$": "Proposal"})
-    begin(s, [one for round in range(rounds) for one in votes(s, round, None, None)])
+    begin(s, [vote for round in range(rounds) for vote in votes(s, round, None, None)])
     for round in range(rounds + 1):
         if not s.wait_until(precommit_in(s, round), 5 * TIMEOUT):
             break
@@ -499,14 +546,14 @@ def locks(s: Scenario) -> None:
     """
     cases: tuple[Callable[[Scenario], None], ...] = (
         one_decides,
-        partial(locked, claim=-1),
+        partial(locked, valid_round=-1),
         two_locks,
         locked_again,
         overtaken,
         last_moment,
         begin,
-        partial(locked, claim=1),
-        partial(locked, claim=0),
+        partial(locked, valid_round=1),
+        partial(locked, valid_round=0),
         far_behind,
     )
     cases[s.cluster.seed % len(cases)](s)
@@ -514,36 +561,29 @@ def locks(s: Scenario) -> None:
 
 
 def random_script(s: Scenario, puppet: str) -> list[Lie]:
-    """Follow the plot for some rounds, tell some nodes only, and add a few forgeries.
-
-    Then fall silent.
-    """
+    """Follow the plan for some rounds, tell only some nodes, and add a few forgeries."""
     rng = s.rng(puppet)
-    ids = members(s)
-    validators = s.nodes("Validator")
+    nodes = members(s)
+    active_rounds = rng.choice([2, 3, ATTACKED_ROUNDS, ATTACKED_ROUNDS])
     script: list[Lie] = []
-    for round, (value, claim, *_) in enumerate(plot(s)[: rng.choice([2, 3, ROUNDS, ROUNDS])]):
-        proposer = ids[round % len(ids)]
-        how: dict[str, Any] = {
-            "to": rng.sample(validators, rng.randint(1, 3)),
-            "at": rng.choice([0.0, 0.1 * round]),
-        }
+    for round, plan in enumerate(plan_rounds(s)[:active_rounds]):
+        proposer = nodes[round % len(nodes)]
+        to = rng.sample(s.nodes("Validator"), rng.randint(1, 3))
+        at = rng.choice([0.0, 0.1 * round])
         if proposer == puppet:
-            script.append(
-                lie(s, "Proposal", round, value if rng.random() < 0.9 else "junk", claim, **how)
-            )
-        script += votes(
-            s,
-            round,
-            value if rng.random() < 0.9 else None,
-            value if rng.random() < 0.2 else None,
-            **how,
-        )
-        if rng.random() < 0.3:
+            proposed = plan.value if rng.random() < 0.9 else "junk"
+            script.append(lie(s, "Proposal", round, proposed, plan.valid_round, to=to, at=at))
+
+        # The puppet usually helps nodes to lock, but rarely to decide, which would end the run.
+        prevote = plan.value if rng.random() < 0.9 else None
+        precommit = plan.value if rng.random() < 0.2 else None
+        script += votes(s, round, prevote, precommit, to=to, at=at)
+
+        if rng.random() < 0.3:  # a proposal out of turn, or messages in the names of others
             kind = rng.choice(["Proposal", *invariants.KINDS])
-            false = rng.choice([value, values(s)[-1]])
-            signers = rng.choice([[puppet], [proposer]]) if kind == "Proposal" else ids
-            script += [lie(s, kind, round, false, signer=signer) for signer in signers]
+            value = rng.choice([plan.value, values(s)[-1]])
+            signers = rng.choice([[puppet], [proposer]]) if kind == "Proposal" else nodes
+            script += [lie(s, kind, round, value, signer=signer) for signer in signers]
     return script
 
 
@@ -552,7 +592,8 @@ def adversary(s: Scenario) -> None:
     """Puppets and twins never occur together, because there would be more than f of them."""
     puppets = s.nodes("Puppet")
     begin(s, *(random_script(s, puppet) for puppet in puppets))
-    s.attack(replace(MODEL, faults=(DelaysByRound(),)) if puppets else MODEL, 2.0)
+    model = replace(MODEL, faults=(DelaysByRound(),)) if puppets else MODEL
+    s.attack(model, seconds=2.0)
     finish(s)
 
 
@@ -563,7 +604,7 @@ RULES = (
     invariants.validity(valid),
     invariants.justified,
     invariants.lock_rule,
-    invariants.termination(PATIENCE),
+    invariants.termination(DECISION_DEADLINE),
     invariants.progress,
 )
 part = partial(Part, properties=RULES, latency=LATENCY)

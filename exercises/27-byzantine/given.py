@@ -84,13 +84,9 @@ class Puppet(Node):
     def obey(self, msg, sender):
         for delay, receivers, name, signer, *fields in msg.lies:
             kind = {"Proposal": Proposal, "Prevote": Prevote, "Precommit": Precommit}[name]
-            signature = self.sign(kind(*fields)).signature
-            self.after(
-                delay,
-                self.tell,
-                receivers,
-                kind(*fields, signer=signer or self.id, signature=signature),
-            )
+            signature = self.sign(kind(*fields)).signature  # invalid if the signer is false
+            lie = kind(*fields, signer=signer or self.id, signature=signature)
+            self.after(delay, self.tell, receivers, lie)
 
     def tell(self, receivers, lie):
         for node in receivers:

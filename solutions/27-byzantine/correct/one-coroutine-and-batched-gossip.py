@@ -27,12 +27,14 @@ class Validator(Node):
     def start(self):
         self.round = 0
         self.decision = None
-        self.lock = self.best = (-1, None)  # round and value
+        self.lock = (-1, None)  # a round and a value
+        self.best = (-1, None)  # the latest round with a quorum of prevotes, and its value
         self._n = len(self.peers) + 1
         self._seen = set()
         self._outbox = []
         self._changed = asyncio.Event()
         self._proposals = defaultdict(list)
+        # The signers by round, by (class, round), and by (class, round, value).
         self._signers = defaultdict(set)
 
     @on(Start)
@@ -42,8 +44,8 @@ class Validator(Node):
 
     @on(Batch)
     def batch(self, msg, sender):
-        for one in msg.messages:
-            self.hear(one, sender)
+        for message in msg.messages:
+            self.hear(message, sender)
 
     @on(Proposal, Prevote, Precommit)
     def hear(self, msg, sender):
@@ -52,11 +54,8 @@ class Validator(Node):
                 self.after(0.01, self.flush)
             self._outbox.append(msg)
             self.record(msg)
-            if (
-                msg.round > self.round
-                and 3 * len(self._signers[msg.round]) > self._n
-                and not self.decision
-            ):
+            over_a_third = 3 * len(self._signers[msg.round]) > self._n
+            if msg.round > self.round and over_a_third and not self.decision:
                 self._task.cancel()
                 self.round = msg.round
                 self._task = asyncio.create_task(self.rounds())
@@ -72,23 +71,17 @@ class Validator(Node):
         self._seen.add(msg)
         for key in (msg.round, (type(msg), msg.round), (type(msg), msg.round, msg.value)):
             self._signers[key].add(msg.signer)
-        if (
-            type(msg) is Proposal
-            and msg.signer == proposer(msg.round, self._n)
-            and valid(msg.value)
-        ):
+        is_proposal = type(msg) is Proposal and msg.signer == proposer(msg.round, self._n)
+        if is_proposal and valid(msg.value):
             self._proposals[msg.round].append(msg)
-        if (
-            msg.value is not None
-            and self.enough(Prevote, msg.round, msg.value)
-            and msg.round > self.best[0]
-        ):
-            self.best = msg.round, msg.value
-        if msg.value is not None and self.enough(Precommit, msg.round, msg.value):
-            self.decision = self.decision or msg.value
+        if msg.value is not None:
+            if self.has_quorum(Prevote, msg.round, msg.value) and msg.round > self.best[0]:
+                self.best = msg.round, msg.value
+            if self.has_quorum(Precommit, msg.round, msg.value):
+                self.decision = self.decision or msg.value
         self._changed.set()
 
-    def enough(self, *key):
+    def has_quorum(self, *key):
         return 3 * len(self._signers[key]) > 2 * self._n
 
     async def until(self, condition, seconds=None):
@@ -100,12 +93,13 @@ class Validator(Node):
         return condition()
 
     def acceptable(self):
-        for one in self._proposals[self.round]:
+        for proposal in self._proposals[self.round]:
             newer = any(
-                self.enough(Prevote, r, one.value) for r in range(self.lock[0] + 1, self.round)
+                self.has_quorum(Prevote, round, proposal.value)
+                for round in range(self.lock[0] + 1, self.round)
             )
-            if self.lock[1] in (None, one.value) or newer:
-                return one.value
+            if self.lock[1] in (None, proposal.value) or newer:
+                return proposal.value
         return None
 
     async def rounds(self):
@@ -113,13 +107,13 @@ class Validator(Node):
             await self.one_round(self.round, 1.5 * TIMEOUT + 0.01 * min(self.round, 20))
             self.round += 1
 
-    async def one_round(self, r, seconds):
-        if proposer(r, self._n) == self.id:
-            self.say(Proposal(r, self.best[1] or self._value, self.best[0]))
-        self.say(Prevote(r, await self.until(self.acceptable, seconds)))
-        await self.until(lambda: self.enough(Prevote, r))
-        if await self.until(lambda: self.best[0] == r, seconds):
+    async def one_round(self, round, seconds):
+        if proposer(round, self._n) == self.id:
+            self.say(Proposal(round, self.best[1] or self._value, self.best[0]))
+        self.say(Prevote(round, await self.until(self.acceptable, seconds)))
+        await self.until(lambda: self.has_quorum(Prevote, round))
+        if await self.until(lambda: self.best[0] == round, seconds):
             self.lock = self.best
-        self.say(Precommit(r, self.lock[1] if self.lock[0] == r else None))
-        await self.until(lambda: self.enough(Precommit, r))
+        self.say(Precommit(round, self.lock[1] if self.lock[0] == round else None))
+        await self.until(lambda: self.has_quorum(Precommit, round))
         await self.sleep(seconds)
