@@ -28,11 +28,13 @@ from .rules import Brief, measure
 
 BRIEFS = (
     Brief(
-        "sessions",
-        "Login sessions",
-        "A small site keeps track of who is logged in. If a session is lost, somebody has to log "
-        "in again.",
-        Workload(("virginia",)),
+        name="sessions",
+        title="Login sessions",
+        story=(
+            "A small site keeps track of who is logged in. If a session is lost, somebody has to "
+            "log in again."
+        ),
+        workload=Workload(("virginia",)),
         servers=2,
         write_ms=5,
         read_ms=5,
@@ -41,11 +43,13 @@ BRIEFS = (
         lost=2,
     ),
     Brief(
-        "cart",
-        "A shopping cart",
-        "A family on three continents fills one cart. The shop never refuses an item, and never "
-        "forgets one.",
-        Workload(("virginia", "frankfurt", "tokyo"), shared=True),
+        name="cart",
+        title="A shopping cart",
+        story=(
+            "A family on three continents fills one cart. The shop never refuses an item, and "
+            "never forgets one."
+        ),
+        workload=Workload(("virginia", "frankfurt", "tokyo"), shared=True),
         servers=4,
         write_ms=20,
         read_ms=20,
@@ -54,11 +58,13 @@ BRIEFS = (
         everywhere=True,
     ),
     Brief(
-        "catalogue",
-        "A product catalogue",
-        "Each office adds its own products, and can wait for that. Shoppers cannot wait, but may "
-        "see yesterday's list.",
-        Workload(("virginia", "oregon", "frankfurt")),
+        name="catalogue",
+        title="A product catalogue",
+        story=(
+            "Each office adds its own products, and can wait for that. Shoppers cannot wait, but "
+            "may see yesterday's list."
+        ),
+        workload=Workload(("virginia", "oregon", "frankfurt")),
         servers=4,
         write_ms=400,
         read_ms=10,
@@ -66,11 +72,13 @@ BRIEFS = (
         outage=2.5,
     ),
     Brief(
-        "locks",
-        "A lock service",
-        "Workers join a queue, and the first in the queue holds the lock. They talk over the "
-        "public internet.",
-        Workload(("virginia", "oregon", "frankfurt"), shared=True),
+        name="locks",
+        title="A lock service",
+        story=(
+            "Workers join a queue, and the first in the queue holds the lock. They talk over the "
+            "public internet."
+        ),
+        workload=Workload(("virginia", "oregon", "frankfurt"), shared=True),
         servers=5,
         write_ms=130,
         read_ms=130,
@@ -80,11 +88,13 @@ BRIEFS = (
         outsider=0,
     ),
     Brief(
-        "records",
-        "Patient records",
-        "Each monitor appends to its own patient's record. A nurse must see the latest reading, "
-        "and see it at once.",
-        Workload(("virginia", "ohio")),
+        name="records",
+        title="Patient records",
+        story=(
+            "Each monitor appends to its own patient's record. A nurse must see the latest "
+            "reading, and see it at once."
+        ),
+        workload=Workload(("virginia", "ohio")),
         servers=5,
         write_ms=60,
         read_ms=30,
@@ -94,11 +104,13 @@ BRIEFS = (
         outsider=0,
     ),
     Brief(
-        "ledger",
-        "A bank ledger",
-        "Two branches post to the same accounts, all day long. The auditors ask what one hacked "
-        "server could do.",
-        Workload(("virginia", "ohio"), shared=True),
+        name="ledger",
+        title="A bank ledger",
+        story=(
+            "Two branches post to the same accounts, all day long. The auditors ask what one "
+            "hacked server could do."
+        ),
+        workload=Workload(("virginia", "ohio"), shared=True),
         servers=12,
         write_ms=50,
         read_ms=50,
@@ -118,50 +130,49 @@ SYSTEMS = {
     "sharded-raft": "CockroachDB and TiKV",
     "crdt": "Riak with its data types, and Automerge",
 }
-VALID = "Valid choice"
+VALID_CHOICE = "Valid choice"  # the title of the rule that a malformed answer breaks
 
 
 def chosen(choices: Any, name: str) -> Choice | None:
-    """The learner's choice for the brief `name`; None if there is none yet.
+    """Return the learner's choice for the brief `name`, or None if there is none yet.
 
-    Raises LabkitError if it is invalid.
+    Raises:
+        LabkitError: The choice is invalid.
     """
     names = [brief.name for brief in BRIEFS]
+    listing = ", ".join(names)
     if not isinstance(choices, dict):
-        raise LabkitError(
-            f"`choices` must be a dict with an entry for each brief: {', '.join(names)}"
-        )
-    if name not in choices and (unknown := [key for key in choices if key not in names]):
-        raise LabkitError(
-            f"there is no brief {unknown[0]!r:.40}; the briefs are {', '.join(names)}"
-        )
+        raise LabkitError(f"`choices` must be a dict with an entry for each brief: {listing}")
+    unknown = [key for key in choices if key not in names]
+    if unknown and name not in choices:  # probably a misspelling
+        raise LabkitError(f"there is no brief {unknown[0]!r:.40}; the briefs are {listing}")
     return None if choices.get(name) is None else Choice.of(choices[name])
 
 
 def judge(brief: Brief, build: Build, seeds: Sequence[int]) -> SearchVerdict:
-    """The verdict on one brief.
+    """Judge the choice for one brief.
 
-    It does not depend on the seeds, so the notebook and the grader always agree.
+    The verdict does not depend on the seeds, so the notebook and the grader always agree.
     """
     try:
         choice = chosen(initial_state(build, "choices").get("answer"), brief.name)
     except (LabkitError, WrongAnswer) as error:
-        return SearchVerdict(False, str(error), VALID, diagnosis="invalid")
+        return SearchVerdict(False, str(error), VALID_CHOICE, diagnosis="invalid")
     if choice is None:
-        return SearchVerdict(False, "You have not chosen a design yet", VALID, diagnosis="empty")
+        text = "You have not chosen a design yet"
+        return SearchVerdict(False, text, VALID_CHOICE, diagnosis="empty")
+
     systems = f"Real systems that replicate this way: {SYSTEMS[choice.design]}"
-    missed = [one for one in measure(brief, choice) if not one.met]
-    if not missed:
-        return SearchVerdict(
-            True, f"Every requirement is met, with {choice.servers} servers. {systems}"
-        )
-    first = missed[0]
-    others = ", ".join(one.requirement.lower() for one in missed[1:])
+    misses = [measurement for measurement in measure(brief, choice) if not measurement.met]
+    if not misses:
+        text = f"Every requirement is met, with {choice.servers} servers. {systems}"
+        return SearchVerdict(True, text)
+
+    first, *others = misses
     text = f"{first.text}. Required: {brief.requirements[first.requirement]}. {first.hint}"
-    also = f" Also missed: {others}." if others else ""
-    return SearchVerdict(
-        False, f"{text}{also} {systems}", first.requirement, diagnosis=first.diagnosis
-    )
+    if others:
+        text += f" Also missed: {', '.join(miss.requirement.lower() for miss in others)}."
+    return SearchVerdict(False, f"{text} {systems}", first.requirement, diagnosis=first.diagnosis)
 
 
 exercise = Exercise(

@@ -1,60 +1,77 @@
-"""What the lab's notebook shows: the briefs, the measurements of a choice, and the run behind a
-measurement.
-"""
+"""What the lab's notebook shows: the briefs, a choice's measurements, and their runs."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from html import escape
 from typing import Any
 
 from labkit.units.choosing.choice import REGIONS, Choice, round_trip
 from labkit.units.choosing.experiments import lagging, simulate
 
 from labkit import LabkitError
-from labkit.display import STYLE, Card
+from labkit.display import STYLE, Card, markup
 from labkit.view import Replay
 
 from .checks import BRIEFS, SYSTEMS, chosen
 from .rules import Brief, measure
 
+CARD = '<div class="labkit-still"><style>{{ style|safe }}</style>{{ body }}</div>'
+TABLE = """
+    <table>
+    {% for row in rows %}
+        <tr>{% for cell in row %}<td>{{ cell }}</td>{% endfor %}</tr>
+    {% endfor %}
+    </table>
+"""
+BRIEF_LIST = """
+    <h4>Round-trip times in milliseconds</h4>
+    {{ distances }}
+    {% for brief, table in briefs %}
+        <h4>{{ brief.title }}: <code>{{ brief.name }}</code></h4>
+        <p>{{ brief.story }}</p>
+        {{ table }}
+    {% endfor %}
+"""
+REPORT = """
+    <h4>{{ title }}</h4>
+    {{ table }}
+    <p>Real systems that replicate this way: {{ systems }}.</p>
+"""
+
 
 def _table(rows: Iterable[Iterable[Any]]) -> str:
-    cells = ("".join(f"<td>{escape(str(cell))}</td>" for cell in row) for row in rows)
-    return f"<table>{''.join(f'<tr>{row}</tr>' for row in cells)}</table>"
+    return markup(TABLE, rows=rows)
 
 
-def _card(html: str, text: str) -> Card:
-    return Card(f'<div class="labkit-still"><style>{STYLE}</style>{html}</div>', text)
+def _card(body: str, text: str) -> Card:
+    return Card(str(markup(CARD, style=STYLE, body=body)), text)
+
+
+def _requirements_table(brief: Brief) -> str:
+    if brief.workload.shared:
+        sharing = "all writers append to the same lists"
+    else:
+        sharing = "each list has one writer"
+    clients = f"in {', '.join(brief.workload.clients)}; {sharing}"
+    return _table([("Clients", clients), *brief.requirements.items()])
 
 
 def show_briefs() -> Card:
-    """The round-trip times, and each brief with its workload and its requirements."""
-    distances = [
-        ["", *REGIONS],
-        *([one, *(round_trip(one, other) for other in REGIONS)] for one in REGIONS),
-    ]
-    html = f"<h4>Round-trip times in milliseconds</h4>{_table(distances)}"
-    for brief in BRIEFS:
-        lists = (
-            "all writers append to the same lists"
-            if brief.workload.shared
-            else "each list has one writer"
-        )
-        rows = {"Clients": f"in {', '.join(brief.workload.clients)}; {lists}", **brief.requirements}
-        html += (
-            f"<h4>{escape(brief.title)}: "
-            f"<code>{escape(brief.name)}</code></h4><p>{escape(brief.story)}</p>"
-        )
-        html += _table(rows.items())
-    return _card(html, f"The briefs: {', '.join(brief.name for brief in BRIEFS)}")
+    """Show the round-trip times, and each brief with its workload and its requirements."""
+    distances: list[list[Any]] = [["", *REGIONS]]
+    for region in REGIONS:
+        distances.append([region, *(round_trip(region, other) for other in REGIONS)])
+    briefs = [(brief, _requirements_table(brief)) for brief in BRIEFS]
+    body = markup(BRIEF_LIST, distances=_table(distances), briefs=briefs)
+    return _card(body, f"The briefs: {', '.join(brief.name for brief in BRIEFS)}")
 
 
-def _find(choices: Any, name: str) -> tuple[Brief, Choice]:
+def _brief_and_choice(choices: Any, name: str) -> tuple[Brief, Choice]:
     briefs = {brief.name: brief for brief in BRIEFS}
     if name not in briefs:
         raise LabkitError(f"there is no brief {name!r}; the briefs are {', '.join(briefs)}")
-    if (choice := chosen(choices, name)) is None:
+    choice = chosen(choices, name)
+    if choice is None:
         raise LabkitError(
             f"you have not chosen a design for {name!r} yet. Add an entry to choices, and run its "
             "cell"
@@ -62,52 +79,64 @@ def _find(choices: Any, name: str) -> tuple[Brief, Choice]:
     return briefs[name], choice
 
 
-def _nothing(why: object) -> Card:
-    return _card(f"<p>Nothing to run: {escape(str(why))}.</p>", str(why))
+def _nothing_to_run(reason: str) -> Card:
+    return _card(markup("<p>Nothing to run: {{ reason }}.</p>", reason=reason), reason)
 
 
 def report(choices: Any, name: str) -> Card:
-    """Each requirement of the brief `name`, beside what was measured; or why the choice cannot be
-    run.
+    """Show each requirement of the brief `name` beside what was measured.
+
+    If the choice cannot be run, show why.
     """
     try:
-        brief, choice = _find(choices, name)
+        brief, choice = _brief_and_choice(choices, name)
     except LabkitError as error:
-        return _nothing(error)
-    measured = {one.requirement: one for one in measure(brief, choice)}
-    rows = [
-        ("✓" if one.met else "✗", requirement, required, one.text + f". {one.hint}" * (not one.met))
-        for requirement, required in brief.requirements.items()
-        if (one := measured.get(requirement))
-    ]
-    table = _table([("", "", "required", "measured, in the worst case"), *rows])
-    systems = f"<p>Real systems that replicate this way: {escape(SYSTEMS[choice.design])}.</p>"
-    return _card(
-        f"<h4>{escape(brief.title)}</h4>{table}{systems}",
-        "\n".join(f"{a} {b}: {d}" for a, b, _, d in rows),
-    )
+        return _nothing_to_run(str(error))
+
+    measurements = {measurement.requirement: measurement for measurement in measure(brief, choice)}
+    rows = [("", "", "required", "measured, in the worst case")]
+    lines = []
+    for requirement, statement in brief.requirements.items():
+        if measurement := measurements.get(requirement):
+            mark = "✓" if measurement.met else "✗"
+            result = measurement.text
+            if not measurement.met:
+                result += f". {measurement.hint}"
+            rows.append((mark, requirement, statement, result))
+            lines.append(f"{mark} {requirement}: {result}")
+    body = markup(REPORT, title=brief.title, table=_table(rows), systems=SYSTEMS[choice.design])
+    return _card(body, "\n".join(lines))
 
 
 def watch(choices: Any, name: str) -> Replay | Card:
-    """The run in which the choice for the brief `name` first misses a requirement, or else that
-    with its longest outage; or why the choice cannot be run.
+    """Replay the run in which the choice for the brief `name` first misses a requirement.
+
+    If it misses none, replay the run with its longest outage. If it cannot be run, show why.
     """
     try:
-        brief, choice = _find(choices, name)
+        brief, choice = _brief_and_choice(choices, name)
     except LabkitError as error:
-        return _nothing(error)
-    runs = [(one, one.outcome) for one in measure(brief, choice) if one.outcome]
-    if not runs:
-        return _nothing(
-            f"this choice has {choice.servers} servers, and the budget is {brief.servers}"
-        )
-    one, outcome = min(
-        runs, key=lambda pair: (pair[0].met, pair[0].met and pair[0].requirement != "Availability")
-    )
+        return _nothing_to_run(str(error))
+
+    simulated = [measurement for measurement in measure(brief, choice) if measurement.outcome]
+    if not simulated:
+        reason = f"this choice has {choice.servers} servers, and the budget is {brief.servers}"
+        return _nothing_to_run(reason)
+    misses = [measurement for measurement in simulated if not measurement.met]
+    outages = [
+        measurement for measurement in simulated if measurement.requirement == "Availability"
+    ]
+    shown = (misses or outages)[0]
+
+    outcome = shown.outcome
+    assert outcome is not None
     if outcome.fault == "lag":
         cluster, _ = lagging(choice, outcome.region, trace=True)
     else:
         cluster, _ = simulate(choice, brief.workload, outcome.fault, outcome.region, trace=True)
-    title = f"What happens {outcome.situation}?"
-    said = f"{one.requirement}: {one.text}."
-    return Replay(cluster, title=title, start=outcome.struck - 0.01, outcome=said)
+    return Replay(
+        cluster,
+        title=f"What happens {outcome.situation}?",
+        start=outcome.struck - 0.01,
+        outcome=f"{shown.requirement}: {shown.text}.",
+    )

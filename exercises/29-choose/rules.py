@@ -20,25 +20,41 @@ from labkit.units.choosing.workload import Workload
 
 from labkit import LabkitError
 
-# that a brief may allow: a longer one could not be told from an endless one
+# The longest outage that a brief may allow. A run is too short to tell a longer one from an
+# endless one.
 LONGEST_OUTAGE = DURATION - 1
 EVENTS = {
     "crash": "a server is destroyed",
     "disaster": "a region is destroyed",
     "partition": "a region is cut off",
 }
+OUTSIDER = "Network attacker"
+INSIDER = "Attacker in one server"
 
 
 @dataclass(frozen=True)
 class Brief:
-    """A customer's requirements. Raises LabkitError if they cannot be measured.
+    """A customer's requirements.
 
-    servers: the budget. write_ms, read_ms: the limits on the median latency, in each region that
-    has clients. faults: keys of `EVENTS`; each is tried on one region after the other. outage: the
-    seconds that a request may then wait. everywhere: whether that includes clients in a region that
-    is cut off. lost: the acknowledged writes that a run may lose. fresh: whether stale reads are
-    forbidden. throughput: the operations per second required. outsider, insider: the share of the
-    shards that an attacker on the network, or in one server, may corrupt.
+    Attributes:
+        name: Its key in the learner's `choices`.
+        title: Its heading.
+        story: Who the customer is.
+        workload: Where the clients are, and whether they write the same keys.
+        servers: The budget.
+        write_ms: The limit on the median latency of writes, in each region that has clients.
+        read_ms: The same for reads.
+        faults: Keys of `EVENTS`. Each is tried on one region after the other.
+        outage: The seconds that a request may wait during such a fault.
+        everywhere: Whether `outage` also applies to clients in a region that is cut off.
+        lost: How many acknowledged writes a run may lose.
+        fresh: Whether stale reads are forbidden.
+        throughput: The required operations per second.
+        outsider: The share of the shards that an attacker on the network may corrupt.
+        insider: The share of the shards that an attacker in one server may corrupt.
+
+    Raises:
+        LabkitError: The requirements cannot be measured.
     """
 
     name: str
@@ -59,7 +75,7 @@ class Brief:
 
     def __post_init__(self) -> None:
         for region in self.workload.clients:
-            round_trip(region, region)
+            round_trip(region, region)  # raises an error for an unknown region
         if not self.workload.clients or not self.faults or not set(self.faults) <= set(FAULTS):
             raise LabkitError(
                 f"the brief {self.name} needs clients, and one or more of the faults "
@@ -74,35 +90,48 @@ class Brief:
     def requirements(self) -> dict[str, str]:
         """The statement of each requirement, by its name."""
         events = " or ".join(EVENTS[fault] for fault in self.faults)
-        cut_off = (
-            ", even in that region" if self.everywhere else ", except in a region that is cut off"
-        )
+        availability = f"when {events}, no request waits longer than {self.outage:g} s"
+        if "partition" in self.faults:
+            if self.everywhere:
+                availability += ", even in that region"
+            else:
+                availability += ", except in a region that is cut off"
         lost = f"at most {self.lost}" if self.lost else "no"
-        stated = {
+
+        in_each_region = "in each region with clients"
+        statements = {
             "Budget": f"at most {self.servers} servers",
-            "Write latency": (
-                f"a median of at most {self.write_ms:g} ms in each region with clients"
-            ),
-            "Read latency": f"a median of at most {self.read_ms:g} ms in each region with clients",
-            "Throughput": self.throughput
-            and f"at least {self.throughput:,} operations a second (model)",
-            "Availability": f"when {events}, no request waits longer than {self.outage:g} s"
-            + cut_off * ("partition" in self.faults),
-            "Durability": f"{lost} acknowledged writes are lost in any run",
-            "Consistency": self.fresh and "no read is stale in any run, even if some replicas lag",
-            "Network attacker": self.outsider < 1
-            and f"corrupts {_share(self.outsider, 'at most ')} (model)",
-            "Attacker in one server": self.insider < 1
-            and f"corrupts {_share(self.insider, 'at most ')} (model)",
+            "Write latency": f"a median of at most {self.write_ms:g} ms {in_each_region}",
+            "Read latency": f"a median of at most {self.read_ms:g} ms {in_each_region}",
         }
-        return {name: text for name, text in stated.items() if isinstance(text, str)}
+        if self.throughput:
+            statements["Throughput"] = f"at least {self.throughput:,} operations a second (model)"
+        statements["Availability"] = availability
+        statements["Durability"] = f"{lost} acknowledged writes are lost in any run"
+        if self.fresh:
+            statements["Consistency"] = "no read is stale in any run, even if some replicas lag"
+        for name, limit in self.corruption_limits.items():
+            statements[name] = f"corrupts {_describe_share(limit, 'at most ')} (model)"
+        return statements
+
+    @property
+    def corruption_limits(self) -> dict[str, float]:
+        """The share of the shards that each attacker may corrupt, if the brief limits it."""
+        limits = {OUTSIDER: self.outsider, INSIDER: self.insider}
+        return {name: limit for name, limit in limits.items() if limit < 1}
 
 
 @dataclass(frozen=True)
 class Measurement:
-    """How a choice fares in one requirement. hint, diagnosis: for a miss.
+    """How a choice fares in one requirement.
 
-    outcome: the run that decided it, if any.
+    Attributes:
+        requirement: The requirement's name.
+        met: Whether the choice meets it.
+        text: What was measured.
+        hint: A question for the learner, in case of a miss.
+        diagnosis: A short identifier of the cause, in case of a miss.
+        outcome: The run that decided it, if any.
     """
 
     requirement: str
@@ -116,7 +145,7 @@ class Measurement:
 def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
     """Run a choice against a brief, the cheapest experiments first.
 
-    One that is over budget is not run at all.
+    A choice that is over budget is not run at all.
     """
     text = f"the number of servers is {choice.servers}"
     hint = "Each replica of each shard is a server."
@@ -129,71 +158,76 @@ def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
         hint = "Which servers does each operation keep busy?"
         text = f"the servers manage {rate:,} operations a second"
         yield Measurement("Throughput", rate >= brief.throughput, text, hint, "saturated")
+
     calm = run(choice, brief.workload)
     yield _latency(calm, brief, "Write", "writer", brief.write_ms)
     yield _latency(calm, brief, "Read", "reader", brief.read_ms)
-    if fails_unprovoked := len(calm.lost) > brief.lost:
+    loses_writes_without_faults = len(calm.lost) > brief.lost
+    if loses_writes_without_faults:
         yield _durability(calm, brief)
-    faulty = [
-        run(choice, brief.workload, fault, region)
-        for fault in brief.faults
-        for region in dict.fromkeys(
-            choice.replicas + brief.workload.clients * (fault == "partition")
-        )
-    ]
-    yield _availability(
-        max(faulty, key=lambda one: one.waited(one.longest(brief.everywhere))), brief
-    )
-    if not fails_unprovoked:
-        yield _durability(max(calm, *faulty, key=lambda one: len(one.lost)), brief)
+
+    faulty = list(_runs_with_faults(brief, choice))
+    worst = max(faulty, key=lambda outcome: outcome.waited(outcome.longest(brief.everywhere)))
+    yield _availability(worst, brief)
+    if not loses_writes_without_faults:
+        yield _durability(max(calm, *faulty, key=lambda outcome: len(outcome.lost)), brief)
+
     if brief.fresh:
-        probes = [lagging(choice, behind)[1] for behind in choice.groups[0][1:]]
-        yield _consistency(next((one for one in (calm, *faulty, *probes) if one.stale), calm))
+        outcomes = [calm, *faulty]
+        for replica in choice.groups[0][1:]:
+            _, outcome = lagging(choice, replica)
+            outcomes.append(outcome)
+        stale = [outcome for outcome in outcomes if outcome.stale]
+        yield _consistency(stale[0] if stale else calm)
 
 
-def _share(share: float, bound: str = "") -> str:
-    return f"{bound}{share:.0%} of the data" if share else "no data"
+def _runs_with_faults(brief: Brief, choice: Choice) -> Iterator[Outcome]:
+    for fault in brief.faults:
+        regions = choice.replicas
+        if fault == "partition":  # a region that has only clients can be cut off too
+            regions += brief.workload.clients
+        for region in dict.fromkeys(regions):
+            yield run(choice, brief.workload, fault, region)
+
+
+def _describe_share(share: float, prefix: str = "") -> str:
+    return f"{prefix}{share:.0%} of the data" if share else "no data"
 
 
 def _security(brief: Brief, choice: Choice) -> Iterator[Measurement]:
-    for requirement, limit, insider in (
-        ("Network attacker", brief.outsider, False),
-        ("Attacker in one server", brief.insider, True),
-    ):
-        if limit < 1:
-            share = forged(choice, insider)
-            hint = "Replicas believe each other. How many keys does one server have a say in?"
-            why = (
-                (hint, "trusted-insider")
-                if choice.tls
-                else ("How does a server know who sent a message?", "no-tls")
-            )
-            yield Measurement(
-                requirement, share <= limit, f"forged messages corrupt {_share(share)}", *why
-            )
+    if choice.tls:
+        hint = "Replicas believe each other. How many keys does one server have a say in?"
+        diagnosis = "trusted-insider"
+    else:
+        hint = "How does a server know who sent a message?"
+        diagnosis = "no-tls"
+    for requirement, limit in brief.corruption_limits.items():
+        share = forged(choice, insider=requirement == INSIDER)
+        text = f"forged messages corrupt {_describe_share(share)}"
+        yield Measurement(requirement, share <= limit, text, hint, diagnosis)
 
 
 def _latency(calm: Outcome, brief: Brief, name: str, kind: str, limit: float) -> Measurement:
+    """Measure the latency for the clients of this `kind` in the region where it is highest."""
     region = max(brief.workload.clients, key=lambda region: calm.latency(kind, region))
     median = calm.latency(kind, region)
-    own = [one for one in calm.history if one.client == f"{region}-{kind}"]
-    text = f"a {name.lower()} from {region} " + (
-        f"takes {median:g} ms" if median < inf else "never gets a reply"
-    )
-    if 2 * sum(bool(one.timeouts) for one in own) >= len(own):
-        why = (
-            "Requests time out although nothing has failed. How long does one attempt need?",
-            "short-timeout",
-        )
+    result = f"takes {median:g} ms" if median < inf else "never gets a reply"
+    text = f"a {name.lower()} from {region} {result}"
+
+    requests = [request for request in calm.history if request.client == f"{region}-{kind}"]
+    timed_out = [request for request in requests if request.timeouts]
+    if 2 * len(timed_out) >= len(requests):
+        hint = "Requests time out although nothing has failed. How long does one attempt need?"
+        diagnosis = "short-timeout"
     else:
-        server = ([one for one in own if one.end < inf] or own)[-1].server
-        away = round_trip(region, region_of(server))
-        why = (
-            f"The round trip to {server} is {away} ms. Does that server wait for others before it "
-            "replies?",
-            "far",
+        answered = [request for request in requests if request.end < inf]
+        server = (answered or requests)[-1].server
+        hint = (
+            f"The round trip to {server} is {round_trip(region, region_of(server))} ms. Does that "
+            "server wait for others before it replies?"
         )
-    return Measurement(f"{name} latency", median <= limit, text, *why, calm)
+        diagnosis = "far"
+    return Measurement(f"{name} latency", median <= limit, text, hint, diagnosis, outcome=calm)
 
 
 def _availability(outcome: Outcome, brief: Brief) -> Measurement:
@@ -201,41 +235,35 @@ def _availability(outcome: Outcome, brief: Brief) -> Measurement:
     waited = outcome.waited(longest)
     if longest.end == inf and waited > LONGEST_OUTAGE:
         text = f"{outcome.situation}, {longest.client} still has no reply after {waited:g} s"
-        why = (
+        hint = (
             "Which replicas can it still reach? Are they enough, and does the timeout let them "
-            "answer?",
-            "blocked",
+            "answer?"
         )
+        diagnosis = "blocked"
     else:
         text = f"{outcome.situation}, {longest.client} waits {waited:g} s"
-        why = (
-            "What has to time out, and how often, before this client is served again?",
-            "slow-failover",
-        )
-    return Measurement("Availability", waited <= brief.outage, text, *why, outcome)
+        hint = "What has to time out, and how often, before this client is served again?"
+        diagnosis = "slow-failover"
+    met = waited <= brief.outage
+    return Measurement("Availability", met, text, hint, diagnosis, outcome=outcome)
 
 
 def _durability(outcome: Outcome, brief: Brief) -> Measurement:
     lost = len(outcome.lost)
-    text = (
-        f"{outcome.situation}, the store loses {lost} of {len(outcome.writes)} acknowledged writes"
-    )
-    why = {
-        "": ("What happens to a list if two servers change it at the same time?", "overwritten"),
-        "partition": (
-            "Which side acknowledged them, and what happens to its data after the partition?",
-            "diverged",
-        ),
-    }.get(
-        outcome.fault,
-        (
-            "Which replicas had a write when it was acknowledged, and which one took over?",
-            "too-early",
-        ),
-    )
-    return Measurement(
-        "Durability", lost <= brief.lost, text if lost else "no run loses a write", *why, outcome
-    )
+    text = "no run loses a write"
+    if lost:
+        written = len(outcome.writes)
+        text = f"{outcome.situation}, the store loses {lost} of {written} acknowledged writes"
+    if not outcome.fault:
+        hint = "What happens to a list if two servers change it at the same time?"
+        diagnosis = "overwritten"
+    elif outcome.fault == "partition":
+        hint = "Which side acknowledged them, and what happens to its data after the partition?"
+        diagnosis = "diverged"
+    else:
+        hint = "Which replicas had a write when it was acknowledged, and which one took over?"
+        diagnosis = "too-early"
+    return Measurement("Durability", lost <= brief.lost, text, hint, diagnosis, outcome=outcome)
 
 
 def _consistency(outcome: Outcome) -> Measurement:
@@ -248,4 +276,4 @@ def _consistency(outcome: Outcome) -> Measurement:
             "acknowledged write"
         )
     hint = "How can the server that answers a read know that it has every acknowledged write?"
-    return Measurement("Consistency", not stale, text, hint, "stale", outcome)
+    return Measurement("Consistency", not stale, text, hint, "stale", outcome=outcome)
