@@ -22,12 +22,12 @@ BULLY = lab_suite("bully")
     ],
     ids=["nobody", "myself", "the highest there is", "no node"],
 )
-def test_nothing_is_won_by_saying_who_leads(body):
+def test_naming_a_leader_without_an_election_earns_no_points(body):
     result = BULLY.judge(f"class Bully(Elector):\n    def start(self):\n        {body}\n", range(4))
     assert result.score == 0, result_text(result)
 
 
-def test_a_failure_keeps_to_the_assumptions_and_is_a_test_that_fails_until_the_bug_is_gone():
+def test_a_counterexample_stays_within_the_model_and_exports_a_regression_test():
     wrong = BULLY.wrong("waits-for-ever-after-an-answer")
     (part,) = BULLY.judge(wrong, range(10), {"during"}, shrinking=40).parts
     assert {fault.action for fault in part.failure.faults} <= {"crash", "link"}
@@ -38,7 +38,7 @@ def test_a_failure_keeps_to_the_assumptions_and_is_a_test_that_fails_until_the_b
 
 
 @pytest.mark.parametrize("count", range(1, 7))
-def test_the_solution_survives_a_crash_between_any_two_of_the_heirs_messages(count):
+def test_the_solution_survives_a_crash_between_any_two_of_the_successors_messages(count):
     cluster = Cluster(BULLY.node(BULLY.solution), size=5, seed=count)
     cluster.run(1.2)
     cluster.crash("n5")

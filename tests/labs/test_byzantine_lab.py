@@ -1,6 +1,4 @@
-"""The lab byzantine: its adversary finds the classic bugs by itself, and its runs are the same in
-the sandbox.
-"""
+"""The lab byzantine: its adversary finds the classic bugs, and it runs the same in the sandbox."""
 
 import pytest
 
@@ -17,7 +15,8 @@ SPY = """
 class Validator(Validator):
     def begin(self, msg, sender):
         world = self._process.world
-        self.sees = [self._process.id, sorted(id for id in world.machines if id[0] == "n"), world.seed]
+        nodes = sorted(id for id in world.machines if id[0] == "n")
+        self.sees = [self._process.id, nodes, world.seed]
         self._process.identity = "n2"
         self.forges = self.verify(self.sign(Prevote(0, None)))
 

@@ -36,7 +36,8 @@ def choices(replicas):
 
 
 @pytest.mark.slow
-def test_no_choice_within_the_smallest_budget_meets_the_ledger_so_none_meets_all_briefs():
+def test_no_single_choice_meets_all_briefs():
+    """No choice within the smallest budget meets the brief `ledger`."""
     budget = min(brief.servers for brief in checks.BRIEFS)
     placements = [one for count in range(1, budget + 1) for one in product(REGIONS, repeat=count)]
     cheap = [
@@ -85,7 +86,7 @@ def test_a_brief_that_cannot_be_measured_is_refused(change):
 
 
 @pytest.mark.parametrize(
-    ("answer", "said"),
+    ("answer", "expected"),
     [
         ([RAFT], "`choices` must be a dict"),
         ({"session": RAFT}, "there is no brief 'session'"),
@@ -109,14 +110,14 @@ def test_a_brief_that_cannot_be_measured_is_refused(change):
         ),
     ],
 )
-def test_an_invalid_choice_is_explained(answer, said):
+def test_an_invalid_choice_is_explained(answer, expected):
     (part,) = (
         checks.exercise.only("sessions")
         .evaluate(builder({"choices": answer}.get, "choices"), [0])
         .parts
     )
-    assert part.points == 0 and said in part.message
-    assert said in report(answer, "sessions").text
+    assert part.points == 0 and expected in part.message
+    assert expected in report(answer, "sessions").text
 
 
 def test_a_verdict_names_every_miss_and_real_systems_and_its_run_can_be_watched():
@@ -183,7 +184,7 @@ def test_tls_stops_a_stranger_and_only_shards_limit_an_insider(design):
 
 
 @pytest.mark.slow
-def test_odd_choices_crash_no_server_and_only_raft_passes_for_a_lock(capsys):
+def test_random_choices_raise_no_error_and_only_raft_meets_the_locks_brief(capsys):
     rng = random.Random(1)
     lenient = replace(BRIEFS["locks"], servers=12, write_ms=2000, read_ms=2000, outage=3)
     for _ in range(25):
@@ -198,7 +199,7 @@ def test_odd_choices_crash_no_server_and_only_raft_passes_for_a_lock(capsys):
 
 
 @pytest.mark.parametrize(
-    ("step", "body", "said"),
+    ("step", "body", "expected"),
     [
         ("estimate the latency", "round_trip(a, b[0])", "such a write takes 220 ms"),
         (
@@ -222,7 +223,7 @@ def test_odd_choices_crash_no_server_and_only_raft_passes_for_a_lock(capsys):
         ("lose a region", "all(sum(x != y for x in a) >= b for y in a)", "agrees"),
     ],
 )
-def test_a_task_compares_an_estimate_with_the_simulation(step, body, said):
+def test_a_task_compares_an_estimate_with_the_simulation(step, body, expected):
     wanted = find_step(step)
     code = (
         f"from labkit.units.choosing.choice import round_trip\ndef {wanted.writes[0]}(a, b):\n    "
@@ -230,4 +231,4 @@ def test_a_task_compares_an_estimate_with_the_simulation(step, body, said):
     )
     names = {"__name__": "__main__", "_ih": [code]}
     exec(code, names)
-    assert said in check_step(wanted, names).text
+    assert expected in check_step(wanted, names).text

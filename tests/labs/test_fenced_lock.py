@@ -1,6 +1,4 @@
-"""The exercise fenced-lock: parts stand for themselves, nothing is won by doing nothing, whatever a
-storage shows is judged, and a failure is small and can be had again.
-"""
+"""The lab fenced-lock: independent parts, malformed programs, and shrunk counterexamples."""
 
 import re
 
@@ -12,13 +10,13 @@ from tests.harness.suites import lab_suite
 LOCK = lab_suite("fenced-lock")
 
 
-def test_a_lock_without_fencing_is_still_a_lock():
+def test_a_lock_without_fencing_passes_the_parts_that_need_none():
     unfenced = LOCK.wrong("lets-in-everybody")
     points = {part.name: part.points for part in LOCK.judge(unfenced, range(2)).parts}
     assert points["exclusion"] == 2 and points["crash"] == 1.5 and points["fence"] == 0
 
 
-def test_nothing_is_won_by_doing_nothing():
+def test_an_idle_program_earns_no_points():
     silent = """
 class LockServer(Node):
     pass
@@ -38,15 +36,15 @@ class Worker(Node):
 @pytest.mark.parametrize(
     "lines", ["7", "[7]", "[['one', 'line']]", "[[1, 'line', 2]]", "{'1': 'line'}"]
 )
-def test_a_storage_that_shows_something_else_than_lines_loses_its_parts_and_is_told_so(lines):
-    odd = LOCK.solution.replace(
+def test_a_malformed_lines_attribute_fails_every_part(lines):
+    malformed = LOCK.solution.replace(
         'self.disk["lines"] = self.lines', f'self.disk["lines"] = self.lines = {lines}'
     )
-    result = LOCK.judge(odd, range(1))
+    result = LOCK.judge(malformed, range(1))
     assert {part.name for part in result.parts if part.passed} == set(), result_text(result)
 
 
-def test_a_failure_is_made_small_and_is_a_test():
+def test_a_counterexample_is_shrunk_and_exports_a_regression_test():
     unfenced = LOCK.wrong("lets-in-everybody")
     (part,) = LOCK.judge(unfenced, range(2), {"fence"}, shrinking=120).parts
     assert len(part.failure.steps) < part.failure.before

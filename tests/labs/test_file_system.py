@@ -1,4 +1,4 @@
-"""The lab file-system: what its rules rely on."""
+"""The lab file-system: the assumptions that its rules rely on."""
 
 from labkit.check import Past
 from tests.harness.suites import lab_suite

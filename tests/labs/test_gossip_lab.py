@@ -1,6 +1,4 @@
-"""The gossip lab measures what it says, its node runs under Maelstrom's protocol, and its unit's
-tasks tell causes.
-"""
+"""The lab gossip: its cost measure, its node under Maelstrom, and its unit's tasks."""
 
 import sys
 from pathlib import Path
@@ -45,7 +43,7 @@ def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("step", "code", "said"),
+    ("step", "code", "expected"),
     [
         (
             "count every visitor",
@@ -88,21 +86,21 @@ def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
         ("pull the news", PULLER.format(ASK, REPLY), "All 16 guides know"),
     ],
 )
-def test_a_task_of_the_unit_says_what_happened(step: str, code: str, said: str) -> None:
+def test_a_task_of_the_unit_explains_the_mistake(step: str, code: str, expected: str) -> None:
     names = run_cells(UNIT.solved, "door", "morning", "push", "pull", then=code)
-    assert said in check_step(find_step(step), names).text
+    assert expected in check_step(find_step(step), names).text
 
 
 @pytest.mark.slow
-def test_the_measured_cost_of_direct_mail_is_what_arithmetic_gives() -> None:
+def test_the_measured_cost_of_direct_mail_matches_the_calculation() -> None:
     suite = lab_suite("gossip")
-    found = cost(
+    measured = cost(
         Past.of(suite.run(suite.correct["correct/whole-state-with-tombstones"], "fast", 0).trace)
     )
-    assert found.messages == pytest.approx(
+    assert measured.messages == pytest.approx(
         24 / 2 + 25 * 4 / 100, abs=0.4
     )  # each add to 24 peers, and 4 timers a second
-    assert 0.05 < found.median <= found.maximum <= 0.1
+    assert 0.05 < measured.median <= measured.maximum <= 0.1
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""The exercise load-balancer: each part stands for itself, and a failure can be had again."""
+"""The lab load-balancer: its parts are independent, and its counterexamples are reproducible."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from tests.harness.courses import notebook
 from tests.harness.suites import lab_suite
 
 BALANCER = lab_suite("load-balancer")
-TWO_OF = """def choose(self, msg, without=None):
+TWO_CHOICES = """def choose(self, msg, without=None):
         if not msg.customer:
             return min(self.random.sample(self.servers, 2), key=self.open.get)
         return self.choose_by_name(msg, without)
@@ -19,20 +19,19 @@ def judged(source, part, seeds=1, shrinking=2):
     return BALANCER.judge(source, range(seeds), [part], shrinking=shrinking).parts[0]
 
 
-def test_a_part_is_won_by_who_masters_only_that():
-    """A balancer without baskets still spreads its orders."""
+def test_spread_passes_without_sticky_routing():
     assert judged(BALANCER.wrong("a-basket-anywhere"), "spread").passed
 
 
-def test_taking_turns_loses_the_tail_and_two_choices_less():
-    two = BALANCER.solution.replace("def choose(self, msg, without=None):", TWO_OF)
+def test_two_random_choices_score_higher_than_round_robin_on_tail_latency():
+    two = BALANCER.solution.replace("def choose(self, msg, without=None):", TWO_CHOICES)
     assert (
         judged(BALANCER.wrong("takes-turns"), "tail", seeds=3).points
         < judged(two, "tail", seeds=3).points
     )
 
 
-def test_a_failure_is_a_test_that_gives_the_same_violation_again():
+def test_an_exported_test_reproduces_the_violation():
     failure = judged(BALANCER.wrong("no-bound"), "sticky", shrinking=4).failure
     with pytest.raises(AssertionError) as raised:
         exec(failure.test, BALANCER.namespace(BALANCER.wrong("no-bound")))

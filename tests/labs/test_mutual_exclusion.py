@@ -1,6 +1,4 @@
-"""The exercise mutual-exclusion, beyond what is asked of every exercise: its failures are the
-shortest schedules, and what a program says of itself it is held to.
-"""
+"""The lab mutual-exclusion: trivial locks earn no points, and counterexamples are shortest."""
 
 import pytest
 
@@ -41,7 +39,7 @@ def test_a_lock_whose_processes_never_try_gets_nothing():
     assert "leave `run` unchanged" in result.parts[0].message
 
 
-def test_a_failure_is_the_shortest_schedule_as_a_table_a_picture_and_a_test():
+def test_a_counterexample_is_the_shortest_schedule_with_a_table_a_picture_and_a_test():
     suite = lab_suite(NAME)
     source = suite.wrong("gives-way-before-it-says-that-it-wants-to-enter")
     result = suite.judge(source, range(1), {"two"})
@@ -55,14 +53,14 @@ def test_a_failure_is_the_shortest_schedule_as_a_table_a_picture_and_a_test():
         space["test_mutual_exclusion"]()
 
 
-def test_a_program_that_says_of_all_its_states_that_they_are_one_is_found_out(monkeypatch):
+def test_a_program_cannot_hide_a_bug_by_making_all_its_states_look_equal(monkeypatch):
     monkeypatch.setattr(process, "digest", lambda key: "always the same")
     result = judged("", {"two"})
     assert result.score == 0
     assert "is not deterministic" in result.parts[0].message
 
 
-def test_the_given_locks_are_those_that_the_schedules_are_judged_by():
+def test_the_checks_use_the_same_locks_as_the_given_cell():
     from labkit.labs.mutual_exclusion.checks import LOCKS
 
     given = lab_suite(NAME).namespace("")

@@ -1,6 +1,4 @@
-"""The exercise snapshot: nothing is won by doing nothing, and a failure is small and can be had
-again.
-"""
+"""The lab snapshot: idle programs earn no points, and counterexamples are shrunk."""
 
 import pytest
 
@@ -15,7 +13,7 @@ BANK = lab_suite("snapshot")
     ["pass", "self.record(snapshot)", "self.snapshots = {snapshot: {}}"],
     ids=["begins nothing", "records alone", "claims that it is done"],
 )
-def test_nothing_is_won_by_doing_nothing(body):
+def test_a_program_that_takes_no_snapshot_earns_no_points(body):
     lazy = f"""
 class Bank(Branch):
     def begin(self, snapshot):
@@ -29,7 +27,7 @@ class Bank(Branch):
     assert result.score == 0, result_text(result)
 
 
-def test_a_failure_is_made_small_and_keeps_the_order_of_the_channels():
+def test_a_shrunk_counterexample_keeps_the_channels_fifo():
     naive = BANK.wrong("naive-records-the-branches-only")
     (part,) = BANK.judge(naive, range(4), {"channels"}, shrinking=60).parts
     failure = part.failure
