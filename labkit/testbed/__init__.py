@@ -1,5 +1,4 @@
-"""Real clusters of etcd, Valkey and PostgreSQL on this computer, with `Cluster`'s faults and a
-recorded `History`.
+"""Real clusters of etcd, Valkey and PostgreSQL, with `Cluster`'s faults and a recorded `History`.
 
 `RealCluster` runs an `Engine`, which is the adapter for one system. `docs/real-systems.md` explains
 how to install the engines and how to write an adapter. Importing this package needs neither the

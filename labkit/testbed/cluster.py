@@ -1,4 +1,4 @@
-"""`RealCluster`: real servers with the verbs of `Cluster`."""
+"""`RealCluster`: real servers on this computer, with the methods of `Cluster`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from labkit.testbed.engines.base import Engine, EngineError
 from labkit.testbed.machine import Machine
 from labkit.testbed.recorder import RealClient, Recorder
 
-POLL = 0.1  # seconds between two looks at the servers, and at the condition of `run`
+POLL_INTERVAL = 0.1  # seconds between two checks of the servers, and of the condition of `run`
 
 
 class RealCluster:
@@ -29,13 +29,20 @@ class RealCluster:
         cluster.history()
 
     Its processes and files are removed by `close`, at the end of the block, or when this process
-    dies. Times are real seconds, and no two runs are the same. Raises EngineError, with the fix, if
-    the engine is missing or does not start.
+    dies. Times are real seconds, and no two runs are the same.
+
+    Args:
+        engine: The adapter of the system to run.
+
+    Raises:
+        EngineError: The system is not installed, or does not start. The message says what to do.
     """
 
     def __init__(self, engine: Engine):
-        if (missing := engine.missing()) or (folder := engine.folder()) is None:
-            raise EngineError(missing)
+        problem = engine.missing()
+        folder = engine.folder()
+        if problem or folder is None:
+            raise EngineError(problem)
         self.engine = engine
         self.ids = engine.ids
         self._clients: dict[str, RealClient] = {}
@@ -56,9 +63,15 @@ class RealCluster:
         return self._recorder.now
 
     def client(self, name: str, *, at: str, timeout: float = 0.5) -> RealClient:
-        """Create a client of the node `at`, which gives up on an operation after `timeout` seconds.
+        """Create a client.
 
-        name: its process in the history. Raises LabkitError if the name is taken.
+        Args:
+            name: Its process in the history.
+            at: The node that it talks to.
+            timeout: The seconds after which it gives up on an operation.
+
+        Raises:
+            LabkitError: The name is taken.
         """
         if name in (*self._clients, "nemesis"):
             raise LabkitError(
@@ -80,44 +93,56 @@ class RealCluster:
         until: Callable[[RealCluster], Any] | None = None,
         limit: float = 60.0,
     ) -> bool | None:
-        """Wait for `seconds`, or until `until(cluster)` is true, for at most `limit` seconds.
+        """Wait, while the servers and the clients keep working.
 
-        Clients keep working.
+        Args:
+            seconds: How long to wait.
+            until: Instead of `seconds`, a function of the cluster. Waiting ends when it is true.
+            limit: The most seconds to wait for `until`.
 
-        Returns whether `until` became true (None without it). Raises EngineError if a server ends
-        by itself.
+        Returns:
+            Whether `until` became true, or None without it.
+
+        Raises:
+            EngineError: A server has ended by itself.
         """
         if (seconds is None) == (until is None):
             raise LabkitError(
                 "specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, "
                 "limit=60)"
             )
-        end = self.now + (limit if seconds is None else seconds)
-        while not (until and until(self)):
+        deadline = self.now + (limit if seconds is None else seconds)
+        while until is None or not until(self):
             self._machine.request("check")
-            if self.now >= end:
+            remaining = deadline - self.now
+            if remaining <= 0:
                 return None if until is None else False
-            time.sleep(max(0.0, min(POLL, end - self.now)))
+            time.sleep(min(POLL_INTERVAL, remaining))
         return True
 
     def partition(self, *groups: str | Iterable[str], label: str = "") -> None:
-        """Split the network into `groups`: `partition({"n1"}, {"n2", "n3"})`.
+        """Split the network, as in `partition({"n1"}, {"n2", "n3"})`.
 
-        Nodes not named form one more group.
+        Clients reach every group, and a new partition replaces the old one.
 
-        Clients reach every group, and a new partition replaces the old one. label: its name in a
-        picture of the history. Raises EngineError if a connection bypasses the proxies; `heal` and
-        `close` check that again.
+        Args:
+            *groups: The nodes on each side. Nodes that are not named form one more group.
+            label: The partition's name in a picture of the history.
+
+        Raises:
+            EngineError: A connection bypasses the proxies. `heal` and `close` check that again.
         """
-        sides = [
-            sorted(map(self._check_id, [group] if isinstance(group, str) else group))
-            for group in groups
-        ]
-        rest = [id for id in self.ids if not any(id in side for side in sides)]
-        sides = [side for side in (*sides, rest) if side]
+        sides = []
+        for group in groups:
+            ids = [group] if isinstance(group, str) else group
+            sides.append(sorted(map(self._check_id, ids)))
+        unnamed = [id for id in self.ids if not any(id in side for side in sides)]
+        sides = [side for side in (*sides, unnamed) if side]
+
         self._machine.request("partition", sides)
         self._partitioned = True
-        self._record("partition", sides, **({"label": label} if label else {}))
+        details = {"label": label} if label else {}
+        self._record("partition", sides, **details)
         self._machine.request("verify")
 
     def heal(self) -> None:
@@ -129,9 +154,7 @@ class RealCluster:
             self._partitioned = False
 
     def crash(self, id: str) -> None:
-        """Kill the processes of the node `id` with SIGKILL. Its files stay, including unsynced
-        writes.
-        """
+        """Kill a node's processes with SIGKILL. Its files stay, including unsynced writes."""
         if self._check_id(id) not in self._down:
             self._machine.request("crash", id)
             self._record("crash", id)
@@ -174,10 +197,8 @@ class RealCluster:
         return History(list(self._recorder.events), independent=False)
 
     def stop_clients(self) -> None:
-        """End the background operations of all clients, and raise the exceptions of those that had
-        a bug.
-        """
-        with ExitStack() as stack:
+        """End the background operations of all clients, and raise any exception that they had."""
+        with ExitStack() as stack:  # it stops every client, even if one of them raises
             for client in self._clients.values():
                 stack.callback(client.stop)
 
@@ -194,12 +215,13 @@ class RealCluster:
     def __enter__(self) -> RealCluster:
         return self
 
-    def __exit__(self, *exception: object) -> None:
-        self._partitioned &= exception[0] is None  # a second error would hide the first
+    def __exit__(self, exception_type: object, *details: object) -> None:
+        if exception_type is not None:
+            self._partitioned = False  # do not verify it: a second error would hide the first
         self.close()
 
-    def _record(self, f: str, value: Any, **more: str) -> None:
-        self._recorder.record(process="nemesis", type="info", f=f, value=value, **more)
+    def _record(self, fault: str, value: Any, **details: str) -> None:
+        self._recorder.record(process="nemesis", type="info", f=fault, value=value, **details)
 
     def _check_id(self, id: str) -> str:
         if id not in self.ids:

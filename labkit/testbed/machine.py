@@ -22,14 +22,20 @@ from typing import Any
 from labkit.testbed.engines.base import EngineError
 
 START_LIMIT = 60.0  # seconds for each step of an engine's start; an idle computer needs about one
+RETRY_INTERVAL = 0.05  # seconds between two attempts of `Machine.wait`
 
 
 class Machine:
     """A private folder, loopback ports and processes, all owned by a supervisor process.
 
-    The supervisor removes them on `close`, and also if this process dies. `folder` is the working
-    directory of all programs, and `password` is random. programs: the paths of the programs that
-    may be started.
+    The supervisor removes them on `close`, and also if this process dies.
+
+    Args:
+        programs: The paths of the programs that may be started.
+
+    Attributes:
+        folder: The working directory of all programs.
+        password: A random password for the servers.
     """
 
     def __init__(self, programs: list[Path]):
@@ -42,7 +48,7 @@ class Machine:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             encoding="utf-8",
-            # interrupting or killing a kernel's process group must not reach it
+            # Interrupting or killing a kernel's process group must not reach the supervisor.
             start_new_session=True,
         )
         try:
@@ -90,25 +96,30 @@ class Machine:
         self.request("start", id, [program, *map(str, arguments)])
 
     def wait(self, id: str, what: str, condition: Callable[..., Any], *arguments: Any) -> Any:
-        """Call `condition(*arguments)` until it returns something true without raising, and return
-        that.
+        """Call a function until it returns something true without raising, and return that.
 
-        what: completes "n1 did not …". Raises EngineError, with the log of the node `id`, after a
-        minute.
+        Args:
+            id: The node that is waited for.
+            what: What it should do, to complete the error message "n1 did not …".
+            condition: The function.
+            *arguments: Its arguments.
+
+        Raises:
+            EngineError: A minute has passed. The message has the end of the node's log.
         """
         deadline = time.monotonic() + START_LIMIT
-        last = ""
+        last_error = ""
         while time.monotonic() < deadline:
             self.request("check")
             try:
-                if found := condition(*arguments):
-                    return found
+                if result := condition(*arguments):
+                    return result
             except Exception as error:
-                last = f" (last error: {error!r})"
-            time.sleep(0.05)
+                last_error = f" (last error: {error!r})"
+            time.sleep(RETRY_INTERVAL)
         raise EngineError(
-            f"{id} did not {what} within {START_LIMIT:g} s{last}. If this computer is busy, try "
-            f"again when it is idle. {self.request('log', id)}"
+            f"{id} did not {what} within {START_LIMIT:g} s{last_error}. If this computer is busy, "
+            f"try again when it is idle. {self.request('log', id)}"
         )
 
     def request(self, method: str, *arguments: Any) -> Any:
@@ -121,12 +132,12 @@ class Machine:
         with self._lock, suppress(OSError, ValueError):  # the pipes are broken or closed
             print(json.dumps([number, method, arguments]), file=self._process.stdin, flush=True)
             for line in self._process.stdout:
-                answered, error, result = json.loads(line)
-                # any other reply belongs to a request that was interrupted
-                if answered == number and error:
+                reply_number, error, result = json.loads(line)
+                if reply_number != number:
+                    continue  # the reply to an earlier request that was interrupted
+                if error:
                     raise EngineError(error)
-                if answered == number:
-                    return result
+                return result
         raise EngineError(
             "This cluster's servers and their supervisor have stopped. Create a new RealCluster."
         )

@@ -1,6 +1,4 @@
-"""Clients of a real cluster, and the recorder that turns their calls into the events of a
-`History`.
-"""
+"""Clients of a real cluster, and the recorder that turns their calls into a history's events."""
 
 from __future__ import annotations
 
@@ -10,6 +8,7 @@ import time
 from collections.abc import Iterable
 from concurrent.futures import Future, wait
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from labkit.check.operation import READS
@@ -50,14 +49,28 @@ class Recorder:
         return event
 
 
+@dataclass
+class _Attempt:
+    """One operation, shared between its client and the thread that performs it.
+
+    The thread opens a connection if there is none. The client then keeps it, or has it closed.
+    """
+
+    operation: Operation
+    connection: Any
+
+
 class RealClient:
-    """The client `name` of the node `at`, with at most one pending operation.
+    """A client of one node, with at most one pending operation. `RealCluster.client` creates it.
 
-    Partitions do not affect it. `RealCluster.client` creates it, and supplies the `engine` and the
-    `recorder`.
+    Partitions do not affect it. An operation that takes longer than the timeout has an unknown
+    outcome. The client then continues on a new connection, so that a late reply is never taken for
+    the next one.
 
-    An operation that takes longer than `timeout` seconds has an unknown outcome. The client then
-    continues on a new connection, so that a late reply is never taken for the next one.
+    Attributes:
+        name: Its process in the history.
+        at: The node that it talks to.
+        timeout: The seconds after which it gives up on an operation.
     """
 
     def __init__(self, name: str, at: str, timeout: float, engine: Engine, recorder: Recorder):
@@ -75,19 +88,30 @@ class RealClient:
         self._connection = self._connection or self._engine.connect(self.at)
 
     def call(self, f: str, key: Any = None, value: Any = None) -> dict[str, Any]:
-        """Perform and record the operation `f` with this `key` and `value`, and return its
-        completion event.
+        """Perform an operation, and record it.
 
-        The event's "type" is "ok", "fail" (it had no effect) or "info" (unknown), and its "value"
-        is what was read. Raises LabkitError if the engine has no such operation, or this client is
-        running in the background.
+        Args:
+            f: The name of the operation, such as "write".
+            key: The key that it is about.
+            value: Its argument.
+
+        Returns:
+            The event that completes it. Its "type" is "ok", "fail" (it had no effect) or "info"
+            (the outcome is unknown), and its "value" is what was read.
+
+        Raises:
+            LabkitError: The engine has no such operation, or this client is running in the
+                background.
         """
         self._require_idle()
         return self._perform(Operation(f, key, value))
 
     def start(self, operations: Iterable[tuple[Any, ...]], *, pause: float = 0.1) -> None:
-        """Perform `operations` in the background, `pause` seconds apart, until they end or `stop`
-        is called.
+        """Perform operations in the background, until they end or `stop` is called.
+
+        Args:
+            operations: An `Operation` or a tuple for each.
+            pause: The seconds between two of them.
         """
         self._require_idle()
         self._stopping.clear()
@@ -131,30 +155,29 @@ class RealClient:
 
     def _perform(self, operation: Operation) -> dict[str, Any]:
         event = {"process": self.name, **operation._asdict()}
-        connection = [self._connection]
+        attempt = _Attempt(operation, self._connection)
         self._connection = None
         self._recorder.record(type="invoke", **event)
-        attempt = _in_thread(self._attempt, connection, operation)
+
+        future = _in_thread(self._execute, attempt)
         completion = {"type": "info", "error": "timeout"}
         try:
-            if wait([attempt], self.timeout).done:
-                completion = attempt.result()
+            if wait([future], self.timeout).done:
+                completion = future.result()
         finally:  # also after a bug or an interrupt, so that the history stays well-formed
             recorded = self._recorder.record(**event | completion)
             if completion["type"] == "info":
-                attempt.add_done_callback(lambda _: self._disconnect(connection[0]))
+                future.add_done_callback(lambda _: self._disconnect(attempt.connection))
             else:
-                self._connection = connection[0]
+                self._connection = attempt.connection
         return recorded
 
-    def _attempt(self, connection: list[Any], operation: Operation) -> dict[str, Any]:
-        """The fields of the completion.
-
-        connection: a list of one, which is filled in here if it holds None.
-        """
+    def _execute(self, attempt: _Attempt) -> dict[str, Any]:
+        """Send an operation to the server, and return the fields of its completion event."""
+        operation = attempt.operation
         try:
-            connection[0] = connection[0] or self._engine.connect(self.at)
-            method = getattr(connection[0], operation.f, None)
+            attempt.connection = attempt.connection or self._engine.connect(self.at)
+            method = getattr(attempt.connection, operation.f, None)
             if method is None:
                 raise LabkitError(
                     f"{self._engine.name} has no operation {operation.f!r}: see its adapter's "
@@ -165,10 +188,15 @@ class RealClient:
             outcome = self._engine.outcome(error)
             if outcome is None:
                 raise
-            return {"type": outcome if connection[0] else "fail", "error": type(error).__name__}
+            if not attempt.connection:
+                outcome = "fail"  # the request was never sent
+            return {"type": outcome, "error": type(error).__name__}
+
         if operation.f in READS or operation.f == "txn":
             return {"type": "ok", "value": result}
-        return {"type": "ok"} if result is None else {"type": "ok", "result": result}
+        if result is None:
+            return {"type": "ok"}
+        return {"type": "ok", "result": result}
 
     def _disconnect(self, connection: Any) -> None:
         with suppress(Exception):  # it may be broken, or None
@@ -180,7 +208,7 @@ def _in_thread(function: Any, *arguments: Any) -> Future[Any]:
 
     An executor's threads would keep Python from exiting while a server hangs.
     """
-    future = Future[Any]()
+    future: Future[Any] = Future()
 
     def run() -> None:
         try:

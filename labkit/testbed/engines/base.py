@@ -1,6 +1,4 @@
-"""`Engine`, the interface between the testbed and a real system, and the search for that system's
-programs.
-"""
+"""`Engine`, the interface between the testbed and a real system, and its installation."""
 
 from __future__ import annotations
 
@@ -21,15 +19,17 @@ from labkit.errors import LabkitError
 if TYPE_CHECKING:
     from labkit.testbed.machine import Machine
 
-# an installation with a folder `bin`; if it is set, labkit looks nowhere else
+# This environment variable names an installation with a folder `bin`. If it is set, labkit looks
+# nowhere else.
 VARIABLE = "LABKIT_ENGINES"
 PREFIX = "~/.labkit-engines"
 ROOT_PREFIX = "/opt/labkit-engines"
-USER = "nobody"  # who runs the engines in place of root
-LIBRARIES = "pip install etcd3gw psutil psycopg-binary psycopg valkey"  # the extra `testbed`
+USER = "nobody"  # the user that runs the engines in place of root
+INSTALL_LIBRARIES = "pip install etcd3gw psutil psycopg-binary psycopg valkey"  # extra `testbed`
 LOOPBACK = "127.0.0.1"
-# seconds after which a client library gives up; a client has usually timed out long before
-PATIENCE = 10
+# The seconds after which a client library gives up. A `RealClient` has usually timed out long
+# before, so this only ends the thread that it has left behind.
+LIBRARY_TIMEOUT = 10
 
 
 class EngineError(LabkitError):
@@ -40,18 +40,24 @@ class Engine(ABC):
     """The adapter for one real system.
 
     An instance holds its settings, and serves one cluster at a time.
+
+    Attributes:
+        name: The system's name, for messages.
+        ids: Its nodes.
+        programs: Its executables, which are all in one folder. The first must accept --version.
+        library: The module of its client library.
+        elsewhere: Glob patterns of folders outside PATH, in which system packages install it.
     """
 
     name: ClassVar[str]
     ids: ClassVar[tuple[str, ...]] = ("n1", "n2", "n3")
-    programs: ClassVar[tuple[str, ...]]  # all in one folder; the first one answers to --version
-    library: ClassVar[str]  # the client library, by the name of its module
-    # glob patterns of folders outside PATH that system packages use
+    programs: ClassVar[tuple[str, ...]]
+    library: ClassVar[str]
     elsewhere: ClassVar[tuple[str, ...]] = ()
 
     @abstractmethod
     def start(self, machine: Machine) -> None:
-        """Start the servers of all nodes on `machine`, and return when they are ready for clients."""
+        """Start the servers of all nodes, and return when they are ready for clients."""
 
     @abstractmethod
     def connect(self, id: str) -> Any:
@@ -63,8 +69,11 @@ class Engine(ABC):
 
     @abstractmethod
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
-        """What a connection's `error` means: "fail" if the operation certainly had no effect,
-        "info" if it may have had one or still may, and None for a bug, which is raised again.
+        """Classify an error that a connection has raised.
+
+        Returns:
+            "fail" if the operation certainly had no effect, "info" if it may have had one or still
+            may, and None for a bug, which is then raised again.
         """
 
     @abstractmethod
@@ -72,65 +81,72 @@ class Engine(ABC):
         """The node that the system currently regards as its leader or primary, or None."""
 
     def folder(self) -> Path | None:
-        """The first folder that has all the programs and that the engines' user can reach, or None."""
+        """Return the first folder with all programs that the engines' user can enter, or None."""
         return next(filter(_is_reachable, self._folders()), None)
 
     def _folders(self) -> list[Path]:
-        folders = [os.path.join(os.path.expanduser(_prefix()), "bin")]
+        """Return the folders that have all the programs, in order of preference."""
+        candidates = [os.path.join(os.path.expanduser(_prefix()), "bin")]
         if not os.environ.get(VARIABLE):
-            folders += os.get_exec_path()
-            folders += [
-                found for pattern in self.elsewhere for found in sorted(glob(pattern), reverse=True)
-            ]
+            candidates += os.get_exec_path()
+            for pattern in self.elsewhere:
+                candidates += sorted(glob(pattern), reverse=True)  # newer versions first
         return [
-            Path(one).resolve()
-            for one in folders
-            if all(shutil.which(name, path=one) for name in self.programs)
+            Path(folder).resolve()
+            for folder in candidates
+            if all(shutil.which(name, path=folder) for name in self.programs)
         ]
 
     def missing(self) -> str:
-        """Why this engine cannot run here, and how to fix that; "" if it can."""
-        if sys.platform in ("win32", "emscripten"):
-            where = (
-                "on Windows. Run labkit under WSL"
-                if sys.platform == "win32"
-                else "in a browser. Install labkit"
-            )
+        """Say why this engine cannot run here, and how to fix that. Return "" if it can."""
+        alternative = "or use the recordings that come with the course."
+        if sys.platform == "win32":
             return (
-                f"labkit cannot start {self.name} {where}, or use the recordings that come with "
-                "the course."
+                f"labkit cannot start {self.name} on Windows. Run labkit under WSL, {alternative}"
             )
-        fixes = []
-        if self.folder() is None and (private := self._folders()):
-            fixes.append(
-                f"As root, labkit runs {self.name} as the user {USER}, who cannot enter "
-                f"{private[0]}. Install it in a public place: "
-                f"`{install_command(ROOT_PREFIX)}`{f', and unset {VARIABLE}' * (VARIABLE in os.environ)}."
-            )
-        elif self.folder() is None:
-            where = f" in the folder that {VARIABLE} names" if os.environ.get(VARIABLE) else ""
-            fixes.append(f"{self.name} is not installed{where}. Run `{install_command()}`.")
+        if sys.platform == "emscripten":
+            return f"labkit cannot start {self.name} in a browser. Install labkit, {alternative}"
+
+        problems = []
+        if self.folder() is None:
+            problems.append(self._why_no_folder())
         if absent := [name for name in (self.library, "psutil") if find_spec(name) is None]:
-            fixes.append(f"The Python package {absent[0]} is missing. Run `{LIBRARIES}`.")
-        return " ".join(fixes)
+            problems.append(
+                f"The Python package {absent[0]} is missing. Run `{INSTALL_LIBRARIES}`."
+            )
+        return " ".join(problems)
+
+    def _why_no_folder(self) -> str:
+        if unreachable := self._folders():
+            unset = f", and unset {VARIABLE}" if VARIABLE in os.environ else ""
+            return (
+                f"As root, labkit runs {self.name} as the user {USER}, who cannot enter "
+                f"{unreachable[0]}. Install it in a public place: "
+                f"`{install_command(ROOT_PREFIX)}`{unset}."
+            )
+        where = f" in the folder that {VARIABLE} names" if os.environ.get(VARIABLE) else ""
+        return f"{self.name} is not installed{where}. Run `{install_command()}`."
 
     def version(self) -> str:
-        """The name and the installed version, such as "etcd 3.4.16". Raises EngineError if it is
-        not installed.
+        """Return the name and the installed version, such as "etcd 3.4.16".
+
+        Raises:
+            EngineError: It is not installed.
         """
         folder = self.folder()
         if folder is None:
             raise EngineError(self.missing())
-        said = subprocess.run(
-            [folder / self.programs[0], "--version"], capture_output=True, text=True, check=False
-        )
-        number = re.search(r"\d+(\.\d+)+", said.stdout)
+        command = [str(folder / self.programs[0]), "--version"]
+        output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+        number = re.search(r"\d+(\.\d+)+", output)
         return f"{self.name} {number[0]}" if number else self.name
 
 
 def install_command(prefix: str = "") -> str:
-    """The shell command that installs all three engines in `prefix`, by default where labkit looks
-    first.
+    """Return the shell command that installs all three engines.
+
+    Args:
+        prefix: The folder to install them in. By default, the one in which labkit looks first.
     """
     return (
         f"micromamba create -y -p {prefix or _prefix()} -c conda-forge etcd valkey-server "
@@ -149,6 +165,6 @@ def is_root() -> bool:
 
 def _is_reachable(folder: Path) -> bool:
     """Whether the engines' user may enter a folder that this process can enter."""
-    return not is_root() or all(
-        one.stat().st_mode & stat.S_IXOTH for one in (folder, *folder.parents)
-    )
+    if not is_root():
+        return True
+    return all(path.stat().st_mode & stat.S_IXOTH for path in (folder, *folder.parents))

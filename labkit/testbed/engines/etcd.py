@@ -8,15 +8,18 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from labkit.testbed.engines.base import LOOPBACK, PATIENCE, Engine
+from labkit.testbed.engines.base import LIBRARY_TIMEOUT, LOOPBACK, Engine
 from labkit.testbed.machine import Machine
+
+ANY_KEY = "eA=="  # "x" in base64, as etcd's HTTP API wants it
 
 
 @dataclass(kw_only=True)
 class Etcd(Engine):
     """Three etcd members with the default timers. The operations are "read" and "write" of a key.
 
-    serializable: whether a member answers reads from its own copy, without consulting a quorum.
+    Args:
+        serializable: Whether a member answers reads from its own copy, without asking a quorum.
     """
 
     name = "etcd"
@@ -40,54 +43,53 @@ class Etcd(Engine):
                 "listen-peer-urls": _url(peers[id]),
                 "initial-advertise-peer-urls": proxies[id],
                 "initial-cluster": ",".join(f"{member}={url}" for member, url in proxies.items()),
-                # valid on every member, and restarts
+                # Unlike etcd's default tokens, a JWT is valid on every member and after a restart.
                 "auth-token": "jwt,priv-key=token.key,sign-method=HS256,ttl=24h",
-                "bcrypt-cost": 4,
+                "bcrypt-cost": 4,  # the minimum, for a quick start; the password is random
             }
             machine.start(id, "etcd", *(f"--{name}={value}" for name, value in options.items()))
         self._require_password(machine)
         for id in self.ids:
-            machine.wait(id, "serve a read", self._post, id, "kv/range", {"key": "eA=="})
+            machine.wait(id, "serve a read", self._read_any_key, id)
+
+    def _read_any_key(self, id: str) -> Any:
+        return self._post(id, "kv/range", {"key": ANY_KEY})
 
     def _require_password(self, machine: Machine) -> None:
+        """Turn on authentication, so that other users of this computer cannot reach the cluster."""
         user = {"name": "root", "password": machine.password}
-
-        def post(path: str, fields: dict[str, str]) -> Any:
-            try:
-                return self._post("n1", path, fields)
-            except Exception as error:
-                # an earlier attempt may have timed out and still taken effect
-                said = str(getattr(error, "detail_text", ""))
-                if "already exists" in said or (
-                    path == "auth/enable" and "user name is empty" in said
-                ):
-                    return True
-                raise
-
+        role = {"user": "root", "role": "root"}
+        post = self._post_idempotently
         machine.wait("n1", "elect a leader", self.leader)
         machine.wait("n1", "create a user", post, "auth/user/add", user)
-        machine.wait(
-            "n1", "grant a role", post, "auth/user/grant", {"user": "root", "role": "root"}
-        )
+        machine.wait("n1", "grant a role", post, "auth/user/grant", role)
         machine.wait("n1", "require a password", post, "auth/enable", {})
-        self._token = machine.wait("n1", "accept the password", post, "auth/authenticate", user)[
-            "token"
-        ]
+        reply = machine.wait("n1", "accept the password", post, "auth/authenticate", user)
+        self._token = reply["token"]
+
+    def _post_idempotently(self, path: str, fields: dict[str, str]) -> Any:
+        """Post to n1, and succeed too if an earlier attempt timed out but still took effect."""
+        try:
+            return self._post("n1", path, fields)
+        except Exception as error:
+            detail = str(getattr(error, "detail_text", ""))
+            already_enabled = path == "auth/enable" and "user name is empty" in detail
+            if already_enabled or "already exists" in detail:
+                return True
+            raise
 
     def _post(self, id: str, path: str, fields: dict[str, str]) -> Any:
         with closing(self.connect(id, timeout=1)) as connection:
             return connection.client.post(connection.client.get_url(path), json=fields)
 
-    def connect(self, id: str, timeout: float = PATIENCE) -> _Connection:
-        """A new connection to the member `id`, whose requests fail after `timeout` seconds and are
-        never retried.
-        """
+    def connect(self, id: str, timeout: float = LIBRARY_TIMEOUT) -> _Connection:
+        """Connect to a member. Requests fail after `timeout` seconds, and are never retried."""
         from etcd3gw import Etcd3Client
 
-        # it never retries
         client = Etcd3Client(LOOPBACK, self._ports[id], timeout=timeout, api_path="/v3/")
         client.session.trust_env = False  # an HTTP proxy must not see the token
-        client.session.headers.update({"Authorization": self._token} if self._token else {})
+        if self._token:
+            client.session.headers["Authorization"] = self._token
         return _Connection(client, self.serializable)
 
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
@@ -97,7 +99,7 @@ class Etcd(Engine):
         if not isinstance(error, Etcd3Exception | RequestException):
             return None
         refused = "Failed to establish a new connection" in str(getattr(error, "detail_text", ""))
-        # after "leader changed" or "timed out", a write may still be committed
+        # After "leader changed" or "timed out", a write may still be committed.
         return "fail" if refused else "info"
 
     def leader(self) -> str | None:
@@ -118,8 +120,8 @@ class _Connection:
         self._serializable = serializable
 
     def read(self, key: str, value: None) -> Any:
-        found = self.client.get(key, serializable=self._serializable)
-        return json.loads(found[0]) if found else None
+        values = self.client.get(key, serializable=self._serializable)
+        return json.loads(values[0]) if values else None
 
     def write(self, key: str, value: Any) -> None:
         self.client.put(key, json.dumps(value))

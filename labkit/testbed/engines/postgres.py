@@ -8,25 +8,39 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from labkit.errors import LabkitError
-from labkit.testbed.engines.base import LOOPBACK, PATIENCE, Engine
+from labkit.testbed.engines.base import LIBRARY_TIMEOUT, LOOPBACK, Engine
 from labkit.testbed.machine import Machine
 
 LEVELS = ("read committed", "repeatable read", "serializable")
 USER = "labkit"
-# not serializable; a deadlock; read-only; not supported on a replica
-REFUSALS = ("40001", "40P01", "25006", "0A000")
+# The SQLSTATE codes of errors after which a statement has certainly had no effect.
+REFUSALS = (
+    "40001",  # serialization failure
+    "40P01",  # deadlock
+    "25006",  # read-only transaction
+    "0A000",  # not supported, here on a replica
+)
 SETTINGS = (
     f"listen_addresses={LOOPBACK}",
     "unix_socket_directories=",
-    # in the data folder, so that a killed server leaves nothing elsewhere
+    # This keeps it in the data folder, so that a killed server leaves nothing elsewhere.
     "dynamic_shared_memory_type=mmap",
-    # a crash here is never a power failure, and syncing a new data folder takes seconds
+    # A crash here is never a power failure, and syncing a new data folder takes seconds.
     "fsync=off",
     "shared_buffers=8MB",
+    # An experiment lasts seconds, so deadlocks and a lost primary must be noticed quickly.
     "deadlock_timeout=20ms",
     "wal_retrieve_retry_interval=200ms",
     "synchronous_standby_names=*",
     "synchronous_commit=local",  # so the replica is asynchronous, unless a connection asks for more
+)
+INITDB_OPTIONS = (
+    f"--username={USER}",
+    "--auth=scram-sha-256",
+    "--pwfile=password",
+    "--no-sync",
+    "--no-locale",
+    "--encoding=UTF8",
 )
 
 
@@ -37,9 +51,13 @@ class Postgres(Engine):
     The operations are "read" and "write" of a row, and "txn", whose value is a list of ["r", key,
     None] and ["w", key, value].
 
-    isolation: "read committed", "repeatable read" or "serializable". synchronous: whether a commit
-    waits until the replica has applied it (synchronous_commit = remote_apply). Raises LabkitError
-    for another level.
+    Args:
+        isolation: "read committed", "repeatable read" or "serializable".
+        synchronous: Whether a commit waits until the replica has applied it (synchronous_commit =
+            remote_apply).
+
+    Raises:
+        LabkitError: There is no such isolation level.
     """
 
     name = "PostgreSQL"
@@ -62,47 +80,32 @@ class Postgres(Engine):
             )
 
     def start(self, machine: Machine) -> None:
-        self._password, self._ports = machine.password, {id: machine.port() for id in self.ids}
+        self._password = machine.password
+        self._ports = {id: machine.port() for id in self.ids}
         machine.write("password", self._password)
         machine.write("passfile", f"*:*:*:{USER}:{self._password}")
-        options = (
-            "--auth=scram-sha-256",
-            "--pwfile=password",
-            "--no-sync",
-            "--no-locale",
-            "--encoding=UTF8",
-        )
-        machine.run("n1", "initdb", "--pgdata=n1", f"--username={USER}", *options)
+
+        machine.run("n1", "initdb", "--pgdata=n1", *INITDB_OPTIONS)
         self._start_server(machine, "n1")
         machine.wait("n1", "accept connections", self._ask, "n1", "select 1")
+
         proxy = machine.proxy("n1", self._ports["n1"])
         primary = f"host={LOOPBACK} port={proxy} user={USER} passfile={machine.folder / 'passfile'}"
-        machine.run(
-            "n2",
-            "pg_basebackup",
-            "--pgdata=n2",
-            f"--dbname={primary}",
-            "--no-sync",
-            "--checkpoint=fast",
-        )
+        backup_options = ("--pgdata=n2", f"--dbname={primary}", "--no-sync", "--checkpoint=fast")
+        machine.run("n2", "pg_basebackup", *backup_options)
         machine.write("n2/standby.signal", "")
         self._start_server(machine, "n2", f"primary_conninfo={primary}")
+
         self._ask("n1", "create table registers (key text primary key, value text)")
         machine.wait("n2", "replicate a table", self._ask, "n2", "select count(*) from registers")
 
     def _start_server(self, machine: Machine, id: str, *settings: str) -> None:
-        machine.start(
-            id,
-            "postgres",
-            "-D",
-            id,
-            "-p",
-            self._ports[id],
-            *(f"--{one}" for one in SETTINGS + settings),
-        )
+        options = ["-D", id, "-p", self._ports[id]]
+        options += [f"--{setting}" for setting in SETTINGS + settings]
+        machine.start(id, "postgres", *options)
 
     def _session(self, id: str, options: str = "") -> Any:
-        import psycopg  # it never retries
+        import psycopg
 
         address = (
             f"host={LOOPBACK} port={self._ports[id]} dbname=postgres user={USER} sslmode=disable"
@@ -111,7 +114,7 @@ class Postgres(Engine):
             address,
             password=self._password,
             options=options,
-            connect_timeout=PATIENCE,
+            connect_timeout=LIBRARY_TIMEOUT,
             autocommit=True,
         )
 
@@ -123,11 +126,8 @@ class Postgres(Engine):
     def connect(self, id: str) -> _Connection:
         level = self.isolation.replace(" ", r"\ ")
         commit = "remote_apply" if self.synchronous else "local"
-        return _Connection(
-            self._session(
-                id, f"-c default_transaction_isolation={level} -c synchronous_commit={commit}"
-            )
-        )
+        options = f"-c default_transaction_isolation={level} -c synchronous_commit={commit}"
+        return _Connection(self._session(id, options))
 
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
         import psycopg
@@ -156,17 +156,21 @@ class _Connection:
         self._session.execute(upsert, [key, json.dumps(value)])
 
     def txn(self, key: None, value: list[list[Any]]) -> list[list[Any]]:
-        if wrong := [step for step in value if step[0] not in ("r", "w")]:
-            raise LabkitError(
-                f'{wrong[0]!r} is not a step of a transaction: use ["r", key, None] or ["w", key, value]'
-            )
-        done = []
+        for step in value:
+            if step[0] not in ("r", "w"):
+                raise LabkitError(
+                    f'{step!r} is not a step of a transaction: use ["r", key, None] or '
+                    '["w", key, value]'
+                )
+        results = []
         with self._session.transaction():
-            for f, row, written in value:
-                if f == "w":
+            for kind, row, written in value:
+                if kind == "w":
                     self.write(row, written)
-                done.append([f, row, self.read(row, None) if f == "r" else written])
-        return done
+                    results.append([kind, row, written])
+                else:
+                    results.append([kind, row, self.read(row, None)])
+        return results
 
     def close(self) -> None:
         self._session.close()

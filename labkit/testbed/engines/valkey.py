@@ -1,4 +1,4 @@
-"""Valkey: a primary with two asynchronous replicas, and a Sentinel beside each server for failover."""
+"""Valkey: a primary with two asynchronous replicas, and a Sentinel beside each for failover."""
 
 from __future__ import annotations
 
@@ -8,11 +8,15 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from labkit.testbed.engines.base import LOOPBACK, PATIENCE, Engine
+from labkit.testbed.engines.base import LIBRARY_TIMEOUT, LOOPBACK, Engine
 from labkit.testbed.machine import Machine
 
 SERVICE = "store"  # the primary's name among the Sentinels
-WAIT_MILLISECONDS = 200
+SENTINEL_QUORUM = 2  # a majority of the three
+WAIT_MILLISECONDS = 200  # shorter than a client's default timeout, so that WAIT answers first
+# With Sentinel's default periods, an old primary would be demoted only eight seconds after a
+# partition. These are in milliseconds.
+SHORTER_PERIODS = ("PUBLISH-PERIOD", 300, "INFO-PERIOD", 500, "PING-PERIOD", 200)
 
 
 @dataclass(kw_only=True)
@@ -24,8 +28,9 @@ class Valkey(Engine):
     The operations are "add" of a number to the set at a key, and "read" of that set. Before each
     one, a client asks its own node's Sentinel for the primary, and then goes there.
 
-    wait: how many replicas must confirm a write (the command WAIT). If fewer do within 0.2 s, its
-    outcome is unknown.
+    Args:
+        wait: How many replicas must confirm a write (the command WAIT). If fewer do within 0.2 s,
+            its outcome is unknown.
     """
 
     name = "Valkey"
@@ -36,21 +41,21 @@ class Valkey(Engine):
 
     def start(self, machine: Machine) -> None:
         self._password = machine.password
-        self._servers, self._sentinels = ({id: machine.port() for id in self.ids} for _ in range(2))
+        self._servers = {id: machine.port() for id in self.ids}
+        self._sentinels = {id: machine.port() for id in self.ids}
         self._proxies = {id: machine.proxy(id, port) for id, port in self._servers.items()}
         for id in self.ids:
             machine.write(f"{id}/server.conf", self._server_settings(id))
             machine.start(id, "valkey-server", f"{id}/server.conf")
         machine.wait("n1", "connect both replicas", self._replicating)
-        # only now, because a Sentinel looks for new replicas only every ten seconds
+
+        # The Sentinels start only now, because they look for new replicas only every ten seconds.
         for id in self.ids:
-            machine.write(
-                f"{id}/sentinel.conf",
-                self._sentinel_settings(id, machine.proxy(id, self._sentinels[id])),
-            )
+            proxy = machine.proxy(id, self._sentinels[id])
+            machine.write(f"{id}/sentinel.conf", self._sentinel_settings(id, proxy))
             machine.start(id, "valkey-server", f"{id}/sentinel.conf", "--sentinel")
         for id in self.ids:
-            machine.wait(id, "find the other Sentinels and the replicas", self._acquainted, id)
+            machine.wait(id, "find the other Sentinels and the replicas", self._knows_all_peers, id)
 
     def _server_settings(self, id: str) -> str:
         return f"""
@@ -71,7 +76,7 @@ class Valkey(Engine):
             port {self._sentinels[id]}
             requirepass {self._password}
             sentinel announce-port {proxy}
-            sentinel monitor {SERVICE} {LOOPBACK} {self._proxies["n1"]} 2
+            sentinel monitor {SERVICE} {LOOPBACK} {self._proxies["n1"]} {SENTINEL_QUORUM}
             sentinel auth-pass {SERVICE} {self._password}
             sentinel down-after-milliseconds {SERVICE} 1000
             sentinel failover-timeout {SERVICE} 2000
@@ -82,52 +87,60 @@ class Valkey(Engine):
             primary.set("ready", 1)
             return bool(primary.wait(2, WAIT_MILLISECONDS) == 2)
 
-    def _acquainted(self, id: str) -> bool:
+    def _knows_all_peers(self, id: str) -> bool:
+        """Speed up a node's Sentinel, and return whether it knows its peers and the replicas."""
         with closing(self._client(self._sentinels[id])) as sentinel:
-            # With the default periods, an old primary would be demoted only eight seconds after a
-            # partition.
-            sentinel.execute_command(
-                "SENTINEL", "DEBUG", "PUBLISH-PERIOD", 300, "INFO-PERIOD", 500, "PING-PERIOD", 200
-            )
-            others = sentinel.sentinel_sentinels(SERVICE) + sentinel.sentinel_slaves(SERVICE)
-            return [one["flags"] for one in others] == ["sentinel", "sentinel", "slave", "slave"]
+            sentinel.execute_command("SENTINEL", "DEBUG", *SHORTER_PERIODS)
+            peers = sentinel.sentinel_sentinels(SERVICE) + sentinel.sentinel_slaves(SERVICE)
+            return [peer["flags"] for peer in peers] == ["sentinel", "sentinel", "slave", "slave"]
 
     def _client(self, port: int, timeout: float = 1) -> Any:
         import valkey
         from valkey.backoff import NoBackoff
         from valkey.retry import Retry
 
-        never = Retry(NoBackoff(), 0)
+        no_retries = Retry(NoBackoff(), 0)
         return valkey.Valkey(
-            LOOPBACK, port, password=self._password, socket_timeout=timeout, retry=never
+            LOOPBACK, port, password=self._password, socket_timeout=timeout, retry=no_retries
         )
 
     def connect(self, id: str) -> _Connection:
         servers = {
-            self._proxies[one]: self._client(port, PATIENCE) for one, port in self._servers.items()
+            self._proxies[server]: self._client(port, LIBRARY_TIMEOUT)
+            for server, port in self._servers.items()
         }
-        return _Connection(self._client(self._sentinels[id], PATIENCE), servers, self.wait)
+        return _Connection(self._client(self._sentinels[id], LIBRARY_TIMEOUT), servers, self.wait)
 
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
         from valkey.exceptions import BusyLoadingError, ReadOnlyError, ValkeyError
 
-        unsent = any(isinstance(one, ConnectionRefusedError) for one in (error, error.__context__))
-        if unsent or isinstance(error, ReadOnlyError | BusyLoadingError):
+        causes = (error, error.__context__)
+        never_sent = any(isinstance(cause, ConnectionRefusedError) for cause in causes)
+        if never_sent or isinstance(error, ReadOnlyError | BusyLoadingError):
             return "fail"
         return "info" if isinstance(error, ValkeyError | TimeoutError) else None
 
     def leader(self) -> str | None:
         from valkey.exceptions import ValkeyError
 
-        votes = Counter[int]()
+        votes: Counter[int] = Counter()
         for port in self._sentinels.values():
             with suppress(ValkeyError), closing(self._client(port)) as sentinel:
-                votes[sentinel.sentinel_get_master_addr_by_name(SERVICE)[1]] += 1
-        return next((id for id, proxy in self._proxies.items() if votes[proxy] >= 2), None)
+                votes[_primary_port(sentinel)] += 1
+        for id, proxy in self._proxies.items():
+            if votes[proxy] >= SENTINEL_QUORUM:
+                return id
+        return None
+
+
+def _primary_port(sentinel: Any) -> int:
+    """Return the port of the proxy by which a Sentinel knows the primary."""
+    _, port = sentinel.sentinel_get_master_addr_by_name(SERVICE)
+    return int(port)
 
 
 class _Connection:
-    """servers: a client of each server, by the port that the Sentinels know it by."""
+    """A client of one Sentinel and of every server. `servers` is keyed by their proxies' ports."""
 
     def __init__(self, sentinel: Any, servers: dict[int, Any], wait: int):
         self._sentinel = sentinel
@@ -138,19 +151,21 @@ class _Connection:
         from valkey.exceptions import ValkeyError
 
         try:
-            return self._servers[self._sentinel.sentinel_get_master_addr_by_name(SERVICE)[1]]
+            return self._servers[_primary_port(self._sentinel)]
         except ValkeyError as error:
             raise ConnectionRefusedError(f"the Sentinel did not name a primary: {error}") from error
 
     def add(self, key: str, value: int) -> None:
-        # WAIT covers only the writes of its own connection
-        commands = self._primary().pipeline(transaction=False)
-        commands.sadd(key, json.dumps(value))
-        replies = (
-            commands.wait(self._wait, WAIT_MILLISECONDS) if self._wait else commands
-        ).execute()
-        if self._wait and replies[1] < self._wait:
-            raise TimeoutError(f"{replies[1]} replicas confirmed the write")
+        # WAIT covers only the writes of its own connection, and a pipeline uses a single one.
+        pipeline = self._primary().pipeline(transaction=False)
+        pipeline.sadd(key, json.dumps(value))
+        if not self._wait:
+            pipeline.execute()
+            return
+        pipeline.wait(self._wait, WAIT_MILLISECONDS)
+        _, confirmations = pipeline.execute()
+        if confirmations < self._wait:
+            raise TimeoutError(f"{confirmations} replicas confirmed the write")
 
     def read(self, key: str, value: None) -> list[int]:
         return sorted(map(json.loads, self._primary().smembers(key)))

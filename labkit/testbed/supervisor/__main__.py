@@ -1,5 +1,4 @@
-"""`python -m labkit.testbed.supervisor PROGRAM...`: serves a `Machine` until its owner closes it or
-dies.
+"""`python -m labkit.testbed.supervisor PROGRAM...`: serves a `Machine` until its owner is gone.
 
 A request is a JSON line `[number, method, arguments]` on standard input, and the reply is `[number,
 error, result]`. The proxies need this process of their own: in a kernel, any cell that blocks would
@@ -25,38 +24,47 @@ from labkit.testbed.engines.base import USER, EngineError, is_root
 from labkit.testbed.supervisor.network import Network
 from labkit.testbed.supervisor.processes import Processes
 
+MAX_REQUEST_BYTES = 2**24  # a request can hold a whole file
+POLL_INTERVAL = 0.2  # seconds between two checks whether the supervisor should end
+NETWORK_METHODS = ("port", "proxy", "partition", "verify")
+PROCESS_METHODS = ("write", "run", "start", "check", "log", "crash", "restart", "pause", "resume")
+
 
 async def serve(folder: Path, programs: list[Path], ended: Callable[[], bool]) -> None:
     """Answer requests until the input ends or `ended()` is true."""
     loop = asyncio.get_running_loop()
-    requests = asyncio.StreamReader(limit=2**24)
+    requests = asyncio.StreamReader(limit=MAX_REQUEST_BYTES)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)
+
     processes = Processes(folder, programs)
     network = Network(processes)
     methods: dict[str, Callable[..., Any]] = {"folder": lambda: str(folder)}
-    methods |= {name: getattr(network, name) for name in ("port", "proxy", "partition", "verify")}
-    for name in ("write", "run", "start", "check", "log", "crash", "restart", "pause", "resume"):
-        methods[name] = getattr(processes, name)
+    methods |= {name: getattr(network, name) for name in NETWORK_METHODS}
+    methods |= {name: getattr(processes, name) for name in PROCESS_METHODS}
     try:
         while not ended():
             with suppress(TimeoutError):
-                async with asyncio.timeout(0.2):
+                async with asyncio.timeout(POLL_INTERVAL):
                     line = await requests.readline()
                 if not line:
                     break
                 number, method, arguments = json.loads(line)
-                reply = json.dumps([number, *await _call(methods[method], arguments)])
+                error, result = await _call(methods[method], arguments)
+                reply = json.dumps([number, error, result])
                 os.write(sys.stdout.fileno(), f"{reply}\n".encode())
     finally:
         processes.close()
 
 
 async def _call(method: Callable[..., Any], arguments: list[Any]) -> tuple[str, Any]:
+    """Call a method. Return an error message, which is "" on success, and the result."""
     try:
         result = method(*arguments)
-        return "", await result if inspect.isawaitable(result) else result
+        if inspect.isawaitable(result):
+            result = await result
     except (EngineError, OSError) as error:
         return str(error), None
+    return "", result
 
 
 def _drop_privileges() -> None:
@@ -73,20 +81,25 @@ def _drop_privileges() -> None:
 
 
 def main() -> None:
+    """Serve in a temporary folder, and remove it afterwards."""
     parent = os.getppid()
-    signals: list[int] = []
+    received_signals: list[int] = []
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        signal.signal(number, lambda number, _: signals.append(number))
+        signal.signal(number, lambda number, _: received_signals.append(number))
+
+    def should_end() -> bool:
+        # The end of the input is not enough, because a fork of the parent may keep it open.
+        return bool(received_signals) or os.getppid() != parent
+
     os.umask(0o077)
     programs = [Path(name) for name in sys.argv[1:]]
     if is_root():
         _drop_privileges()
-    tempfile.tempdir = None  # find one that this user can write to
+    tempfile.tempdir = None  # look again for a temporary folder, which this user can write to
     folder = Path(tempfile.mkdtemp(prefix="labkit-testbed-"))
     try:
-        # watch the parent too, because a fork of it may keep the input open
         with suppress(BrokenPipeError):
-            asyncio.run(serve(folder, programs, lambda: bool(signals) or os.getppid() != parent))
+            asyncio.run(serve(folder, programs, should_end))
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 

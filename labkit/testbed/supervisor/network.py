@@ -1,5 +1,4 @@
-"""Partitions between real servers, without root: TCP proxies that hold back the bytes that would
-cross one.
+"""Partitions between real servers, without root: TCP proxies hold back the bytes that cross one.
 
 A server advertises one address to all its peers, so it has one proxy. The proxy asks the operating
 system which node owns the other end of a connection, and needs to know nothing about the protocol.
@@ -14,13 +13,16 @@ import socket
 import sys
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import Any
 
 import psutil
 
 from labkit.testbed.engines.base import LOOPBACK, EngineError
 from labkit.testbed.supervisor.processes import Processes
 
-PORTS = range(20_000, 32_000)  # below those that the system gives to outgoing connections
+PORTS = range(20_000, 32_000)  # below the ports that the system gives to outgoing connections
+BUFFER_BYTES = 65536
+
 Link = tuple[int, int]  # one end of a connection: its own port, and the other end's
 
 
@@ -35,6 +37,7 @@ class Network:
         self._tasks: set[asyncio.Task[None] | None] = set()
 
     def port(self) -> int:
+        """Return a free port that this cluster has not used yet."""
         for port in self._ports:
             with suppress(OSError), socket.create_server((LOOPBACK, port)):
                 return port
@@ -48,107 +51,118 @@ class Network:
         self._changed.set()
         self._changed = asyncio.Event()
 
-    def _is_blocked(self, a: str, b: str) -> bool:
-        return bool(self._groups) and not any(a in group and b in group for group in self._groups)
+    def _is_blocked(self, source: str, target: str) -> bool:
+        if not self._groups:
+            return False
+        return not any(source in group and target in group for group in self._groups)
 
     def verify(self) -> None:
-        """Raise EngineError if two nodes on different sides of the partition are connected without
-        a proxy.
-        """
+        """Raise EngineError if a connection crosses the partition without a proxy."""
         table = _socket_table()
         owners: dict[Link, str] = {}
         for id in list(self._processes.running):
-            owners |= {
-                link: id
-                for process in self._processes.family(id)
-                for link in _links(process.pid, table)
-            }
-        for (own, other), id in owners.items():
-            if (other, own) in owners and self._is_blocked(id, owners[other, own]):
+            for process in self._processes.family(id):
+                owners |= dict.fromkeys(_links(process.pid, table), id)
+
+        for (port, peer_port), id in owners.items():
+            peer = owners.get((peer_port, port))
+            if peer is not None and self._is_blocked(id, peer):
                 raise EngineError(
-                    f"The partition leaks: {id} (port {own}) is connected to {owners[other, own]} "
-                    f"(port {other}) without a proxy. The adapter must make each server advertise "
-                    "the port of its `machine.proxy`."
+                    f"The partition leaks: {id} (port {port}) is connected to {peer} "
+                    f"(port {peer_port}) without a proxy. The adapter must make each server "
+                    "advertise the port of its `machine.proxy`."
                 )
 
     def _owner(self, link: Link) -> str | None:
-        """The node that has this end of a connection.
-
-        A slow answer makes Sentinel suspect healthy servers, so the descendants, which take long to
-        list, come last.
-        """
+        """Return the node that has this end of a connection, if any."""
         table = _socket_table()
         running = self._processes.running
-        for processes in (running.__getitem__, self._processes.family):
-            for id in list(running):
-                if any(link in _links(process.pid, table) for process in processes(id)):
-                    return id
+
+        def owns_link(processes: list[Any]) -> bool:
+            return any(link in _links(process.pid, table) for process in processes)
+
+        for id in list(running):
+            if owns_link(running[id]):
+                return id
+        # Listing descendants is slow, and a slow answer makes Sentinel suspect healthy servers. So
+        # they are searched only if none of the servers themselves has the connection.
+        for id in list(running):
+            if owns_link(self._processes.family(id)):
+                return id
         return None
 
     async def proxy(self, id: str, port: int) -> int:
-        own = self.port()
+        """Start a proxy for a port of the node `id`, and return the proxy's port."""
+        proxy_port = self.port()
 
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            self._tasks.add(task := asyncio.current_task())  # the loop keeps only weak references
+            task = asyncio.current_task()
+            self._tasks.add(task)  # the loop keeps only weak references
             with closing(writer), suppress(OSError, asyncio.CancelledError):
-                address = writer.get_extra_info("peername")
-                # or else a stranger, or it has hung up
-                if source := address and self._owner((address[1], own)):
-                    await self._passage(source, id)
-                    back, forth = await asyncio.open_connection(LOOPBACK, port)
+                address = writer.get_extra_info("peername")  # None if the peer has hung up
+                source = self._owner((address[1], proxy_port)) if address else None
+                if source is not None:  # connections from outside the cluster are closed
+                    await self._wait_until_connected(source, id)
+                    server_reader, server_writer = await asyncio.open_connection(LOOPBACK, port)
                     await asyncio.gather(
-                        self._pump(source, id, reader, forth), self._pump(source, id, back, writer)
+                        self._forward(source, id, reader, server_writer),
+                        self._forward(id, source, server_reader, writer),
                     )
             self._tasks.discard(task)
 
-        await asyncio.start_server(accept, LOOPBACK, own)
-        return own
+        await asyncio.start_server(accept, LOOPBACK, proxy_port)
+        return proxy_port
 
-    async def _passage(self, a: str, b: str) -> None:
-        while self._is_blocked(a, b):
+    async def _wait_until_connected(self, source: str, target: str) -> None:
+        while self._is_blocked(source, target):
             await self._changed.wait()
 
-    async def _pump(
-        self, a: str, b: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    async def _forward(
+        self, source: str, target: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        """Copy one direction.
+        """Copy one direction of a connection.
 
         During a partition its bytes wait, as they do in TCP, and so does its end.
         """
         with closing(writer):
             with suppress(OSError):
-                while data := await reader.read(65536):
-                    await self._passage(a, b)
+                while data := await reader.read(BUFFER_BYTES):
+                    await self._wait_until_connected(source, target)
                     writer.write(data)
                     await writer.drain()
-            await self._passage(a, b)
+            await self._wait_until_connected(source, target)
 
 
 def _socket_table() -> dict[str, Link]:
-    """On Linux, all TCP sockets by the name that a file descriptor links to. psutil would reread
-    them per process.
+    """On Linux, return all TCP sockets by the name that their file descriptors link to.
+
+    psutil would read this table again for every process.
     """
     if sys.platform != "linux":
         return {}
-    rows = map(str.split, Path("/proc/net/tcp").read_text(encoding="utf-8").splitlines()[1:])
-    return {
-        f"socket:[{row[9]}]": (int(row[1][-4:], 16), int(row[2][-4:], 16))
-        for row in rows
-        if row[9] != "0"
-    }
+    table = {}
+    for line in Path("/proc/net/tcp").read_text(encoding="utf-8").splitlines()[1:]:
+        fields = line.split()
+        local_address, remote_address = fields[1:3]
+        inode = fields[9]
+        if inode != "0":
+            table[f"socket:[{inode}]"] = (_port_of(local_address), _port_of(remote_address))
+    return table
+
+
+def _port_of(address: str) -> int:
+    """Return the port of an address in /proc/net/tcp, such as "0100007F:4E20"."""
+    return int(address.partition(":")[2], 16)
 
 
 def _links(pid: int, table: dict[str, Link]) -> set[Link]:
-    """The ends of connections that a process has."""
+    """Return the ends of connections that a process has."""
     links = set()
-    with suppress(OSError, psutil.Error):  # it has ended
+    with suppress(OSError, psutil.Error):  # the process has ended
         if sys.platform != "linux":
-            return {
-                (one.laddr.port, one.raddr.port)
-                for one in psutil.Process(pid).net_connections("tcp4")
-                if one.raddr
-            }
+            connections = psutil.Process(pid).net_connections("tcp4")
+            return {(end.laddr.port, end.raddr.port) for end in connections if end.raddr}
         for descriptor in os.listdir(f"/proc/{pid}/fd"):
-            with suppress(OSError, KeyError):
+            with suppress(OSError, KeyError):  # it was closed meanwhile, or is no TCP socket
                 links.add(table[os.readlink(f"/proc/{pid}/fd/{descriptor}")])
     return links

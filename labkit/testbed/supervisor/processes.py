@@ -1,4 +1,4 @@
-"""The processes of each node: starting, pausing and killing them, and reporting why one has ended."""
+"""The processes of each node: starts, pauses and kills them, and reports why one has ended."""
 
 from __future__ import annotations
 
@@ -20,7 +20,11 @@ import psutil
 from labkit.testbed.engines.base import EngineError, install_command
 from labkit.testbed.machine import START_LIMIT
 
+# How much of a server's log an error message shows.
 LOG_LINES = 12
+LOG_LINE_LENGTH = 300
+REAP_TIMEOUT = 5  # seconds to wait for killed processes to disappear
+# Options of Linux's prctl(2).
 PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -35,11 +39,12 @@ class Processes:
         self._folder = folder
         self._programs = {path.name: path for path in programs}
         self._commands: dict[str, list[list[str]]] = defaultdict(list)
-        self._logs: dict[str, IO[bytes]] = defaultdict(
-            lambda: tempfile.TemporaryFile("a+b", dir=folder)
-        )  # noqa: SIM115
+        self._logs: dict[str, IO[bytes]] = defaultdict(self._new_log)
         self.running: dict[str, list[subprocess.Popen[bytes]]] = defaultdict(list)
         _prctl(PR_SET_CHILD_SUBREAPER, 1)  # the orphans of a killed server become our children
+
+    def _new_log(self) -> IO[bytes]:
+        return tempfile.TemporaryFile("a+b", dir=self._folder)
 
     def write(self, name: str, text: str) -> None:
         (self._folder / name).parent.mkdir(parents=True, exist_ok=True)
@@ -67,7 +72,7 @@ class Processes:
             process = subprocess.Popen(
                 [self._programs[command[0]], *command[1:]],
                 cwd=self._folder,
-                # ETCD_*, PG* change settings
+                # Nothing is inherited, because variables such as ETCD_* and PG* change settings.
                 env={"HOME": str(self._folder), "PATH": "/usr/bin:/bin", "LC_ALL": "C"},
                 stdin=subprocess.DEVNULL,
                 stdout=self._logs[id],
@@ -95,33 +100,34 @@ class Processes:
         log = self.log(id)
         status = process.returncode
         ended = "did not finish in time" if status is None else f"ended with status {status}"
-        fix = (
-            "If the log does not explain it, try the engines from conda-forge: "
-            f"`{install_command()}`."
-        )
         if "already in use" in log.lower():
             fix = (
                 "Another program has taken its port. Create the cluster again, and it gets other "
                 "ports."
             )
+        else:
+            fix = (
+                "If the log does not explain it, try the engines from conda-forge: "
+                f"`{install_command()}`."
+            )
         return EngineError(f"{Path(process.args[0]).name} on {id} {ended}. {fix} {log}")
 
     def log(self, id: str) -> str:
+        """Return the end of a node's output, for an error message."""
         self._logs[id].seek(0)
         lines = self._logs[id].read().decode(errors="replace").splitlines()[-LOG_LINES:]
-        return (
-            "\n  ".join(["The end of its log:", *(line[:300] for line in lines)])
-            if lines
-            else "Its log is empty."
-        )
+        if not lines:
+            return "Its log is empty."
+        return "\n  ".join(["The end of its log:", *(line[:LOG_LINE_LENGTH] for line in lines)])
 
     def family(self, id: str) -> list[psutil.Process]:
         """A node's processes and their descendants: PostgreSQL has one for each connection."""
-        found = []
+        family = []
         for process in self.running[id]:
             with suppress(psutil.Error):
-                found += [parent := psutil.Process(process.pid), *parent.children(recursive=True)]
-        return found
+                parent = psutil.Process(process.pid)
+                family += [parent, *parent.children(recursive=True)]
+        return family
 
     def pause(self, id: str) -> None:
         for _ in range(2):  # the second pass gets the children that were forked during the first
@@ -131,13 +137,13 @@ class Processes:
         _signal(self.family(id), signal.SIGCONT)
 
     def crash(self, id: str) -> None:
-        self.pause(id)
+        self.pause(id)  # so that no process forks while the others are killed
         family = self.family(id)
         _signal(family, signal.SIGKILL)
         pids = {process.pid for process in (*family, *self.running[id])}
         while self.running[id]:
             self.running[id].pop().wait()
-        psutil.wait_procs(family, timeout=5)
+        psutil.wait_procs(family, timeout=REAP_TIMEOUT)
         _remove_shared_memory(pids)
 
     def restart(self, id: str) -> None:
@@ -150,7 +156,7 @@ class Processes:
             self.crash(id)
         orphans = psutil.Process().children(recursive=True)
         _signal(orphans, signal.SIGKILL)
-        psutil.wait_procs(orphans, timeout=5)
+        psutil.wait_procs(orphans, timeout=REAP_TIMEOUT)
 
 
 def _signal(processes: Iterable[psutil.Process], number: int) -> None:
@@ -170,10 +176,9 @@ def _remove_shared_memory(creators: set[int]) -> None:
     PostgreSQL has one, which outlives a `kill -9`.
     """
     with suppress(OSError):
-        table = subprocess.run(
-            ["ipcs", "-m", "-p"], capture_output=True, text=True, check=False
-        ).stdout
-        for row in map(str.split, table.splitlines()):
+        listing = subprocess.run(["ipcs", "-m", "-p"], capture_output=True, text=True, check=False)
+        for row in map(str.split, listing.stdout.splitlines()):
+            # The columns differ between systems, but the creator's id is always next to last.
             if len(row) > 2 and row[-2].isdigit() and int(row[-2]) in creators:
                 segment = next(field for field in row if field.isdigit())
                 subprocess.run(["ipcrm", "-m", segment], capture_output=True, check=False)
