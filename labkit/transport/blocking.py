@@ -12,16 +12,20 @@ T = TypeVar("T")
 
 
 def wait(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Run `coroutine` to completion and return its result, where `await` is not allowed, as in a
-    callback or `%timeit`::
-
-        %timeit wait(ask("tea"))
+    """Run a coroutine to completion where `await` is not allowed, as in a callback or `%timeit`.
 
     The notebook's other tasks, such as a server started in another cell, keep running. Prefer
     `await` where possible: in a notebook this patches asyncio, which slows down simulated
     coroutines until the kernel restarts.
 
-    Raises LabkitError in a simulated node, which has nothing real to wait for.
+    Args:
+        coroutine: The coroutine, as in `%timeit wait(ask("tea"))`.
+
+    Returns:
+        Its result.
+
+    Raises:
+        LabkitError: It was called in a simulated node, which has nothing real to wait for.
     """
     try:
         loop = asyncio.get_running_loop()

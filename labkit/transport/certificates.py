@@ -14,75 +14,99 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from labkit.errors import LabkitError
 
+MAX_ID_LENGTH = 60  # a certificate's common name can have at most 64 characters
+
 
 def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Path]:
-    """Write `<id>.pem` and `<id>.key` for each id, signed by the authority in `ca.pem` and
-    `ca.key`, which is made if it is not there.
+    """Write a certificate `<id>.pem` and a key `<id>.key` for each id, replacing existing ones.
 
-    Certificates that are there are replaced. Returns the files written.
+    They are signed by the authority in `ca.pem` and `ca.key`, which is created if necessary.
+    Whoever has `ca.key` can speak in any node's name. Nodes do not need it, so do not copy it.
 
-    Whoever has `ca.key` can speak in any node's name: nodes do not need it, so leave it where you
-    made it.
+    Args:
+        directory: The folder of the certificates.
+        ids: The nodes and clients.
+        days: How long the new certificates are valid.
+
+    Returns:
+        The files that were written.
+
+    Raises:
+        LabkitError: An id cannot be a file name, or `ca.key` is missing beside `ca.pem`.
     """
     for id in ids:
-        if (
-            not id.isascii()
-            or not id
-            or len(id) > 60
-            or id == "ca"
-            or any(part in id for part in "/\\ \0")
-        ):
-            raise LabkitError(
-                f"{id!r} cannot be used in a certificate: an id may contain only ASCII letters, "
-                "digits, - and _"
-            )
+        _check_id(id)
     directory.mkdir(parents=True, exist_ok=True)
+
     written = []
     if (directory / "ca.pem").exists():
-        authority = x509.load_pem_x509_certificate((directory / "ca.pem").read_bytes())
-        try:
-            key = serialization.load_pem_private_key((directory / "ca.key").read_bytes(), None)
-        except OSError:
-            raise LabkitError(
-                f"{directory} has a ca.pem but no ca.key: new certificates cannot be signed"
-            ) from None
-        assert isinstance(key, ec.EllipticCurvePrivateKey)
+        authority, authority_key = _read_authority(directory)
     else:
-        key = ec.generate_private_key(ec.SECP256R1())
-        name = _name("labkit lab authority")
-        authority = (
-            _builder(name, name, key.public_key(), days)
-            .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-            .add_extension(_usage(signs_certificates=True), critical=True)
-            .sign(key, hashes.SHA256())
-        )
-        written += [
-            _write_key(directory / "ca.key", key),
-            _write_certificate(directory / "ca.pem", authority),
-        ]
+        authority_key = ec.generate_private_key(ec.SECP256R1())
+        authority = _authority_certificate(authority_key, days)
+        written.append(_write_key(directory / "ca.key", authority_key))
+        written.append(_write_certificate(directory / "ca.pem", authority))
+
     for id in ids:
-        own = ec.generate_private_key(ec.SECP256R1())
-        certificate = (
-            _builder(_name(id), authority.subject, own.public_key(), days)
-            .add_extension(x509.SubjectAlternativeName([x509.DNSName(id)]), critical=False)
-            .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-            .add_extension(_usage(signs_certificates=False), critical=True)
-            .add_extension(
-                x509.ExtendedKeyUsage(
-                    [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-                ),
-                critical=False,
-            )
-            .add_extension(
-                x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key()), critical=False
-            )
-            .sign(key, hashes.SHA256())
-        )
-        written += [
-            _write_key(directory / f"{id}.key", own),
-            _write_certificate(directory / f"{id}.pem", certificate),
-        ]
+        key = ec.generate_private_key(ec.SECP256R1())
+        certificate = _node_certificate(id, key, authority, authority_key, days)
+        written.append(_write_key(directory / f"{id}.key", key))
+        written.append(_write_certificate(directory / f"{id}.pem", certificate))
     return written
+
+
+def _check_id(id: str) -> None:
+    is_file_name = id != "ca" and not any(character in id for character in "/\\ \0")
+    if not (is_file_name and id.isascii() and 0 < len(id) <= MAX_ID_LENGTH):
+        raise LabkitError(
+            f"{id!r} cannot be used in a certificate: an id may contain only ASCII letters, "
+            "digits, - and _"
+        )
+
+
+def _read_authority(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
+    certificate = x509.load_pem_x509_certificate((directory / "ca.pem").read_bytes())
+    try:
+        key = serialization.load_pem_private_key((directory / "ca.key").read_bytes(), None)
+    except OSError:
+        raise LabkitError(
+            f"{directory} has a ca.pem but no ca.key: new certificates cannot be signed"
+        ) from None
+    assert isinstance(key, ec.EllipticCurvePrivateKey)
+    return certificate, key
+
+
+def _authority_certificate(key: ec.EllipticCurvePrivateKey, days: int) -> x509.Certificate:
+    name = _name("labkit lab authority")
+    return (
+        _builder(name, name, key.public_key(), days)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+        .add_extension(_usage(signs_certificates=True), critical=True)
+        .sign(key, hashes.SHA256())
+    )
+
+
+def _node_certificate(
+    id: str,
+    key: ec.EllipticCurvePrivateKey,
+    authority: x509.Certificate,
+    authority_key: ec.EllipticCurvePrivateKey,
+    days: int,
+) -> x509.Certificate:
+    # A node both accepts and opens connections.
+    roles = x509.ExtendedKeyUsage(
+        [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    )
+    issuer = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority_key.public_key())
+    return (
+        _builder(_name(id), authority.subject, key.public_key(), days)
+        .add_extension(x509.SubjectAlternativeName([x509.DNSName(id)]), critical=False)
+        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+        .add_extension(_usage(signs_certificates=False), critical=True)
+        .add_extension(roles, critical=False)
+        .add_extension(issuer, critical=False)
+        .sign(authority_key, hashes.SHA256())
+    )
 
 
 def _builder(
@@ -95,7 +119,7 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - datetime.timedelta(minutes=5))  # clocks differ
+        .not_valid_before(now - datetime.timedelta(minutes=5))  # another clock may be behind
         .not_valid_after(now + datetime.timedelta(days=days))
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
     )
@@ -120,7 +144,7 @@ def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
 
 
 def _write_key(path: Path, key: ec.EllipticCurvePrivateKey) -> Path:
-    """Readable for its owner alone from the first moment on."""
+    """Write a private key to a file that only its owner can read, from the moment it is created."""
     data = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )

@@ -20,78 +20,104 @@ from labkit.transport.tls import Tls
 def connect(
     address: str | Address, *, id: str | None = None, tls: str | Path | None = None
 ) -> Remote:
-    """Connect to the node at `address`, given as "host:port" or (host, port).
+    """Connect to a node that runs in another process.
 
-    id: the client's id; random by default. tls: the directory with its certificates, if the node
-    requires TLS. Raises LabkitError if the node is unreachable or refuses the connection.
+    Args:
+        address: "host:port", or a pair of host and port.
+        id: The client's id. By default it is random.
+        tls: The directory with the client's certificates, if the node requires TLS.
+
+    Raises:
+        LabkitError: The node is unreachable, or refuses the connection.
     """
-    return Remote(parse_address(address) if isinstance(address, str) else address, id, tls)
+    if isinstance(address, str):
+        address = parse_address(address)
+    return Remote(address, id, tls)
 
 
 class Remote:
-    """A blocking client of the node at `address`.
+    """A blocking client of one node. `connect` creates it.
 
-    `id`, `tls` and the errors it raises are as for `connect`::
+    Attributes:
+        id: The client's id.
+        node: The id of the node at the other end.
 
-    with connect("127.0.0.1:7001") as node:
-        node.call(Get(key="x"))
+    Example:
+        Start a node in a process of its own, as `labkit node` does, and call it:
+
+        >>> from labkit.protocols.crdt import Add
+        >>> from labkit.transport.processes import NodeProcesses
+        >>> with NodeProcesses({"n1": "labkit.protocols.crdt:SetReplica"}) as processes:
+        ...     with processes.connect("n1") as remote:
+        ...         remote.call(Add("milk"))
+        Value(value=['milk'])
     """
 
     def __init__(self, address: Address, id: str | None, tls: str | Path | None):
         self.id = id or f"client-{secrets.token_hex(4)}"
-        self.node = ""  # the id of the node at the other end
+        self.node = ""
         self._loop = asyncio.new_event_loop()
         self._numbers = count(1)
         self._codec = Codec((), "")
-        self._waiting: dict[int, asyncio.Future[Any]] = {}
+        self._waiting: dict[int, asyncio.Future[Any]] = {}  # by the number of the call
         try:
             certificates = Tls(tls, self.id) if tls is not None else None
+            # The empty id stands for whichever node listens at that address.
             self._endpoint = Endpoint(
                 self.id, {"": address}, received=self._received, tls=certificates, loop=self._loop
             )
             self._connection = self._run(self._endpoint.connect(""))
         except (OSError, LabkitError) as error:
-            self._give_up()
-            hint = (
-                "; if the node uses TLS, the client must too"
-                if isinstance(error, Refused) and tls is None
-                else ""
-            )
-            raise LabkitError(
-                f"cannot connect to {address[0]}:{address[1]}: {describe_error(error)}{hint}"
-            ) from None
+            self._clean_up()
+            host, port = address
+            message = f"cannot connect to {host}:{port}: {describe_error(error)}"
+            if isinstance(error, Refused) and tls is None:
+                message += "; if the node uses TLS, the client must too"
+            raise LabkitError(message) from None
         except BaseException:
-            self._give_up()
+            self._clean_up()
             raise
         self.node = self._connection.peer
 
     def call(self, msg: Message, *, timeout: float = 5.0) -> Any:
-        """Send the request `msg` and return the node's reply, even if that is an `Error`.
+        """Send a request and wait for its reply.
 
-        Raises TimeoutError after `timeout` seconds, and NodeDown if the connection breaks. In both
-        cases the request may or may not have taken effect.
+        Args:
+            msg: The request.
+            timeout: How long to wait, in seconds.
+
+        Returns:
+            The reply, even if it is an `Error`.
+
+        Raises:
+            TimeoutError: No reply arrived in time. The request may still have taken effect.
+            NodeDown: The connection broke. The request may still have taken effect.
         """
         return self._run(self._call(msg, timeout))
 
     def send(self, msg: Message) -> None:
-        """Send `msg` without waiting for a reply. Raises NodeDown if the connection is broken."""
+        """Send a message without waiting for a reply.
+
+        Raises:
+            NodeDown: The connection is broken.
+        """
         self._write(next(self._numbers), None, msg)
-        self._run(asyncio.sleep(0))
+        self._run(asyncio.sleep(0))  # lets the loop write it
 
     def close(self) -> None:
         """Close the connection."""
         if not self._loop.is_closed():
-            self._run(self._endpoint.close())
-            self._loop.close()
+            self._clean_up()
 
-    def _give_up(self) -> None:
-        if hasattr(self, "_endpoint"):
+    def _clean_up(self) -> None:
+        if hasattr(self, "_endpoint"):  # the constructor may have failed before creating it
             self._run(self._endpoint.close())
         self._loop.close()
 
     async def _call(self, msg: Message, timeout: float) -> Any:
         number = next(self._numbers)
-        self._waiting[number] = answer = self._loop.create_future()
+        answer = self._loop.create_future()
+        self._waiting[number] = answer
         self._write(number, number, msg)
         try:
             await asyncio.wait(
@@ -113,7 +139,7 @@ class Remote:
     def _write(self, number: int, call: int | None, msg: Message) -> None:
         if self._loop.is_closed() or self._connection.lost.done():
             raise NodeDown(f"the connection to {self.node} is closed; connect again")
-        # where two types have one name, those beside the request count
+        # If two message classes have the reply's name, the one in the request's module is used.
         self._codec.module = type(msg).__module__
         self._connection.write(self._codec.encode(number, call, None, by_value(msg)))
 
@@ -146,7 +172,7 @@ class Remote:
 
 
 def parse_address(text: str) -> Address:
-    """ "host:port" as a pair. Raises LabkitError if it is something else."""
+    """Split "host:port" into a pair. Raises LabkitError if the text is something else."""
     host, _, port = text.rpartition(":")
     host = host.strip("[]")
     if not host or not port.isdecimal() or int(port) > 65535:

@@ -1,6 +1,4 @@
-"""A cluster of real nodes in one kernel: each with its own sockets, on this computer's loopback, in
-real time.
-"""
+"""A cluster in one kernel whose nodes talk over TCP on the loopback interface, in real time."""
 
 from __future__ import annotations
 
@@ -21,23 +19,17 @@ from labkit.errors import LabkitError
 from labkit.transport.frames import Codec, Unreadable
 from labkit.transport.host import RealTime
 from labkit.transport.nested_loop import outer_loop_suspended
-from labkit.transport.tcp import Endpoint
+from labkit.transport.tcp import Address, Endpoint
 
-SLICE = 0.01  # seconds that an async cell lends to the cluster at a time
-CONNECTING = 5.0  # seconds that the nodes may take to connect before the run begins
+SLICE = 0.01  # the seconds for which `run_async` runs the cluster before it yields
+CONNECT_TIMEOUT = 5.0  # the seconds that the nodes get to connect before the run begins anyway
+SPARE_DESCRIPTORS = 100  # for the listening sockets, clients, and the kernel's own files
 
 log = logging.getLogger("labkit.transport")
 
 
 class TcpCluster(Cluster):
-    """A `Cluster` whose messages travel over TCP, in real time.
-
-    It has the same methods, `args` and `options`::
-
-        with TcpCluster(Player, size=3) as cluster:
-            cluster.run(5.0)                     # five real seconds
-
-    Unlike simulated runs, its runs are not reproducible.
+    """A `Cluster` whose messages travel over TCP, in real time. Its runs are not reproducible.
 
     Time passes only during `run`, a client's `call`, `await cluster.run_async(...)`, or while a
     live view plays. In between, all clocks stop and bytes wait in the sockets, so a slow cell
@@ -46,11 +38,29 @@ class TcpCluster(Cluster):
     It runs its own asyncio loop in the calling thread, and suspends the kernel's loop during each
     call, so no handler runs concurrently with your code. `close()` shuts it down.
 
-    latency: seconds that each message waits before it is sent. All settings of `link` are applied
-    on top of TCP in this way. A partition drops messages but keeps the connections open.
+    Args:
+        *args: As for `Cluster`.
+        latency: The seconds that each message waits before it is sent. All settings of `link` are
+            applied on top of TCP in this way. A partition drops messages, but keeps the
+            connections open.
+        **options: As for `Cluster`.
 
-    Raises LabkitError if the arguments are invalid, or there are too few file descriptors for the
-    connections.
+    Raises:
+        LabkitError: The arguments are invalid, or there are too few file descriptors for the
+            connections.
+
+    Example:
+        >>> from labkit import Message, Node, on
+        >>> from labkit.transport import TcpCluster
+        >>> class Hello(Message):
+        ...     text: str
+        >>> class Echo(Node):
+        ...     @on(Hello)
+        ...     def hello(self, msg, sender):
+        ...         return msg
+        >>> with TcpCluster(Echo, size=2) as cluster:
+        ...     cluster.client("c1").call("n1", Hello("over TCP"), timeout=30)
+        Hello(text='over TCP')
     """
 
     def __init__(self, *args: Any, latency: Latency = 0.0, **options: Any):
@@ -73,9 +83,7 @@ class TcpCluster(Cluster):
         self._close_at_exit = weakref.finalize(self, _close_quietly, self._real, network.endpoints)
 
     def _check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
-        """Raises LabkitError for every `id` and `expected`: nodes cannot be added to a cluster over
-        TCP.
-        """
+        """Refuse every new node, because none can be added to a cluster over TCP."""
         raise LabkitError(
             f"{id} cannot join: over TCP, nodes cannot be added while a cluster runs; use a "
             "simulated Cluster"
@@ -91,14 +99,12 @@ class TcpCluster(Cluster):
         *,
         title: str | None = None,
     ) -> Cluster:
-        """Raises LabkitError for every `at`, `faults` and `title`: a run in real time cannot be
-        replayed.
-        """
+        """Raise LabkitError, because a run in real time cannot be replayed."""
         raise LabkitError(
             "runs over TCP are not deterministic, so they cannot be forked: use a simulated Cluster"
         )
 
-    # --- running
+    # --- Running
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
         """Run until `to` seconds after the start, or until `stop()` is true.
@@ -111,7 +117,8 @@ class TcpCluster(Cluster):
             )
         self.start()
         try:
-            if to > self.now and not (stop is not None and stop()):
+            already_stopped = stop is not None and stop()
+            if to > self.now and not already_stopped:
                 self._drive(self._time.run(to, stop))
                 self.loop.now = max(self.loop.now, self._time.now)
             if self._error is not None:
@@ -129,28 +136,28 @@ class TcpCluster(Cluster):
         until: Callable[[Cluster], bool] | None = None,
         limit: float = 60.0,
     ) -> bool | None:
-        """Like `run(seconds, until=until, limit=limit)`, but lets the kernel's other tasks run
-        every 10 ms.
-        """
+        """Run as `run` does, but let the kernel's other tasks run every 10 ms."""
         end = self.now + (limit if seconds is None else seconds)
         if until is None:
             while self.now < end:
                 self.run(min(SLICE, end - self.now))
                 await asyncio.sleep(0)
             return None
-        while (
-            not (true := self.run(until=until, limit=min(SLICE, max(end - self.now, 0.0))))
-            and self.now < end
-        ):
+        while True:
+            remaining = max(end - self.now, 0.0)
+            reached = self.run(until=until, limit=min(SLICE, remaining))
+            if reached or self.now >= end:
+                return reached
             await asyncio.sleep(0)
-        return true
 
     def start(self) -> None:
+        """Connect the nodes to each other, and boot them."""
         if not self.started:
             for id in self.ids:
-                if self.network.machines[id].boots >= 0:
-                    self._tcp.open(self.network.machines[id])
-            self._drive(self._tcp.connected(CONNECTING))
+                machine = self.network.machines[id]
+                if machine.boots >= 0:  # it was not crashed before the start
+                    self._tcp.open(machine)
+            self._drive(self._tcp.wait_until_connected(CONNECT_TIMEOUT))
         super().start()
 
     def _boot(self, machine: Machine) -> None:
@@ -166,7 +173,7 @@ class TcpCluster(Cluster):
         self._error = error
 
     def _drive(self, coroutine: Any) -> None:
-        """Run our loop until this is done, whatever loop the caller is on."""
+        """Run a coroutine on the cluster's own loop, whichever loop the caller is on."""
         with outer_loop_suspended():
             task = self._real.create_task(coroutine)
             try:
@@ -178,7 +185,7 @@ class TcpCluster(Cluster):
                         self._real.run_until_complete(task)
                 raise
 
-    # --- the end
+    # --- Closing
 
     def close(self) -> None:
         """Stop all nodes and close all sockets. The trace remains readable."""
@@ -201,8 +208,10 @@ class TcpCluster(Cluster):
 
 
 class TcpNetwork(Network):
-    """The network of a `TcpCluster`: what is due to arrive in a simulation is due to leave here,
-    through a socket.
+    """The network of a `TcpCluster`.
+
+    A message takes the simulated path, with its link's delay and faults. At the moment when it
+    would arrive, it is written to a socket, and it really arrives when the receiver reads it.
     """
 
     def begin(self, time: RealTime, programs: dict[str, Any]) -> None:
@@ -223,39 +232,49 @@ class TcpNetwork(Network):
             self.open(machine)
         return machine
 
-    # --- sockets
+    # --- Sockets
 
     def open(self, machine: Machine) -> None:
-        """Give a machine its socket, and connections to its peers.
+        """Give a machine its listening socket, and connections to its peers.
 
-        A client is on nobody's list: it only dials.
+        A client only opens connections, and does not listen.
         """
         id = machine.id
         if id in self.endpoints:
             return
-        program = next(iter(self.programs.values())) if machine.is_client else self.programs[id]
+        if machine.is_client:
+            program = next(iter(self.programs.values()))
+            peers: Iterable[str] = self.programs
+        else:
+            program = self.programs[id]
+            peers = machine.peers
         self._codecs[id] = Codec(handled(program), program.__module__)
-        whom = self.programs if machine.is_client else machine.peers
-        known = {
-            peer: where
-            for peer, endpoint in self.endpoints.items()
-            if peer in whom and (where := endpoint.address)
-        }
+
         endpoint = Endpoint(
             id,
-            {peer: known.get(peer, ("127.0.0.1", 0)) for peer in whom},
+            {peer: self._address_of(peer) for peer in peers},
             received=lambda sender, bodies: self._received(machine, sender, bodies),
             dropped=lambda to, number, why: self._dropped(id, to, number, why),
             loop=self._time.real,
         )
         if not machine.is_client:
-            where = endpoint.listen()
-            for other in self.endpoints.values():
-                if id in other.addresses:
-                    other.addresses[id] = where
-                    other.wake(id)
+            self._announce(id, endpoint.listen())
         self.endpoints[id] = endpoint
         endpoint.dial()
+
+    def _address_of(self, id: str) -> Address:
+        """Return a node's address, or a placeholder that `_announce` replaces once it listens."""
+        endpoint = self.endpoints.get(id)
+        if endpoint is None or endpoint.address is None:
+            return ("127.0.0.1", 0)
+        return endpoint.address
+
+    def _announce(self, id: str, address: Address) -> None:
+        """Tell a node's peers its address, which is new after every restart."""
+        for endpoint in self.endpoints.values():
+            if id in endpoint.addresses:
+                endpoint.addresses[id] = address
+                endpoint.wake(id)
 
     def kill(self, id: str) -> None:
         """Close a machine's sockets, as the system does when a process dies."""
@@ -263,12 +282,12 @@ class TcpNetwork(Network):
         if endpoint is not None:
             endpoint.abort()
 
-    async def connected(self, patience: float) -> None:
-        """Wait until all have found all, for so many seconds at most."""
+    async def wait_until_connected(self, timeout: float) -> None:
+        """Wait until every node is connected to its peers, or until `timeout` seconds are over."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(patience):
+            async with asyncio.timeout(timeout):
                 while any(
-                    queue.waits
+                    queue.expects_connection
                     for endpoint in self.endpoints.values()
                     for queue in endpoint.queues.values()
                 ):
@@ -282,12 +301,10 @@ class TcpNetwork(Network):
         await asyncio.gather(*(endpoint.close() for endpoint in self.endpoints.values()))
         self.endpoints.clear()
 
-    # --- messages
+    # --- Messages
 
     def arrive(self, envelope: Any, admitted: bool = False) -> None:
-        """What would arrive now in a simulation leaves now, through a socket; `_received` is the
-        other end.
-        """
+        """Write a message to its socket. `_received` then makes it arrive at the other end."""
         id, src, to, message, call, reply = envelope
         if admitted:
             super().arrive(envelope, admitted)
@@ -308,9 +325,8 @@ class TcpNetwork(Network):
                     log.warning("%s dropped a message from %s: %s", machine.id, sender, error)
                     self._dropped(sender, machine.id, error.id, str(error))
                 else:
-                    self._time.soon(
-                        super().arrive, Envelope(id, sender, machine.id, message, call, reply)
-                    )
+                    envelope = Envelope._make((id, sender, machine.id, message, call, reply))
+                    self._time.soon(super().arrive, envelope)
         finally:
             self._time.turn()
 
@@ -319,23 +335,22 @@ class TcpNetwork(Network):
 
 
 def _check_descriptors(links: int) -> None:
-    """Each link is a connection of its own in each direction, with a descriptor at both ends."""
+    """Raise LabkitError if the system does not allow enough open files for these one-way links."""
     try:
         import resource
     except ImportError:  # Windows has no such limit
         return
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if limit != resource.RLIM_INFINITY and 2 * links + 100 > limit:
+    needed = 2 * links + SPARE_DESCRIPTORS  # a link's connection has a descriptor at both ends
+    if limit != resource.RLIM_INFINITY and needed > limit:
         raise LabkitError(
-            f"this cluster needs {2 * links + 100:,} open files, but the system allows {limit:,}: "
+            f"this cluster needs {needed:,} open files, but the system allows {limit:,}: "
             "use fewer nodes, or a topology with fewer links"
         )
 
 
 def _close_quietly(real: asyncio.AbstractEventLoop, endpoints: dict[str, Endpoint]) -> None:
-    """At the end of the interpreter, or of `close`: let go of whatever is still open, and wait for
-    nothing.
-    """
+    """Abort whatever is still open. This runs after `close`, or when the interpreter exits."""
     if real.is_closed():
         return
     for endpoint in tuple(endpoints.values()):
@@ -350,4 +365,4 @@ async def _finish_tasks() -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
-    await asyncio.sleep(0)  # the callbacks that close sockets
+    await asyncio.sleep(0)  # lets the callbacks run that close the sockets

@@ -1,4 +1,4 @@
-"""One TCP connection of an endpoint, and the queue of what goes out by it."""
+"""One TCP connection of an endpoint, and the queue of frames that wait to be sent on it."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from labkit.transport.frames import MAX_GREETING, FrameError, Splitter
 if TYPE_CHECKING:
     from labkit.transport.tcp import Endpoint
 
-PARTING = 1.0  # seconds for what still waits when a connection is closed
-CHUNK = 256 << 10  # bytes written at once
+CLOSE_TIMEOUT = 1.0  # seconds for which a closing connection may still send buffered data
+WRITE_SIZE = 256 << 10  # small frames are joined into writes of this many bytes
 
 
 class Refused(LabkitError):
@@ -23,29 +23,32 @@ class Refused(LabkitError):
 
 
 class PeerConnection(asyncio.Protocol):
-    """One TCP connection, from its greeting to its end. It belongs to an endpoint."""
+    """One TCP connection of an endpoint, from its greeting to its end.
+
+    `greet(connection, frame)` checks the first frame, and returns the id at the other end.
+    """
 
     def __init__(self, endpoint: Endpoint, greet: Callable[[PeerConnection, bytes], str]):
         self.endpoint = endpoint
         self.peer = ""  # the id at the other end, once it is known
-        self.queue: Outgoing | None = None  # whose messages go out here
+        self.queue: Outgoing | None = None  # the queue that sends on this connection, if any
         self.transport: Any = None
         self.greeted: asyncio.Future[None] = endpoint.loop.create_future()
         self.lost: asyncio.Future[None] = endpoint.loop.create_future()
-        self.why = ""  # it was closed from this side
+        self.close_reason = ""  # why this side has closed it, if it has
         self._greet = greet
         self._splitter = Splitter(MAX_GREETING)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = transport
-        self.transport.set_write_buffer_limits(high=CHUNK)
+        self.transport.set_write_buffer_limits(high=WRITE_SIZE)
         raw = transport.get_extra_info("socket")
         if raw is not None and raw.type == socket.SOCK_STREAM:
             raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self.endpoint.connections.add(self)
 
     def data_received(self, data: bytes) -> None:
-        if self.why:
+        if self.close_reason:
             return
         bodies = self._splitter.split(data)
         try:
@@ -75,12 +78,12 @@ class PeerConnection(asyncio.Protocol):
             self.queue.flush()
 
     def close(self, why: str) -> None:
-        """End it from this side, for a reason that is logged."""
-        if not self.why:
-            self.why = why
+        """Close the connection from this side, for a reason that is logged."""
+        if not self.close_reason:
+            self.close_reason = why
             if self.transport is not None:
                 self.transport.close()
-            self.endpoint.loop.call_later(PARTING, self.abort)
+            self.endpoint.loop.call_later(CLOSE_TIMEOUT, self.abort)
 
     def abort(self) -> None:
         if self.transport is not None and not self.lost.done():
@@ -88,14 +91,14 @@ class PeerConnection(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         self.endpoint.connections.discard(self)
-        why = self.why or (str(error) if error else "the other end closed the connection")
+        why = self.close_reason or (str(error) if error else "the other end closed the connection")
         if self.queue is not None:
             self.queue.disconnect(self)
         if not self.lost.done():
             self.lost.set_result(None)
         if not self.greeted.done():
             self.greeted.set_exception(Refused(why))
-            # whoever waits for it sees it; if nobody does, asyncio shall not complain
+            # Retrieving the exception keeps asyncio from logging it when nobody awaits the future.
             self.greeted.exception()
         self.endpoint.connection_ended(self, why)
 
@@ -106,47 +109,50 @@ class Outgoing:
     def __init__(self, endpoint: Endpoint, peer: str):
         self._endpoint = endpoint
         self.peer = peer
-        # the frame, and the message's id for the trace
+        # Each frame with its message's id, which the trace needs if the frame is dropped.
         self._frames: deque[tuple[bytes, int]] = deque()
-        self.size = 0  # bytes that wait here
-        self.paused = False
+        self.size = 0  # the bytes in the queue
+        self.paused = False  # the connection's own buffer is full
         self.connection: PeerConnection | None = None
-        self.waits = True  # for a connection that is expected; else what is put here is dropped
-        self.met = False  # it has been connected
+        # Without a connection, frames are queued if one is expected soon, and dropped otherwise.
+        self.expects_connection = True
+        self._was_connected = False
 
     def put(self, frame: bytes, id: int) -> None:
-        if self.connection is None and not self.waits:
+        """Queue a frame. If the queue is then too long, drop its oldest frames."""
+        if self.connection is None and not self.expects_connection:
             self._endpoint.dropped(self.peer, id, "down")
             return
         self._frames.append((frame, id))
         self.size += len(frame)
         while self.size > self._endpoint.queue_limit and len(self._frames) > 1:
-            self._drop("queue full")
+            self._drop_oldest("queue full")
 
     def flush(self) -> None:
-        """Write what waits, in large pieces, until the connection has enough."""
+        """Write the queued frames in batches, until the connection's buffer is full."""
         frames = self._frames
         while frames and not self.paused and self.connection is not None:
-            piece = []
+            batch = []
             size = 0
-            while frames and size < CHUNK:
+            while frames and size < WRITE_SIZE:
                 frame, _ = frames.popleft()
-                piece.append(frame)
+                batch.append(frame)
                 size += len(frame)
             self.size -= size
-            self.connection.write(b"".join(piece))
+            self.connection.write(b"".join(batch))
 
     def connect(self, connection: PeerConnection) -> None:
         self.connection = connection
         connection.queue = self
-        self.waits = self.paused = False
-        self.met = True
+        self.expects_connection = False
+        self.paused = False
+        self._was_connected = True
         self.flush()
 
-    def missed(self) -> None:
-        """An attempt to connect has failed: wait only for a peer that was never there yet."""
-        if self.met:
-            self.waits = False
+    def connection_failed(self) -> None:
+        """Stop queueing for a peer that is down. One that was never up may still be starting."""
+        if self._was_connected:
+            self.expects_connection = False
             self._drop_all()
 
     def disconnect(self, connection: PeerConnection) -> None:
@@ -156,9 +162,9 @@ class Outgoing:
 
     def _drop_all(self) -> None:
         while self._frames:
-            self._drop("down")
+            self._drop_oldest("down")
 
-    def _drop(self, why: str) -> None:
+    def _drop_oldest(self, why: str) -> None:
         frame, id = self._frames.popleft()
         self.size -= len(frame)
         self._endpoint.dropped(self.peer, id, why)

@@ -7,15 +7,16 @@ and returns when the operating system says that it is on the disk; so the writes
 durable together or not at all. A record is a mark, its length, a CRC-32, and the body. When a node
 boots, the log is read from the start:
 
-- An incomplete record at the end of the log comes from a crash during a sync. It was never acknowledged, and is
-  truncated.
-- An invalid record that is followed by valid ones is corruption. The log is refused, since it has lost durable data.
+- An incomplete record at the end of the log comes from a crash during a sync. It was never
+  acknowledged, and is truncated.
+- An invalid record that is followed by valid ones is corruption. The log is refused, since it has
+  lost durable data.
 
-When the log has grown to several times what it describes, a new one with the present state alone is
-written beside it, synced, and renamed over it; then the directory is synced, because else the
-rename itself may be lost (Pillai et al., "All File Systems Are Not Created Equal", OSDI 2014). A
-failed sync is never tried again: the system may have dropped the pages it could not write (Rebello
-et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020).
+When the log has grown to several times the size of the state, it is compacted: a new log with only
+the current state is written, synced, and renamed over the old one. Then the directory is synced,
+because otherwise the rename may be lost (Pillai et al., "All File Systems Are Not Created Equal",
+OSDI 2014). A failed sync is never retried, because the system may have dropped the pages that it
+could not write (Rebello et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020).
 """
 
 from __future__ import annotations
@@ -40,19 +41,26 @@ except ImportError:  # not a POSIX system
 
 FORMAT = "labkit-disk"
 VERSION = 2
-COMPACT_AT = 1 << 20  # bytes of log below which it is left alone
-COMPACT_RATIO = 4  # times the size of the state
+# A log is compacted when it is larger than this many bytes, and this many times as large as after
+# the last compaction. So the cost of compacting stays proportional to what was written.
+COMPACT_AT = 1 << 20
+COMPACT_RATIO = 4
 
 _MARK = b"\xc1lab"  # 0xc1 is never used in MessagePack
-_head = struct.Struct(">4sII")  # mark, length, CRC-32
+_HEADER = struct.Struct(">4sII")  # mark, length, CRC-32
 
 
 class FileStore(Store):
-    """The disk of one node in a directory, locked against a second process.
+    """The disk of one node in a directory, which is locked against a second process.
 
-    fsync: False leaves it to the operating system when to write. That is much quicker, and survives
-    `kill -9`, but no power failure. Raises LabkitError if another process uses it, if it is another
-    node's, or if it is damaged.
+    Args:
+        directory: The directory. It is created if necessary.
+        id: The node.
+        fsync: If false, the operating system decides when to write. That is much faster, and
+            survives `kill -9`, but not a power failure.
+
+    Raises:
+        LabkitError: The directory is in use, belongs to another node, or is damaged.
     """
 
     def __init__(self, directory: str | Path, id: str, fsync: bool = True):
@@ -64,23 +72,23 @@ class FileStore(Store):
         self._id = id
         self._directory.mkdir(parents=True, exist_ok=True)
         self._lock = self._take_lock()
-        self._broken = ""
-        self._log = -1
-        # bytes of the log, and of its first part that a compaction wrote
-        self._size = self._state = 0
+        self._broken = ""  # why nothing more can be written, if that is so
+        self._log = -1  # the file descriptor
+        self._size = 0  # of the log, in bytes
+        self._compacted_size = 0  # its size after the last compaction or recovery
         try:
             path = self._directory / "log"
             (self._directory / "log.new").unlink(missing_ok=True)
             if path.exists():
                 self._recover(path)
             else:
-                self._write_anew()
+                self._compact()
                 _sync_directory(self._directory.absolute().parent)
         except BaseException:
             self.close()
             raise
 
-    # --- what the engine asks of a disk
+    # --- The interface of a store
 
     def sync(self) -> dict[Any, Any]:
         """Make the pending writes durable, in the file first.
@@ -91,45 +99,49 @@ class FileStore(Store):
             return {}
         self._append(_record([self._packed(*write) for write in self.pending]))
         changed = super().sync()
-        if self._size > COMPACT_AT and self._size > COMPACT_RATIO * self._state:
-            self._write_anew()
+        if self._size > COMPACT_AT and self._size > COMPACT_RATIO * self._compacted_size:
+            self._compact()
         return changed
 
     def _packed(self, key: Any, value: Any, deleted: bool) -> list[Any]:
-        """A write as it stands in the log.
+        """Return a write in the log's format: `[key, value, deleted]`.
 
-        Of a list that has grown or changed at its end, only that part is written, and how many
-        items stay: a replicated log is such a list.
+        A replicated log is a list that changes at its end, and writing all of it each time would be
+        slow. So for a list, only the new end is written, followed by the number of items kept.
         """
+        kept = self._unchanged_items(key, value)
+        if kept:
+            return [pack(key), pack(value[kept:]), deleted, kept]
+        return [pack(key), pack(value), deleted]
+
+    def _unchanged_items(self, key: Any, value: Any) -> int:
+        """Return how many leading items a list shares with the durable list under the same key."""
         old = self.durable.get(key)
-        stay = 0
-        once = sum(key == other for other, _, _ in self.pending) == 1
-        if once and type(old) is list and type(value) is list:
-            for before, now in zip(old, value, strict=False):
-                if before is not now:
-                    break
-                stay += 1
-        return [
-            pack(key),
-            pack(value[stay:] if stay else value),
-            deleted,
-            *([stay] if stay else []),
-        ]
+        if type(old) is not list or type(value) is not list:
+            return 0
+        if sum(key == other for other, _, _ in self.pending) > 1:
+            return 0  # the key is written several times in this record
+        kept = 0
+        for old_item, item in zip(old, value, strict=False):
+            if old_item is not item:
+                break
+            kept += 1
+        return kept
 
     def crash(self, rng: random.Random) -> dict[Any, Any]:
-        """What was not synced is lost."""
+        """Lose the writes that were not synced."""
         self.pending.clear()
         return {}
 
     def close(self) -> None:
-        """Let go of the directory. Nothing more is written."""
+        """Unlock the directory. Nothing more can be written."""
         for descriptor in (self._log, self._lock):
             if descriptor >= 0:
                 os.close(descriptor)
         self._log = self._lock = -1
         self._broken = self._broken or "it was closed"
 
-    # --- the file
+    # --- The file
 
     def _append(self, record: bytes) -> None:
         if self._broken:
@@ -145,8 +157,8 @@ class FileStore(Store):
             raise LabkitError(f"the disk of {self._id} failed: {self._broken}") from None
         self._size += len(record)
 
-    def _write_anew(self) -> None:
-        """A log with the present state alone."""
+    def _compact(self) -> None:
+        """Replace the log by one that holds only the current state."""
         new = self._directory / "log.new"
         state = [[pack(key), pack(value), False] for key, value in self.durable.items()]
         data = _record({"format": FORMAT, "version": VERSION, "id": self._id}) + _record(state)
@@ -166,7 +178,7 @@ class FileStore(Store):
             os.close(self._log)
         self._log = file
         self._size = len(data)
-        self._state = len(data)
+        self._compacted_size = len(data)
 
     def _recover(self, path: Path) -> None:
         data = path.read_bytes()
@@ -179,14 +191,14 @@ class FileStore(Store):
             )
         if not records or not isinstance(records[0], dict) or records[0].get("format") != FORMAT:
             raise LabkitError(f"{path} is not the disk of a labkit node; use an empty directory")
-        head = records[0]
-        if head["version"] != VERSION:
+        header = records[0]
+        if header["version"] != VERSION:
             raise LabkitError(
-                f"{path} has version {head['version']}; this labkit reads version {VERSION}"
+                f"{path} has version {header['version']}; this labkit reads version {VERSION}"
             )
-        if head["id"] != self._id:
+        if header["id"] != self._id:
             raise LabkitError(
-                f"{path} is the disk of {head['id']}, not of {self._id}: give each node its own "
+                f"{path} is the disk of {header['id']}, not of {self._id}: give each node its own "
                 "directory"
             )
         for writes in records[1:]:
@@ -195,15 +207,19 @@ class FileStore(Store):
         self._log = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)
         if end < len(data):
             os.ftruncate(self._log, end)
-        _sync(self._log)  # what was read may have been in memory only
-        self._size = self._state = end
+        _sync(self._log)  # the records that were read may so far be only in the system's cache
+        self._size = end
+        self._compacted_size = end
 
     def _unpacked(
-        self, key: Any, value: Any, deleted: bool, stay: int = 0
+        self, key: Any, value: Any, deleted: bool, kept: int = 0
     ) -> tuple[Any, Any, bool]:
+        """Reverse `_packed`."""
         key = unpack(key)
         value = unpack(value)
-        return key, self.durable[key][:stay] + value if stay else value, deleted
+        if kept:
+            value = self.durable[key][:kept] + value
+        return key, value, deleted
 
     def _take_lock(self) -> int:
         lock = os.open(self._directory / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -223,36 +239,36 @@ class FileStore(Store):
 
 def _record(value: Any) -> bytes:
     body = msgspec.msgpack.encode(value)
-    return _head.pack(_MARK, len(body), _checksum(len(body), body)) + body
+    return _HEADER.pack(_MARK, len(body), _checksum(len(body), body)) + body
 
 
 def _records(data: bytes) -> tuple[list[Any], int]:
-    """The whole records from the start of a log, and where the last of them ends."""
+    """Return the intact records at the start of a log, and the offset at which they end."""
     records = []
     start = 0
     while (end := _end_of_record(data, start)) is not None:
-        records.append(msgspec.msgpack.decode(data[start + _head.size : end]))
+        records.append(msgspec.msgpack.decode(data[start + _HEADER.size : end]))
         start = end
     return records, start
 
 
 def _end_of_record(data: bytes, start: int) -> int | None:
-    """Where the record at `start` ends; None if there is no whole one."""
-    if len(data) - start < _head.size:
+    """Return the offset at which the record at `start` ends, or None if it is not intact."""
+    if len(data) - start < _HEADER.size:
         return None
-    mark, length, crc = _head.unpack_from(data, start)
-    end: int = start + _head.size + length
-    if (
-        mark != _MARK
-        or end > len(data)
-        or _checksum(length, memoryview(data)[start + _head.size : end]) != crc
-    ):
+    mark, length, crc = _HEADER.unpack_from(data, start)
+    end: int = start + _HEADER.size + length
+    if mark != _MARK or end > len(data):
         return None
-    return end
+    body = memoryview(data)[start + _HEADER.size : end]
+    return end if _checksum(length, body) == crc else None
 
 
 def _checksum(length: int, body: bytes | memoryview) -> int:
-    """The length counts too: of zeros that a crash left behind a mark, no record shall be read."""
+    """Return the CRC-32 of a record's mark, length and body.
+
+    With the body alone, zeros that a crash has left after a mark would be a valid empty record.
+    """
     return zlib.crc32(body, zlib.crc32(length.to_bytes(4), zlib.crc32(_MARK)))
 
 
@@ -271,7 +287,7 @@ def _write(file: int, data: bytes) -> None:
 
 
 def _sync(file: int) -> None:
-    if hasattr(fcntl, "F_FULLFSYNC"):  # macOS: fsync alone stops at the drive's own memory
+    if hasattr(fcntl, "F_FULLFSYNC"):  # on macOS, fsync only reaches the drive's own cache
         fcntl.fcntl(file, fcntl.F_FULLFSYNC)
     else:
         os.fdatasync(file)

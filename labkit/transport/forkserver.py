@@ -1,5 +1,4 @@
-"""A fork server: a process that imports the nodes' modules once, and forks for each node so that it
-starts quickly.
+"""A fork server: it imports the nodes' modules once, and forks for each node to start it quickly.
 
 It reads one JSON line per node, with the arguments of `run` and a file for the node's output, and
 answers with the new process id. When its input closes, it exits together with all nodes.
@@ -25,33 +24,38 @@ from labkit.transport.runner import run
 
 
 def serve(modules: list[str]) -> None:
-    """Import these modules, then fork when asked."""
+    """Import these modules, and then fork a node for each line of the input."""
     for module in modules:
-        with suppress(Exception):  # the node says it better
+        with suppress(Exception):  # the node will fail too, and report the error in its own log
             importlib.import_module(module)
+    # Without this, the nodes would pause now and then while the collector scans all these modules.
     gc.collect()
-    gc.freeze()  # else the nodes stop now and then, to look through all that was imported
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for those that end
-    ours = os.pipe()  # nobody writes to it. It ends when this process does, and then the nodes end
+    gc.freeze()
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # so that ended nodes do not become zombies
+
+    # Nobody writes to this pipe. It closes when this process ends, which tells the nodes to end.
+    lifeline = os.pipe()
     for line in sys.stdin:
         arguments, log = json.loads(line)
-        process = os.fork()
-        if process == 0:
-            _become(arguments, log, ours)
-        print(process, flush=True)
+        pid = os.fork()
+        if pid == 0:
+            _run_node(arguments, log, lifeline)
+        print(pid, flush=True)
 
 
-def _become(arguments: dict[str, Any], log: str, pipe: tuple[int, int]) -> NoReturn:
-    """Be a node from now on."""
+def _run_node(arguments: dict[str, Any], log: str, lifeline: tuple[int, int]) -> NoReturn:
+    """Run a node in the forked process, with the lifeline as its input and `log` as its output."""
     status = 1
     try:
-        os.setsid()  # Ctrl-C is for whoever started us
+        os.setsid()  # Ctrl-C is meant for the program that started the nodes
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+        read_end, write_end = lifeline
         output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-        for old, new in ((pipe[0], 0), (output, 1), (output, 2)):
-            os.dup2(old, new)
-        os.close(pipe[1])
-        threading.Thread(target=_end_with_input, daemon=True).start()
+        os.dup2(read_end, 0)
+        os.dup2(output, 1)
+        os.dup2(output, 2)
+        os.close(write_end)
+        threading.Thread(target=_exit_when_input_ends, daemon=True).start()
         status = run(load(arguments.pop("program"), Node), **arguments)
     except LabkitError as error:
         print(error)
@@ -64,12 +68,12 @@ def _become(arguments: dict[str, Any], log: str, pipe: tuple[int, int]) -> NoRet
         os._exit(status)
 
 
-def _end_with_input() -> None:
-    """A thread of its own, since the node may be busy.
+def _exit_when_input_ends() -> None:
+    """End the process with the fork server. This runs in a thread, since the node may be busy.
 
-    What its disk has promised is written already.
+    Exiting abruptly is safe, because everything that the node has synced is already written.
     """
-    while os.read(0, 1 << 16):
+    while os.read(0, 1):
         pass
     os._exit(0)
 

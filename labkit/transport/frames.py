@@ -1,11 +1,16 @@
 """The wire format of a connection: length-prefixed frames that contain greetings and messages.
 
-A frame is its length, four bytes with the highest first, and so many bytes of MessagePack. The
-first frame each way is a greeting (`Hello`, `Welcome`); all others are packets, `[id, call, reply,
-message]`: the sender's number for this message, its number for a call that awaits an answer, the
-number of the call that this answers (or nil), and the message as a map with its type's name under
-"$". Nothing in a frame can run code: it is decoded to the message types that the program declares,
-or refused.
+A frame is a big-endian length of four bytes, followed by that many bytes of MessagePack. The first
+frame in each direction is a greeting (`Hello`, `Welcome`). All others are packets, `[id, call,
+reply, message]`:
+
+- `id` is the sender's number for this message.
+- `call` is its number for a call that awaits an answer, or nil.
+- `reply` is the number of the call that this message answers, or nil.
+- `message` is a map with the name of its class under "$".
+
+Nothing in a frame can run code: it is decoded to the message classes that the program declares, or
+refused.
 """
 
 from __future__ import annotations
@@ -21,18 +26,18 @@ from labkit.errors import LabkitError
 from labkit.message import Message
 
 VERSION = 1
-MAX_FRAME = 16 << 20  # bytes of one packet; a message holds less
-MAX_GREETING = 1 << 10  # bytes of the first frame, from whoever it comes
+MAX_FRAME = 16 << 20  # the most bytes in one packet; no message may be this large
+MAX_GREETING = 1 << 10  # the most bytes in the first frame, which anybody can send
 
 Packet = tuple[int, int | None, int | None, Any]  # id, call, reply, message
 
-_header = struct.Struct(">I")
+_LENGTH = struct.Struct(">I")
 _encode = msgspec.msgpack.Encoder().encode
-_outline = msgspec.msgpack.Decoder(tuple[int, int | None, int | None, msgspec.Raw]).decode
+_decode_numbers = msgspec.msgpack.Decoder(tuple[int, int | None, int | None, msgspec.Raw]).decode
 
 
 class FrameError(LabkitError):
-    """What came is not labkit's protocol: the connection is closed, with this reason."""
+    """The received bytes do not follow labkit's protocol, so the connection is closed."""
 
 
 class Unreadable(LabkitError):
@@ -47,9 +52,7 @@ class Unreadable(LabkitError):
 
 
 class Hello(msgspec.Struct, array_like=True, tag="labkit-hello"):
-    """The first frame of the side that dials: who it is, and whom it looks for ("" if it takes
-    anyone).
-    """
+    """The first frame of the side that connects: who it is, and whom it wants ("" for anyone)."""
 
     version: int
     id: str
@@ -57,7 +60,7 @@ class Hello(msgspec.Struct, array_like=True, tag="labkit-hello"):
 
 
 class Welcome(msgspec.Struct, array_like=True, tag="labkit-welcome"):
-    """The answer to it: who answers, or why it will not talk."""
+    """The answer to `Hello`: who answers, and why it refuses the connection, if it does."""
 
     version: int
     id: str
@@ -65,17 +68,17 @@ class Welcome(msgspec.Struct, array_like=True, tag="labkit-welcome"):
 
 
 def framed(body: bytes) -> bytes:
-    """The bytes with their length before them."""
-    return _header.pack(len(body)) + body
+    """Return the frame with this body."""
+    return _LENGTH.pack(len(body)) + body
 
 
 def greeting(message: Hello | Welcome) -> bytes:
-    """A greeting as a frame."""
+    """Return a greeting as a frame."""
     return framed(_encode(message))
 
 
 def read_greeting(body: bytes, kind: type[Any]) -> Any:
-    """The greeting in the first frame. Raises FrameError if it is none, or of another version."""
+    """Decode the first frame. Raises FrameError if it is no greeting, or of another version."""
     try:
         message = msgspec.msgpack.decode(body, type=kind)
     except (msgspec.MsgspecError, RecursionError, ValueError):
@@ -97,44 +100,53 @@ class Splitter:
 
     def __init__(self, limit: int):
         self.limit = limit
-        self._rest = bytearray()
+        self._incomplete = bytearray()  # the beginning of the next frame
 
     def split(self, data: bytes) -> Iterator[bytes]:
-        """The bodies of the frames that `data` completes.
+        """Yield the bodies of the frames that `data` completes.
 
-        Raises FrameError at a frame above the limit.
+        Raises:
+            FrameError: A frame is above the limit.
         """
-        rest = self._rest
-        whole: bytes | bytearray = data
-        if rest:
-            rest += data
-            if len(rest) < 4 or len(rest) - 4 < int.from_bytes(rest[:4]) <= self.limit:
-                return
-            whole = rest
+        buffer: bytes | bytearray = data
+        if self._incomplete:
+            self._incomplete += data
+            if self._needs_more():
+                return  # early, so that a large frame is not copied for every piece of it
+            buffer = self._incomplete
+
         start = 0
-        size = len(whole)
-        while size - start >= 4:
-            (length,) = _header.unpack_from(whole, start)
+        size = len(buffer)
+        while size - start >= _LENGTH.size:
+            (length,) = _LENGTH.unpack_from(buffer, start)
             if length > self.limit:
                 raise FrameError(
                     f"received a frame of {length:,} bytes, but the limit is {self.limit:,} (the "
                     "message is too large, or the peer does not speak labkit's protocol)"
                 )
-            end = start + 4 + length
+            body_start = start + _LENGTH.size
+            end = body_start + length
             if end > size:
                 break
-            body = bytes(whole[start + 4 : end])
             start = end
-            yield body
-        self._rest = bytearray(whole[start:])
+            yield bytes(buffer[body_start:end])
+        self._incomplete = bytearray(buffer[start:])
+
+    def _needs_more(self) -> bool:
+        """Whether the buffered frame is within the limit, and still incomplete."""
+        received = len(self._incomplete) - _LENGTH.size
+        if received < 0:
+            return True
+        (length,) = _LENGTH.unpack_from(self._incomplete)
+        return bool(received < length <= self.limit)
 
 
 class Codec:
-    """Packets of one program: every message that it handles, and others that it declares, found by
-    name.
+    """Encodes and decodes the packets of one program, finding message classes by their names.
 
-    Where two classes have one name, the one that the node handles counts; then the newest of the
-    node's own module; then the newest anywhere (in a notebook, the one whose cell ran last).
+    If several classes have the same name, the one that the node handles is used. Next comes the
+    newest in the node's own module, and then the newest anywhere. In a notebook, that is the one
+    whose cell ran last.
     """
 
     def __init__(self, handled: Iterable[type[Message]], module: str):
@@ -151,15 +163,15 @@ class Codec:
         self._decode = self._make_decoder()
 
     def encode(self, id: int, call: int | None, reply: int | None, message: Message) -> bytes:
-        """A packet as a frame. (A message that no receiver would take was refused when it was
-        sent.)
-        """
+        """Return a packet as a frame. `send` has already checked that it can be encoded."""
         return framed(_encode((id, call, reply, message)))
 
     def decode(self, body: bytes) -> Packet:
-        """The packet in a frame.
+        """Return the packet in a frame.
 
-        Raises FrameError if it is none, and Unreadable if its message is not known here.
+        Raises:
+            FrameError: The frame holds no packet.
+            Unreadable: The class of its message is unknown here, or has other fields.
         """
         try:
             return self._decode(body)  # type: ignore[no-any-return]
@@ -167,20 +179,22 @@ class Codec:
             return self._decode_slowly(body)
 
     def _make_decoder(self) -> Any:
+        """Return a function that decodes packets with messages of the known classes in one pass."""
         kinds = tuple(self._known.values())
         union = Union[kinds] if kinds else msgspec.UnsetType  # noqa: UP007
         return msgspec.msgpack.Decoder(tuple[int, int | None, int | None, union]).decode  # type: ignore[valid-type]
 
     def _decode_slowly(self, body: bytes) -> Packet:
-        """A message of a type that has not come before, or that is wrong in some way: which?"""
+        """Decode a packet step by step, to learn a new message class or to say what is wrong."""
         try:
-            id, call, reply, raw = _outline(body)
+            id, call, reply, raw = _decode_numbers(body)
             data = msgspec.msgpack.decode(raw)
         except Exception as error:
             raise FrameError(f"received a frame that is not a valid packet: {error}") from None
         tag = data.get("$") if isinstance(data, dict) else None
         if not isinstance(tag, str):
             raise FrameError("received a packet without a message")
+
         kind = self._known.get(tag) or self._find(tag)
         if kind is None:
             raise Unreadable(
@@ -192,26 +206,29 @@ class Codec:
             raise Unreadable(
                 id, f"the message does not match this node's declaration of {tag}: {error}"
             ) from None
+
         if tag not in self._known:
             self._known[tag] = kind
             self._decode = self._make_decoder()
         return id, call, reply, message
 
     def _find(self, tag: str) -> type[Message] | None:
-        part, _, plain = tag.rpartition(".")
+        """Search all message classes for a name. That of a part's message is like "raft.Vote"."""
+        part, _, name = tag.rpartition(".")
         if part:
-            kind = self._known.get(plain) or self._find(plain)
+            kind = self._known.get(name) or self._find(name)
             return kind and kind_for(kind, part)
-        found = [kind for kind in _below(Message) if _tag(kind) == tag]
-        own = [kind for kind in found if kind.__module__ == self.module]
-        return next(reversed(own or found), None)
+        candidates = [kind for kind in all_subclasses(Message) if _tag(kind) == tag]
+        own = [kind for kind in candidates if kind.__module__ == self.module]
+        return next(reversed(own or candidates), None)
 
 
 def _tag(kind: type[Message]) -> str:
     return str(kind.__struct_config__.tag)
 
 
-def _below(kind: type[Message]) -> Iterator[type[Message]]:
+def all_subclasses(kind: type[Message]) -> Iterator[type[Message]]:
+    """Yield the direct and indirect subclasses of a class, with older siblings first."""
     for child in kind.__subclasses__():
         yield child
-        yield from _below(child)
+        yield from all_subclasses(child)

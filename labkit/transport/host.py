@@ -27,8 +27,10 @@ from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value
 from labkit.node import Node
 
-STEPS = 1_000_000  # that one turn may take
-Transmit = Callable[[str, Any, int | None, int | None, int], None]  # to, message, call, reply, id
+MAX_STEPS_PER_TURN = 1_000_000  # more must be a storm of timers or messages that takes no time
+
+# `transmit(to, message, call, reply, id)`; see `labkit.transport.frames` for the three numbers.
+Transmit = Callable[[str, Any, int | None, int | None, int], None]
 
 _NO_SIGNATURES = (
     "self.sign and self.verify are simulated by a Cluster or a TcpCluster, but this node runs as "
@@ -38,87 +40,90 @@ _NO_SIGNATURES = (
 
 
 class RealTime:
-    """Seconds since the start by the wall clock, and a virtual loop that follows them.
+    """A clock that can be halted, and a virtual loop that follows it.
 
-    `real` is the asyncio loop that rings when something is due. Time stands still until `go()`, and
-    after `halt()`: what arrives meanwhile waits. `flush` is called after each turn: a transport
-    writes there, all at once, what the turn sent.
+    A *turn* runs everything on the virtual loop that is due by now. The clock is halted until
+    `go()`, and after `halt()`; whatever arrives meanwhile waits.
+
+    Attributes:
+        real: The asyncio loop, whose timer starts a turn when something is due.
+        loop: The virtual loop.
+        flush: Functions to call after each turn. A transport writes the turn's messages there.
+        until: A condition that is tested after every step. When it is true, the clock halts.
+        on_failure: Is called with the error if a turn does not end. The clock is halted then.
     """
 
     def __init__(self, real: asyncio.AbstractEventLoop, loop: VirtualLoop | None = None):
         self.real = real
-        self.loop = loop or VirtualLoop()  # type: ignore[abstract]  # what it lacks, it refuses by name
+        self.loop = loop or VirtualLoop()  # type: ignore[abstract]
         self.flush: list[Callable[[], None]] = []
-        # asked after every step; if true, time stops there
         self.until: Callable[[], bool] | None = None
-        self.on_failure: Callable[[BaseException], None] = lambda error: (
-            None
-        )  # a turn could not be ended; time has stopped
-        self._zero = 0.0  # on the real loop's clock
-        self._stands: float | None = 0.0  # where time stands still, if it does
-        self._limit = math.inf  # it does not pass this
-        self._halted: asyncio.Future[None] | None = None  # someone waits for time to stand still
-        self._alarm: asyncio.TimerHandle | None = None
+        self.on_failure: Callable[[BaseException], None] = lambda error: None
+        self._origin = 0.0  # the real loop's time at which this clock would have shown 0
+        self._halted_at: float | None = 0.0  # None while the clock runs
+        self._limit = math.inf  # the clock never shows more than this
+        self._on_halt: asyncio.Future[None] | None = None  # what `run` waits for
+        self._alarm: asyncio.TimerHandle | None = None  # starts the next turn
 
     @property
     def now(self) -> float:
-        """Seconds since the start, without those in which time stood still."""
-        return (
-            min(self.real.time() - self._zero, self._limit)
-            if self._stands is None
-            else self._stands
-        )
+        """The seconds since the start, without those in which the clock was halted."""
+        if self._halted_at is not None:
+            return self._halted_at
+        return min(self.real.time() - self._origin, self._limit)
 
     @property
-    def stands(self) -> bool:
-        """Whether time stands still."""
-        return self._stands is not None
+    def is_halted(self) -> bool:
+        """Whether the clock is halted."""
+        return self._halted_at is not None
 
     def go(self) -> None:
-        """Let time pass."""
-        if self._stands is not None:
-            self._zero = self.real.time() - self._stands
-            self._stands = None
+        """Start the clock."""
+        if self._halted_at is not None:
+            self._origin = self.real.time() - self._halted_at
+            self._halted_at = None
             watchdog.watch(self.loop)
             self._set_alarm()
 
     def halt(self, at: float | None = None) -> None:
-        """Let time stand still, now or at an earlier moment."""
-        if self._stands is None:
-            now = self.now
-            self._stands = max(self.loop.now, now if at is None else at)
+        """Halt the clock, now or at an earlier time."""
+        if self._halted_at is None:
+            self._halted_at = max(self.loop.now, self.now if at is None else at)
             watchdog.watch(None)
         if self._alarm is not None:
             self._alarm.cancel()
             self._alarm = None
-        if self._halted is not None and not self._halted.done():
-            self._halted.set_result(None)
+        if self._on_halt is not None and not self._on_halt.done():
+            self._on_halt.set_result(None)
 
     async def run(self, to: float, until: Callable[[], bool] | None = None) -> None:
-        """Let time pass to a moment, or until `until()` is true; then it stands still again."""
+        """Run the clock up to the time `to`, or until `until()` is true, and then halt it."""
         self.go()
-        self._limit, self.until, self._halted = to, until, self.real.create_future()
-        alarm = self.real.call_at(self._zero + to, self.halt)
+        self._limit = to
+        self.until = until
+        self._on_halt = self.real.create_future()
+        deadline = self.real.call_at(self._origin + to, self.halt)
         try:
             self.turn()
-            await self._halted
+            await self._on_halt
         finally:
-            alarm.cancel()
-            self.until = self._halted = None
+            deadline.cancel()
+            self.until = None
+            self._on_halt = None
             self.halt()
             self._limit = math.inf
 
     def soon(self, callback: Callable[[Any], Any], argument: Any) -> None:
-        """Put a call at the present moment; `turn()`, or a turn that is under way, makes it."""
+        """Schedule a call for now. It is made in the current turn, or else in the next one."""
         self.loop.push(max(self.now, self.loop.now), callback, argument)
 
     def turn(self) -> None:
         """Do everything that is due by now."""
-        if self._stands is not None or self.loop.is_running():
+        if self._halted_at is not None or self.loop.is_running():
             return
         now = self.now
         try:
-            self.loop.advance(now, STEPS, self.until)
+            self.loop.advance(now, MAX_STEPS_PER_TURN, self.until)
         except (BudgetExceeded, KeyboardInterrupt) as error:
             self.halt()
             self.on_failure(error)
@@ -132,41 +137,44 @@ class RealTime:
         self._set_alarm()
 
     def _set_alarm(self) -> None:
-        heap = self.loop.heap
-        alarm = self._alarm
-        if not heap or self._stands is not None:
+        """Make sure that a turn starts when the virtual loop's earliest entry is due."""
+        if not self.loop.heap or self._halted_at is not None:
             return
-        when = self._zero + heap[0][0]
-        if alarm is not None:
-            if alarm.when() <= when and not alarm.cancelled():
-                return  # it rings early enough
-            alarm.cancel()
-        self._alarm = self.real.call_at(when, self._ring)
+        earliest_entry = self.loop.heap[0]
+        when = self._origin + earliest_entry[0]
+        if self._alarm is not None:
+            if self._alarm.when() <= when and not self._alarm.cancelled():
+                return
+            self._alarm.cancel()
+        self._alarm = self.real.call_at(when, self._on_alarm)
 
-    def _ring(self) -> None:
+    def _on_alarm(self) -> None:
         self._alarm = None
         self.turn()
-        self._set_alarm()  # also after a turn that was none
+        self._set_alarm()  # in case `turn` returned early
 
 
 class Host:
-    """One node, running for real: the world of its processes (see `labkit.engine.world`).
+    """Runs one node in real time. It is the world of the node's processes (`labkit.engine.world`).
 
-    `transmit(to, message, call, reply, id)` takes a message out of the house. `call` is the
-    sender's number for a call that awaits an answer, `reply` the number of the call that this
-    answers, `id` the number of this message; give the first two back to `deliver` at the other end.
-    `reaches(to)` tells whether there is such a node, by default if it is a peer; to others, `send`
-    raises UnknownNode.
+    An error in the node ends its process, is recorded, and is printed with the learner's own
+    traceback. So does an endless storm of timers. `boot` then starts another process.
 
-    seed: where the node's random numbers come from; by default different ones in every run. record:
-    takes the events of the trace, `(time, kind, node, peer, id, due, data)`. traced: False leaves
-    out those of every step, which are costly, such as messages and changed attributes. store: the
-    disk, which outlives the process. failed: called with the error that ended the process. numbers:
-    the ids of the messages that it sends, by default 1, 2, 3, ...
-
-    Errors of the node end its process, are recorded, and are printed with the student's own
-    traceback; `boot` starts another process. The errors of labkit's own (an endless storm of
-    timers) do the same.
+    Args:
+        program: The node's class.
+        id: Its id.
+        peers: The ids of the other nodes.
+        transmit: Sends a message to another host, which passes it to its own `deliver`.
+        time: The clock.
+        seed: The seed of the node's random numbers. By default they differ in every run.
+        reaches: Says whether an id exists; by default, whether it is a peer. For other ids, `send`
+            raises UnknownNode.
+        record: Receives each event of the trace, as `(time, kind, node, peer, id, due, data)`.
+        store: The disk, which outlives the process.
+        failed: Is called with the error that ends a process.
+        numbers: The ids for the messages that the node sends; by default 1, 2, 3, ...
+        traced: If false, the costly events of every step are left out, such as messages and
+            changed attributes.
     """
 
     def __init__(
@@ -196,25 +204,24 @@ class Host:
         self.boots = 0
         self.clock = Clock()
         self.disk = store or Store()
-        self._seed = seed
-        self._draw = random.Random() if seed is None else random.Random(f"{seed}/{id}")
+        self._random = random.Random() if seed is None else random.Random(f"{seed}/{id}")
         self._reaches = reaches or frozenset(self.peers).__contains__
         self._traced = traced and record is not None
         self.record: Callable[[Event], None] = record or (lambda event: None)
         self._failed = failed or (lambda error: None)
         self._numbers = numbers or count(1)
-        time.on_failure = self._give_up
+        time.on_failure = self._turn_failed
 
-    # --- from outside
+    # --- The transport's interface
 
     def boot(self) -> None:
-        """Start the node's process; its `start` runs in the next turn, at once if time passes."""
+        """Start a process. Its `start` runs in the next turn: at once, unless time is halted."""
         if self.process is not None:
             raise LabkitError(f"{self.id} is already running; stop it first")
         self.boots += 1
         self.record((self.time.now, "start", self.id, None, self.boots, None, None))
         self.disk.boot()
-        seed = hashlib.sha256(f"{self._draw.getrandbits(64)}/{self.boots}".encode()).hexdigest()
+        seed = hashlib.sha256(f"{self._random.getrandbits(64)}/{self.boots}".encode()).hexdigest()
         self.process = process = Process(
             self.program,
             self.id,
@@ -222,8 +229,8 @@ class Host:
             loop=self.time.loop,
             world=self,
             seed=seed,
-            # Not the number of the boot: without a disk that would be 1 again, and an old call's
-            # answer taken for new.
+            # The boot's number keeps its calls apart from those of earlier boots. `self.boots`
+            # would be 1 again after the program restarts, so a random number takes its place.
             boot=1 + random.SystemRandom().getrandbits(30),
             clock=self.clock,
             stored=self.disk.durable,
@@ -240,21 +247,19 @@ class Host:
         reply: int | None = None,
         id: int | None = None,
     ) -> None:
-        """A message has arrived.
-
-        The node gets it in the next turn: after one or many of these, call `time.turn()`.
-        """
+        """Schedule a message that has arrived. Call `time.turn()` after one or many of these."""
         self.time.soon(self._deliver, (message, sender, call, reply, id))
 
     def understands(self, kind: type) -> bool:
-        """Whether the node has a handler for messages of this kind, or takes any. (A node in a
-        simulation fails where it does not; one on a real network must not fail because of what
-        others send.)
+        """Whether the node has a handler for this class of message, or receives any message.
+
+        In a simulation, a message without a handler crashes the node. On a real network, a node
+        must not crash because of what others send, so the transport asks this first.
         """
         return self.process is None or self.process.understands(kind)
 
     def stop(self, why: str = "fault") -> None:
-        """End the node's process, as a crash does: what its disk had not synced is gone."""
+        """End the node's process as a crash does, losing the writes that were not synced."""
         if self.process is not None:
             self.process.stop()
             self._down(why)
@@ -272,15 +277,15 @@ class Host:
             self.record((self.now, "deliver", self.id, sender, id, None, None))
         self.process.deliver(message, sender, call, reply)
 
-    # --- the world of its process
+    # --- The interface of a world
 
     @property
     def now(self) -> float:
-        """Seconds since the start: the moment that the node's current step is about."""
+        """The time of the node's current step, in seconds since the start."""
         return self.time.loop.now
 
     def open_parts(self) -> None:
-        """Every node can have parts."""
+        """Do nothing, because a host needs no preparation for a node with parts."""
 
     def sign(self, process: Process, digest: str) -> str:
         raise LabkitError(_NO_SIGNATURES)
@@ -319,8 +324,8 @@ class Host:
         self.disk.write(key, value, deleted)
 
     def sync(self, process: ProcessHandle) -> None:
+        # Messages sent before the sync leave now, so that their receivers need not wait for it.
         for flush in self.time.flush:
-            # what was sent before the sync leaves before it, and others work on it meanwhile
             flush()
         changed = self.disk.sync()
         if changed and self._traced:
@@ -337,11 +342,11 @@ class Host:
 
     def _down(self, why: str) -> None:
         self.process = None
-        self.disk.crash(self._draw)
+        self.disk.crash(self._random)
         self.record((self.now, "crash", self.id, None, None, None, why))
 
-    def _give_up(self, error: BaseException) -> None:
-        """The clock's turn could not be ended: the node is at fault, or was interrupted."""
+    def _turn_failed(self, error: BaseException) -> None:
+        """Stop a node whose turn did not end, because of an endless loop or an interrupt."""
         print(
             f"{self.id} was stopped: {type(error).__name__}: {error}", file=sys.stderr, flush=True
         )

@@ -1,4 +1,4 @@
-"""Classes by name, as commands take them: module:Class, or file.py:Class."""
+"""Loads a class that a command names as module:Class or file.py:Class."""
 
 from __future__ import annotations
 
@@ -11,36 +11,38 @@ from typing import Any
 from labkit.errors import LabkitError
 
 
-def load(place: str, base: type[Any]) -> type[Any]:
-    """The class at module:Class or file.py:Class.
+def load(location: str, base: type[Any]) -> type[Any]:
+    """Return the class at "module:Class" or "file.py:Class".
 
-    Raises LabkitError if there is none, or it is no `base`.
+    Raises:
+        LabkitError: There is no such class, or it does not derive from `base`.
     """
-    where, _, name = place.rpartition(":")
-    if not where or not name.isidentifier():
+    source, _, name = location.rpartition(":")
+    if not source or not name.isidentifier():
         raise LabkitError(
-            f"{place!r}: write module:{base.__name__} or file.py:{base.__name__}, with your own "
+            f"{location!r}: write module:{base.__name__} or file.py:{base.__name__}, with your own "
             "names"
         )
     sys.path.insert(0, "")
     try:
-        module = (
-            _from_file(Path(where)) if where.endswith(".py") else importlib.import_module(where)
-        )
+        if source.endswith(".py"):
+            module = _from_file(Path(source))
+        else:
+            module = importlib.import_module(source)
     except (ImportError, OSError, SyntaxError) as error:
-        raise LabkitError(f"{where} cannot be imported: {error}") from None
-    found = getattr(module, name, None)
-    if not (isinstance(found, type) and issubclass(found, base)):
-        own = [
-            known
-            for known, value in vars(module).items()
-            if isinstance(value, type)
-            and issubclass(value, base)
-            and value.__module__ == module.__name__
-        ]
-        there = f"; it has {', '.join(own)}" if own else ""
-        raise LabkitError(f"{where} has no {name} that derives from {base.__name__}{there}")
-    return found
+        raise LabkitError(f"{source} cannot be imported: {error}") from None
+
+    subclasses = {
+        attribute: value
+        for attribute, value in vars(module).items()
+        if isinstance(value, type) and issubclass(value, base)
+    }
+    if name in subclasses:
+        return subclasses[name]
+    message = f"{source} has no {name} that derives from {base.__name__}"
+    if own := [other for other, cls in subclasses.items() if cls.__module__ == module.__name__]:
+        message += f"; it has {', '.join(own)}"
+    raise LabkitError(message)
 
 
 def _from_file(path: Path) -> Any:
@@ -48,7 +50,7 @@ def _from_file(path: Path) -> Any:
     if spec is None or spec.loader is None or not path.is_file():
         raise OSError("no such file")
     module = importlib.util.module_from_spec(spec)
-    # where type hints, and what a disk keeps, look their classes up
+    # Type hints and the values on a disk look up their classes there.
     sys.modules[path.stem] = module
     sys.path.insert(0, str(path.absolute().parent))
     spec.loader.exec_module(module)

@@ -1,11 +1,11 @@
-"""Messages as Maelstrom's bodies, and back.
+"""Converts messages to the bodies of Maelstrom's protocol, and back.
 
 The body of a message has its class's name in snake case as its `type`, and its fields as they are::
 
     class EchoOk(Message):          {"type": "echo_ok", "echo": "hello"}
         echo: Any
 
-A field that would be a word of Python's own, such as `from`, is written `from_`. A message that
+A field whose name is a Python keyword, such as `from`, is declared as `from_`. A message that
 JSON cannot hold, because a dict in it has tuples as keys, is sent as MessagePack in the single
 field `$msgpack`.
 """
@@ -23,6 +23,7 @@ from labkit.engine.handlers import handled
 from labkit.errors import MessageError
 from labkit.message import Message
 from labkit.node import Node
+from labkit.transport.frames import all_subclasses
 
 Body = dict[str, Any]
 RESERVED = ("type", "msg_id", "in_reply_to")
@@ -30,105 +31,98 @@ PACKED = "$msgpack"
 
 
 def snake(name: str) -> str:
-    """A class's name as a type: CommitOffsetsOk is commit_offsets_ok."""
+    """Convert a class's name to a message type: CommitOffsetsOk becomes commit_offsets_ok."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])", "_", name).lower()
 
 
 class BodyCodec:
-    """The messages that a program knows, by their types."""
+    """Encodes and decodes the messages of one program."""
 
     def __init__(self, program: type[Node]):
         self._program = program
-        self._kinds: dict[str, type[Message]] = {}
-        self._names: dict[type[Message], dict[str, str]] = {}
+        self._kinds: dict[str, type[Message]] = {}  # by message type
+        self._wire_names_cache: dict[type[Message], dict[str, str]] = {}
 
     def encode(self, message: Message) -> Body:
-        """The body of a message.
+        """Return the body of a message.
 
-        Raises MessageError if it has a field with a name that the protocol reserves.
+        Raises:
+            MessageError: It has a field with a name that the protocol reserves.
         """
         kind = type(message)
-        names = self._wire_names(kind)
+        wire_names = self._wire_names(kind)
+        body = {"type": snake(kind.__name__)}
         try:
             fields = msgspec.to_builtins(message, str_keys=True)
         except TypeError:
-            return {
-                "type": snake(kind.__name__),
-                PACKED: msgspec.to_builtins(msgspec.msgpack.encode(message)),
-            }
-        return {"type": snake(kind.__name__)} | {names[name]: fields[name] for name in names}
+            return body | {PACKED: msgspec.to_builtins(msgspec.msgpack.encode(message))}
+        return body | {wire_name: fields[name] for name, wire_name in wire_names.items()}
 
     def decode(self, body: Body) -> Message:
-        """The message of a body.
+        """Return the message in a body.
 
-        One whose class the program has not declared gets a class with the fields that came.
+        If the program has not declared its class, one is created with the fields that arrived.
 
-        Raises MessageError if the fields are not those that the class declares.
+        Raises:
+            MessageError: The fields are not those that the class declares.
         """
         kind = self.kind(body)
         fields = {name: value for name, value in body.items() if name not in RESERVED}
         if kind is None:
             return _undeclared(body["type"], fields)
-        inner = {wire: name for name, wire in self._wire_names(kind).items()}
+        field_names = {wire_name: name for name, wire_name in self._wire_names(kind).items()}
         try:
             if PACKED in fields:
                 return msgspec.msgpack.decode(msgspec.convert(fields[PACKED], bytes), type=kind)
-            named = {inner.get(name, name): value for name, value in fields.items()}
-            return msgspec.convert(named, kind, str_keys=True)
+            renamed = {field_names.get(name, name): value for name, value in fields.items()}
+            return msgspec.convert(renamed, kind, str_keys=True)
         except msgspec.DecodeError as error:
             raise MessageError(
                 f"{body['type']} does not match this node's declaration of {kind.__name__}: {error}"
             ) from None
 
     def kind(self, body: Body) -> type[Message] | None:
-        """The class of a body's message; None if the program has not declared it."""
-        type = body["type"]
-        if type not in self._kinds:
+        """Return the class of a body's message, or None if the program has not declared it."""
+        if body["type"] not in self._kinds:
             self._kinds = {snake(kind.__name__): kind for kind in self._declared()}
-        return self._kinds.get(type)
+        return self._kinds.get(body["type"])
 
     def _declared(self) -> Iterator[type[Message]]:
-        """All classes of messages; of those with the same name the best comes last: the program's
-        own, and above all those that it handles.
+        """Yield all message classes, with the preferred ones last so that they win a name.
+
+        Those that the program handles are preferred most, and then those of its own module.
         """
-        known = list(_below(Message))
-        yield from known
-        yield from (kind for kind in known if kind.__module__ == self._program.__module__)
+        every_class = list(all_subclasses(Message))
+        yield from every_class
+        yield from (kind for kind in every_class if kind.__module__ == self._program.__module__)
         yield from handled(self._program)
 
     def _wire_names(self, kind: type[Message]) -> dict[str, str]:
-        """The names of a class's fields, as msgspec encodes them, and as they stand in a body."""
-        if kind not in self._names:
+        """Map the name of each field of a class to its name in a body."""
+        if kind not in self._wire_names_cache:
             names = {name: _without_keyword_mark(name) for name in kind.__struct_encode_fields__}
-            if taken := [name for name in names.values() if name in RESERVED]:
+            if reserved := [name for name in names.values() if name in RESERVED]:
                 raise MessageError(
-                    f"{kind.__name__}.{taken[0]}: a message on stdin and stdout cannot have a "
+                    f"{kind.__name__}.{reserved[0]}: a message on stdin and stdout cannot have a "
                     f"field of that name, because the protocol uses {', '.join(RESERVED)} itself"
                 )
-            self._names[kind] = names
-        return self._names[kind]
-
-
-def _below(kind: type) -> Iterator[type]:
-    child: type
-    for child in kind.__subclasses__():
-        yield child
-        yield from _below(child)
+            self._wire_names_cache[kind] = names
+        return self._wire_names_cache[kind]
 
 
 def _without_keyword_mark(name: str) -> str:
-    return name[:-1] if name.endswith("_") and keyword.iskeyword(name[:-1]) else name
+    bare = name.removesuffix("_")
+    return bare if keyword.iskeyword(bare) else name
 
 
-def _undeclared(type: str, fields: Body) -> Message:
-    """A message of a class made for the occasion."""
-    names = {
-        name: f"{name}_" if keyword.iskeyword(name) else name
-        for name in fields
-        if name.isidentifier()
-    }
-    title = "".join(part.capitalize() for part in re.split(r"\W|_", type)) or "Message"
+def _undeclared(message_type: str, fields: Body) -> Message:
+    """Create a class for a message that the program has not declared, and return the message."""
+    values = {}
+    for name, value in fields.items():
+        if name.isidentifier():
+            values[f"{name}_" if keyword.iskeyword(name) else name] = value
+    class_name = "".join(part.capitalize() for part in re.split(r"\W|_", message_type))
     kind: Any = msgspec.defstruct(
-        title, [(name, Any) for name in names.values()], bases=(Message,), frozen=True
+        class_name or "Message", [(name, Any) for name in values], bases=(Message,), frozen=True
     )
-    return kind(**{inner: fields[name] for name, inner in names.items()})  # type: ignore[no-any-return]
+    return kind(**values)  # type: ignore[no-any-return]

@@ -11,21 +11,20 @@ from contextlib import contextmanager
 
 @contextmanager
 def outer_loop_suspended() -> Iterator[None]:
-    """Put this thread's running asyncio loop aside, so that another may run to completion in a
-    synchronous call.
+    """Suspend this thread's running asyncio loop, so that a synchronous call can run another one.
 
-    The outer loop waits meanwhile, as it does for any cell that computes. Nothing of asyncio is
-    patched, and no cell of the kernel's queue can start in the middle of this one, as it can when
-    the outer loop itself is entered anew.
+    The outer loop waits meanwhile, as it does for any cell that computes. asyncio is not patched.
+    Unlike re-entering the outer loop, this cannot start the next cell in the middle of this one.
     """
     outer = events._get_running_loop()
-    # from 3.14 on a thread has one current task
-    swaps = outer is not None and sys.version_info >= (3, 12)
-    task = asyncio.tasks._swap_current_task(outer, None) if swaps else None  # type: ignore[attr-defined]
+    # From Python 3.14 on, the current task belongs to the thread and not to the loop, so it has to
+    # be set aside too. The function for that exists since 3.12.
+    swaps_task = outer is not None and sys.version_info >= (3, 12)
+    task = asyncio.tasks._swap_current_task(outer, None) if swaps_task else None  # type: ignore[attr-defined]
     events._set_running_loop(None)
     try:
         yield
     finally:
         events._set_running_loop(outer)
-        if swaps:
+        if swaps_task:
             asyncio.tasks._swap_current_task(outer, task)  # type: ignore[attr-defined]

@@ -26,12 +26,10 @@ log = logging.getLogger("labkit.transport")
 
 
 class TcpNode:
-    """A node that talks TCP with the nodes of other processes.
+    """A node that talks to the nodes of other processes over TCP.
 
-    To be made and used on a running asyncio loop.
-
-    `peers` maps the ids of the other nodes to their addresses. The rest is as in `Host` and
-    `Endpoint`.
+    It must be created and used on a running asyncio loop. `peers` maps the ids of the other nodes
+    to their addresses. The other arguments are those of `Host` and `Endpoint`.
     """
 
     def __init__(
@@ -67,17 +65,14 @@ class TcpNode:
             store=store,
             failed=failed,
             traced=traced,
-            # no two nodes give a message the same number
+            # The nodes number their messages in turn, so no two messages have the same id.
             numbers=count(1 + ids.index(id), len(ids)),
         )
         self._record: Callable[[Event], None] = record or (lambda event: None)
         self.time.flush.append(self.endpoint.flush)
 
     def listen(self, address: Address = ("127.0.0.1", 0)) -> Address:
-        """Take connections at this address; returns it, with the port that it has.
-
-        Raises LabkitError if it cannot be had.
-        """
+        """Accept connections at an address, as `Endpoint.listen` does."""
         return self.endpoint.listen(address)
 
     def start(self) -> None:
@@ -87,7 +82,7 @@ class TcpNode:
         self.host.boot()
 
     async def close(self) -> None:
-        """Stop the node, send what it has sent, and close all connections."""
+        """Stop the node, send its remaining messages, and close all connections."""
         self.host.stop()
         self.time.halt()
         await self.endpoint.close()
@@ -109,9 +104,8 @@ class TcpNode:
                         raise Unreadable(id, why_none(self.host.program, type(message)))
                 except Unreadable as error:
                     log.warning("%s dropped a message from %s: %s", self.id, sender, error)
-                    self._record(
-                        (self.time.now, "drop", self.id, sender, error.id, None, str(error))
-                    )
+                    drop = (self.time.now, "drop", self.id, sender, error.id, None, str(error))
+                    self._record(drop)
                 else:
                     deliver(message, sender, call, reply, id)
         finally:
@@ -132,14 +126,16 @@ class TraceFile:
             self._file = open(path, "w", encoding="utf-8")  # noqa: SIM115  # closed by `close`
         except OSError as error:
             raise LabkitError(f"the trace cannot be written to {path}: {error.strerror}") from None
-        head = {
+        header = {
             "format": FORMAT,
             "version": VERSION,
             "title": title,
             "seed": 0,
             "nodes": list(nodes),
+            "edges": None,
+            "now": 0.0,
         }
-        self._file.write(json.dumps(head | {"edges": None, "now": 0.0}) + "\n")
+        self._file.write(json.dumps(header) + "\n")
 
     def record(self, event: Event) -> None:
         self._file.write(json.dumps([*event[:-1], plain(event[-1])]) + "\n")

@@ -11,30 +11,36 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from labkit.errors import LabkitError
 from labkit.transport.client import Remote, connect
 from labkit.transport.tcp import Address
 
-STARTING = 120.0  # seconds that a process may take until it listens
+START_TIMEOUT = 120.0  # seconds until a process must listen; generous, for a very busy computer
 
 
 class NodeProcesses:
-    """Runs nodes as processes, and kills them::
+    """Runs nodes as processes, and kills them.
+
+    Use it in a `with` block::
 
         with NodeProcesses({"n1": "store.py:Server", "n2": "store.py:Server"}) as computers:
             computers.kill("n1")                                # kill -9
             computers.start("n1")                               # it finds its disk
 
-    programs: what each node runs, as `labkit node` takes it. files: Python text for some of them,
-    by the file's name. clients: nodes that the others don't know as peers. watch: an attribute of
-    the nodes, for `watched`. fsync: False spares the waiting for disks, which `kill -9` doesn't
-    need.
+    The processes end with the block, and also if this process is killed.
 
-    They end with the block, and also if this process is killed. Raises LabkitError if one of them
-    doesn't start.
+    Args:
+        programs: The class of each node, in the form that `labkit node` takes.
+        files: Python source for some of those classes, by file name.
+        clients: The nodes that the others do not know as peers.
+        watch: The attribute of the nodes that `watched` reports.
+        fsync: If false, disks are not synced. That is faster, and enough to survive `kill -9`.
+
+    Raises:
+        LabkitError: A node does not start.
     """
 
     def __init__(
@@ -51,36 +57,21 @@ class NodeProcesses:
                 "Running nodes as real processes needs Linux or macOS. On Windows, use WSL."
             )
         self._folder = tempfile.TemporaryDirectory(prefix="labkit-")
-        self.folder = Path(self._folder.name)  # their disks, and what they print
-        for name, text in (files or {}).items():
+        self.folder = Path(self._folder.name)  # holds the nodes' disks and output
+        files = files or {}
+        for name, text in files.items():
             (self.folder / name).write_text(text, "utf-8")
-        self._programs = {
-            id: str(self.folder / program)
-            if program.partition(":")[0] in (files or {})
-            else program
-            for id, program in programs.items()
-        }
+        self._programs = {}
+        for id, program in programs.items():
+            source, _, _ = program.partition(":")
+            self._programs[id] = str(self.folder / program) if source in files else program
+
         self._clients = frozenset(clients)
         self._watch = watch
         self._fsync = fsync
-        self._places = dict(zip(programs, _free_places(len(programs)), strict=True))
+        self._addresses = dict(zip(programs, _free_addresses(len(programs)), strict=True))
         self._pids: dict[str, int] = {}
-        modules = {program.partition(":")[0] for program in self._programs.values()}
-        self._server = subprocess.Popen(
-            [
-                sys.executable,
-                "-m",
-                "labkit.transport.forkserver",
-                "labkit.course",
-                *sorted(module for module in modules if not module.endswith(".py")),
-            ],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-            start_new_session=True,
-            # else macOS may refuse to fork
-            env=os.environ | {"OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES"},
-        )
+        self._server = _start_fork_server(self._programs.values())
 
     def start(self, id: str) -> None:
         """Start or restart the node `id`, which keeps its disk.
@@ -90,14 +81,14 @@ class NodeProcesses:
         if self.runs(id):
             raise LabkitError(f"{id} is already running")
         peers = {
-            other: place
-            for other, place in self._places.items()
+            other: address
+            for other, address in self._addresses.items()
             if other != id and other not in self._clients
         }
         arguments = {
             "program": self._programs[id],
             "id": id,
-            "address": self._places[id],
+            "address": self._addresses[id],
             "others": peers,
             "data": str(self.folder / id),
             "watch": "" if id in self._clients else self._watch,
@@ -141,36 +132,35 @@ class NodeProcesses:
 
     def listens(self, id: str) -> bool:
         """Whether the node `id` has started and accepts connections."""
-        return self.runs(id) and f"{id} listens at" in self.said(id)
+        return self.runs(id) and f"{id} listens at" in self.output(id)
 
-    def said(self, id: str) -> str:
+    def output(self, id: str) -> str:
         """The output of the node `id` since it was last started."""
         return self._log(id).read_text("utf-8", "replace")
 
     def watched(self, id: str) -> str:
-        """The latest value of the watched attribute of the node `id`, as text; "" if it is not
-        running.
-        """
-        line = rf"^\S+ s  {re.escape(id)}: {re.escape(self._watch)} = (.*)$"
-        found = (
-            re.findall(line, self.said(id), re.MULTILINE) if self._watch and self.runs(id) else []
-        )
-        return str(found[-1]) if found else ""
+        """Return the latest value of a node's watched attribute as text, or "" if it is down."""
+        if not self._watch or not self.runs(id):
+            return ""
+        pattern = rf"^\S+ s  {re.escape(id)}: {re.escape(self._watch)} = (.*)$"
+        values = re.findall(pattern, self.output(id), re.MULTILINE)
+        return str(values[-1]) if values else ""
 
     def connect(self, id: str) -> Remote:
         """Wait for the node `id` to start, and return a connection to it.
 
         Raises LabkitError if it does not.
         """
-        end = time.monotonic() + STARTING
-        while self.runs(id) and time.monotonic() < end:
+        deadline = time.monotonic() + START_TIMEOUT
+        while self.runs(id) and time.monotonic() < deadline:
             if self.listens(id):
-                return connect(self._places[id])
+                return connect(self._addresses[id])
             time.sleep(0.02)
         if self.runs(id):
-            raise LabkitError(f"{id} has not started after {STARTING:g} s")
-        said = self.said(id) if id in self._pids else ""
-        raise LabkitError(f"{id} isn't running" + (f". Its last output:\n{said}" if said else ""))
+            raise LabkitError(f"{id} has not started after {START_TIMEOUT:g} s")
+        if id in self._pids and (output := self.output(id)):
+            raise LabkitError(f"{id} isn't running. Its last output:\n{output}")
+        raise LabkitError(f"{id} isn't running")
 
     def close(self) -> None:
         """Kill all processes, and delete their disks."""
@@ -183,9 +173,9 @@ class NodeProcesses:
 
     def __enter__(self) -> NodeProcesses:
         try:
-            for id in self._places:
+            for id in self._addresses:
                 self.start(id)
-            for id in self._places:
+            for id in self._addresses:
                 self.connect(id).close()
         except BaseException:
             self.close()
@@ -199,10 +189,24 @@ class NodeProcesses:
         return self.folder / f"{id}.log"
 
 
-def _free_places(number: int) -> list[Address]:
-    """So many addresses on this computer where nobody listens."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(number)]
-    places = [("127.0.0.1", each.getsockname()[1]) for each in sockets]
-    for each in sockets:
-        each.close()
-    return places
+def _start_fork_server(programs: Iterable[str]) -> subprocess.Popen[str]:
+    """Start the process that forks the nodes, and have it import their modules in advance."""
+    sources = {program.partition(":")[0] for program in programs}
+    modules = sorted(source for source in sources if not source.endswith(".py"))
+    return subprocess.Popen(
+        [sys.executable, "-m", "labkit.transport.forkserver", "labkit.course", *modules],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+        start_new_session=True,
+        env=os.environ | {"OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES"},  # or macOS may not fork
+    )
+
+
+def _free_addresses(count: int) -> list[Address]:
+    """Return distinct addresses on this computer at which nobody listens."""
+    listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
+    addresses = [("127.0.0.1", listener.getsockname()[1]) for listener in listeners]
+    for listener in listeners:
+        listener.close()
+    return addresses

@@ -1,4 +1,4 @@
-"""Runs one node until it is stopped: what `labkit node` does, and each process of `NodeProcesses`."""
+"""Runs one node until it is stopped, for `labkit node` and for each process of `NodeProcesses`."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import asyncio
 import logging
 import signal
 from collections.abc import Callable
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
@@ -29,94 +30,99 @@ def run(
     watch: str = "",
     fsync: bool = True,
 ) -> int:
-    """Run a node until a signal or an error ends it; returns the exit status.
+    """Run a node until a signal or an error ends it, printing its notes.
 
-    What it has to say, it prints.
+    Args:
+        program: The node's class.
+        id: Its id.
+        address: The address to listen at.
+        others: The addresses of its peers, by id.
+        data: The directory of its disk. Without one, the disk is in memory.
+        tls: The directory of its certificates.
+        trace: A file to write the trace to.
+        seed: The seed of its random numbers.
+        watch: An attribute of the node, such as "raft.role", to print whenever it changes.
+        fsync: Whether its disk waits for the operating system to write.
 
-    watch: an attribute of the node, such as "raft.role", to print whenever it changes. The rest is
-    as in `labkit node`. Raises LabkitError if it can't be run.
+    Returns:
+        The exit status.
+
+    Raises:
+        LabkitError: The node cannot be started.
     """
     logging.basicConfig(format="%(asctime)s %(message)s")
     logging.getLogger("labkit").setLevel(logging.INFO)
-    return asyncio.run(_run(program, id, address, others, data, tls, trace, seed, watch, fsync))
 
+    async def serve(store: FileStore | None, trace_file: TraceFile | None) -> int:
+        loop = asyncio.get_running_loop()
+        exit_status: asyncio.Future[int] = loop.create_future()
 
-async def _run(
-    program: type[Node],
-    id: str,
-    address: Address,
-    others: dict[str, Address],
-    data: Path | None,
-    tls: Path | None,
-    trace: Path | None,
-    seed: int | None,
-    watch: str,
-    fsync: bool,
-) -> int:
-    loop = asyncio.get_running_loop()
-    stopped: asyncio.Future[int] = loop.create_future()
+        def stop(status: int) -> None:
+            if not exit_status.done():
+                exit_status.set_result(status)
 
-    def stop(status: int) -> None:
-        if not stopped.done():
-            stopped.set_result(status)
-
-    _on_signals(loop, lambda: stop(0))
-    certificates = Tls(tls, id) if tls is not None else None
-    store = FileStore(data, id, fsync) if data is not None else None
-    file = TraceFile(trace, program.__name__, (id, *others)) if trace is not None else None
-    try:
-        running = TcpNode(
+        _on_signals(loop, lambda: stop(0))
+        node = TcpNode(
             program,
             id,
             others,
             seed=seed,
-            record=_recorder(file),
-            traced=file is not None,
+            record=_recorder(trace_file),
+            traced=trace_file is not None,
             store=store,
             tls=certificates,
             failed=lambda error: stop(1),
         )
-        if file is not None:
-            running.time.flush.append(file.flush)
+        if trace_file is not None:
+            node.time.flush.append(trace_file.flush)
         if watch:
-            running.time.flush.append(_watcher(running, watch))
-        host, port = running.listen(address)
+            node.time.flush.append(_watcher(node, watch))
+
+        host, port = node.listen(address)
         print(f"{id} listens at {host}:{port}", flush=True)
-        running.start()
-        status = await stopped
-        await running.close()
+        node.start()
+        status = await exit_status
+        await node.close()
         return status
-    finally:
-        if store is not None:
-            store.close()
-        if file is not None:
-            file.close()
+
+    certificates = Tls(tls, id) if tls is not None else None
+    with ExitStack() as files:
+        store = None
+        if data is not None:
+            store = files.enter_context(closing(FileStore(data, id, fsync)))
+        trace_file = None
+        if trace is not None:
+            trace_file = files.enter_context(
+                closing(TraceFile(trace, program.__name__, (id, *others)))
+            )
+        return asyncio.run(serve(store, trace_file))
 
 
-def _watcher(running: TcpNode, attribute: str) -> Callable[[], None]:
-    """Called after each turn, it prints the attribute if that has changed."""
-    last = "None"
+def _watcher(node: TcpNode, attribute: str) -> Callable[[], None]:
+    """Return a function that prints an attribute if it has changed. Call it after each turn."""
+    last_printed = "None"
 
-    def look() -> None:
-        nonlocal last
-        value: Any = running.host.process and running.host.process.node
+    def print_if_changed() -> None:
+        nonlocal last_printed
+        value: Any = node.host.process and node.host.process.node
         for name in attribute.split("."):
             value = getattr(value, name, None)
-        if str(value) != last:
-            last = str(value)
-            print(f"{running.time.now:.3f} s  {running.id}: {attribute} = {last}", flush=True)
+        if str(value) != last_printed:
+            last_printed = str(value)
+            print(f"{node.time.now:.3f} s  {node.id}: {attribute} = {last_printed}", flush=True)
 
-    return look
+    return print_if_changed
 
 
-def _recorder(file: TraceFile | None) -> Callable[[Any], None]:
-    """Takes the events: the node's notes are printed, all go to the file if there is one."""
+def _recorder(trace_file: TraceFile | None) -> Callable[[Any], None]:
+    """Return a function that prints the node's notes, and writes every event to the trace file."""
 
     def record(event: Any) -> None:
-        if event[1] == "note":
-            print(f"{event[0]:.3f} s  {event[2]}: {event[6]}", flush=True)
-        if file is not None:
-            file.record(event)
+        time, kind, node, *_, data = event
+        if kind == "note":
+            print(f"{time:.3f} s  {node}: {data}", flush=True)
+        if trace_file is not None:
+            trace_file.record(event)
 
     return record
 

@@ -1,5 +1,4 @@
-"""A node on stdin and stdout, in Maelstrom's protocol: one JSON message a line (see
-`labkit.transport.maelstrom_codec`).
+"""A node on stdin and stdout, in Maelstrom's protocol of one JSON message in each line.
 
 The node's class is the one that runs in a simulated cluster. The first message, `init`, tells it
 its id and its peers; then it starts. A handler that returns a Message answers the request, with
@@ -8,7 +7,8 @@ answer of type `error` raises RemoteError in the call, and a handler that return
 one. A request that no handler takes is answered with error 10 (not supported), one whose fields do
 not fit with error 12 (malformed request).
 
-What the node prints goes to stderr: stdout belongs to the protocol.
+What the node prints goes to stderr, because stdout belongs to the protocol. See
+`labkit.transport.maelstrom_codec` for the form of a message.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import IO
 
 from labkit.engine.handlers import by_base, handled
+from labkit.engine.process import CALLS_PER_BOOT
 from labkit.errors import LabkitError, MessageError
 from labkit.message import Error, Message
 from labkit.node import Node
@@ -32,18 +33,23 @@ from labkit.transport.host import Host, RealTime
 from labkit.transport.loading import load
 from labkit.transport.maelstrom_codec import Body, BodyCodec
 
+# Maelstrom's error codes.
 NOT_SUPPORTED = 10
 MALFORMED = 12
-CALLS = 1 << 32  # a process numbers its calls from a multiple of this
 
 
 def serve(program: str, data: Path | None = None) -> int:
-    """Run the node "module:Class" or "file.py:Class" on stdin and stdout until stdin ends.
+    """Run a node on stdin and stdout until stdin ends.
 
-    Returns the exit status.
+    Args:
+        program: Its class, as "module:Class" or "file.py:Class".
+        data: A folder with a subfolder for each node's disk. Without it, the disk is in memory.
 
-    `data` is a folder that keeps the disks of nodes, each in a folder of its id; without it the
-    disk is in memory. Raises LabkitError if there is no such class, or the disk cannot be used.
+    Returns:
+        The exit status.
+
+    Raises:
+        LabkitError: There is no such class, or the disk cannot be used.
     """
     out = sys.stdout.buffer
     sys.stdout = sys.stderr
@@ -55,43 +61,47 @@ def serve(program: str, data: Path | None = None) -> int:
 
 async def _serve(program: type[Node], data: Path | None, file: int, out: IO[bytes]) -> int:
     loop = asyncio.get_running_loop()
-    over: asyncio.Future[int] = loop.create_future()
+    exit_status: asyncio.Future[int] = loop.create_future()
 
-    def end(how: int | LabkitError) -> None:
-        if not over.done():
-            over.set_exception(how) if isinstance(how, LabkitError) else over.set_result(how)
+    def end(result: int | LabkitError) -> None:
+        if exit_status.done():
+            return
+        if isinstance(result, LabkitError):
+            exit_status.set_exception(result)
+        else:
+            exit_status.set_result(result)
 
-    node = _Served(program, data, out, end)
+    node = _StdioNode(program, data, out, end)
 
-    def read() -> None:
-        # the loop is closed: the node has ended before its stdin
-        with contextlib.suppress(RuntimeError):
+    def read_input() -> None:
+        with contextlib.suppress(RuntimeError):  # the node has ended, and its loop is closed
             for line in _lines(file):
-                loop.call_soon_threadsafe(node.hear, line)
+                loop.call_soon_threadsafe(node.receive_line, line)
             loop.call_soon_threadsafe(node.end, 0)
 
-    threading.Thread(target=read, daemon=True).start()
+    threading.Thread(target=read_input, daemon=True).start()
     try:
-        return await over
+        return await exit_status
     finally:
         node.close()
 
 
 def _lines(file: int) -> Iterator[bytes]:
-    """The lines of a file that are not empty.
+    """Yield the lines of a file descriptor that are not empty.
 
-    Without a buffer of Python's, which a thread would hold at the end.
+    This avoids Python's buffered files: a daemon thread that is reading one holds its lock, which
+    makes the interpreter fail when it exits.
     """
-    rest = b""
+    incomplete = b""
     while data := os.read(file, 1 << 16):
-        *whole, rest = (rest + data).split(b"\n")
-        yield from (line for line in whole if line.strip())
-    if rest.strip():
-        yield rest
+        *lines, incomplete = (incomplete + data).split(b"\n")
+        yield from (line for line in lines if line.strip())
+    if incomplete.strip():
+        yield incomplete
 
 
-class _Served:
-    """One node between the lines that come and the lines that go."""
+class _StdioNode:
+    """Connects a node's host to the lines of input and output."""
 
     def __init__(
         self,
@@ -105,23 +115,22 @@ class _Served:
         self.out = out
         self.end = end
         self.time = RealTime(asyncio.get_running_loop())
-        self.bodies = BodyCodec(program)
+        self.codec = BodyCodec(program)
         self.host: Host | None = None
         self.store: FileStore | None = None
-        self._early: list[tuple[str, Body]] = []  # what came before init
-        self._base = 0  # from where the process numbers its calls
+        self._before_init: list[tuple[str, Body]] = []  # each message with its sender
+        # A process's call numbers are huge. A `msg_id` is the small remainder after this base.
+        self._call_base = 0
 
-    def hear(self, line: bytes) -> None:
-        """A line has come."""
+    def receive_line(self, line: bytes) -> None:
+        """Handle one line of the input."""
         try:
             message = json.loads(line)
             sender = message["src"]
             body = message["body"]
             kind = body["type"]
         except (ValueError, KeyError, TypeError):
-            print(
-                f"labkit: this line is not a message: {line[:300]!r}", file=sys.stderr, flush=True
-            )
+            _warn(f"this line is not a message: {line[:300]!r}")
             return
         if kind == "init":
             try:
@@ -129,82 +138,83 @@ class _Served:
             except LabkitError as error:
                 self.end(error)
         elif self.host is None:
-            self._early.append((sender, body))
+            self._before_init.append((sender, body))
         else:
-            self._take(sender, body)
+            self._deliver(sender, body)
 
     def close(self) -> None:
-        """The end: the node's disk is let go."""
+        """Close the node's disk."""
         if self.store is not None:
             self.store.close()
 
     def _init(self, sender: str, body: Body) -> None:
-        id = body["node_id"]
         if self.host is None:
-            peers = tuple(sorted(node for node in body["node_ids"] if node != id))
-            if self.data is not None:
-                self.store = FileStore(self.data / id, id)
-            self.host = Host(
-                self.program,
-                id,
-                peers,
-                self._transmit,
-                time=self.time,
-                reaches=lambda to: True,
-                store=self.store,
-                failed=lambda error: self.end(1),
-            )
-            self.time.go()
-            self.host.boot()
-        if self.host.process is not None:
-            self._write(sender, {"type": "init_ok", "in_reply_to": body.get("msg_id")})
-            early = self._early
-            self._early = []
-            for came_from, body in early:
-                self._take(came_from, body)
+            self._boot(body["node_id"], body["node_ids"])
+        if self.host is None or self.host.process is None:
+            return  # the node has failed in its `start`
+        self._write(sender, {"type": "init_ok", "in_reply_to": body.get("msg_id")})
+        waiting = self._before_init
+        self._before_init = []
+        for early_sender, early_body in waiting:
+            self._deliver(early_sender, early_body)
 
-    def _take(self, sender: str, body: Body) -> None:
+    def _boot(self, id: str, node_ids: list[str]) -> None:
+        peers = tuple(sorted(node for node in node_ids if node != id))
+        if self.data is not None:
+            self.store = FileStore(self.data / id, id)
+        self.host = Host(
+            self.program,
+            id,
+            peers,
+            self._transmit,
+            time=self.time,
+            reaches=lambda to: True,  # clients and services are not announced
+            store=self.store,
+            failed=lambda error: self.end(1),
+        )
+        self.time.go()
+        self.host.boot()
+
+    def _deliver(self, sender: str, body: Body) -> None:
         """Give a message to the node, or an error to its sender."""
         assert self.host is not None
         call = body.get("msg_id")
         reply = body.get("in_reply_to")
-        if reply is None and (why := self._refusal(body)) is not None:
+        if reply is None and not self._has_handler(body):
+            why = f"{self.program.__name__} has no handler for {body['type']}"
             self._refuse(sender, call, NOT_SUPPORTED, why)
             return
         try:
-            message = self.bodies.decode(body)
+            message = self.codec.decode(body)
         except MessageError as error:
             self._refuse(sender, call, MALFORMED, str(error))
             return
-        self.host.deliver(message, sender, call, None if reply is None else self._base + reply)
+        if reply is not None:
+            reply += self._call_base
+        self.host.deliver(message, sender, call, reply)
         self.time.turn()
 
-    def _refusal(self, body: Body) -> str | None:
-        """Why the node cannot take a request of this type, if it cannot."""
-        known = handled(self.program)
-        if not known:
-            return None  # it takes everything, with self.receive()
-        kind = self.bodies.kind(body)
-        if Message in known or (
-            kind is not None and (kind in known or by_base(self.program, kind))
-        ):
-            return None
-        return f"{self.program.__name__} has no handler for {body['type']}"
+    def _has_handler(self, body: Body) -> bool:
+        handled_classes = handled(self.program)
+        # A node without handlers takes every message with `self.receive()`.
+        if not handled_classes or Message in handled_classes:
+            return True
+        kind = self.codec.kind(body)
+        return kind is not None and (kind in handled_classes or bool(by_base(self.program, kind)))
 
     def _refuse(self, sender: str, call: int | None, code: int, why: str) -> None:
-        print(f"labkit: refused a message from {sender}: {why}", file=sys.stderr, flush=True)
+        _warn(f"refused a message from {sender}: {why}")
         if call is not None:
-            self._write(
-                sender, {**self.bodies.encode(Error(code=code, text=why)), "in_reply_to": call}
-            )
+            error = self.codec.encode(Error(code=code, text=why))
+            self._write(sender, error | {"in_reply_to": call})
 
     def _transmit(
         self, to: str, message: Message, call: int | None, reply: int | None, id: int
     ) -> None:
-        body = self.bodies.encode(message)
+        body = self.codec.encode(message)
         if call is not None:
-            self._base = call // CALLS * CALLS
-            body["msg_id"] = call - self._base
+            body["msg_id"] = call % CALLS_PER_BOOT
+            self._call_base = call - body["msg_id"]
         if reply is not None:
             body["in_reply_to"] = reply
         self._write(to, body)
@@ -216,4 +226,8 @@ class _Served:
             self.out.write(line.encode() + b"\n")
             self.out.flush()
         except BrokenPipeError:
-            self.end(0)  # nobody listens any more
+            self.end(0)  # nobody reads the output any more
+
+
+def _warn(text: str) -> None:
+    print(f"labkit: {text}", file=sys.stderr, flush=True)

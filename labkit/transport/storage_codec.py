@@ -1,6 +1,6 @@
-"""What a node keeps on its disk, as MessagePack that gives back equal values of the same types.
+"""Converts the values on a node's disk to MessagePack's types and back, preserving their types.
 
-Scalars are themselves. All else is an array that begins with what it is.
+A scalar stays as it is. Any other value becomes an array whose first element names its type.
 """
 
 from __future__ import annotations
@@ -20,46 +20,48 @@ _CONTAINERS: dict[str, type[Any]] = {
     "frozenset": frozenset,
 }
 
+# MessagePack has no larger integers, so those are written as text.
+_PACKABLE_INTEGERS = range(-(1 << 63), 1 << 64)
+
 
 def pack(value: Any) -> Any:
-    """A value that `labkit.engine.values.copy` allows, in a form that MessagePack has."""
+    """Convert a value that `labkit.engine.values.copy` allows to the types of MessagePack."""
     kind = type(value)
-    if kind is int and not -(1 << 63) <= value < 1 << 64:
+    if kind is int and value not in _PACKABLE_INTEGERS:
         return ["int", str(value)]
     if kind in SCALARS:
         return value
     if isinstance(value, Message):
-        return [
-            "message",
-            *_place(kind),
-            {name: pack(getattr(value, name)) for name in kind.__struct_fields__},
-        ]
+        fields = {name: pack(getattr(value, name)) for name in kind.__struct_fields__}
+        return ["message", *_module_and_name(kind), fields]
     if isinstance(value, enum.Enum):
-        return ["enum", *_place(kind), value.name]
-    if isinstance(value, dict):
+        return ["enum", *_module_and_name(kind), value.name]
+    if isinstance(value, dict):  # keys and values alternate
         return ["dict", *(pack(part) for item in value.items() for part in item)]
     return [kind.__name__, *(pack(item) for item in value)]
 
 
 def unpack(data: Any) -> Any:
-    """The value that `pack` packed.
+    """Reverse `pack`.
 
-    Raises LabkitError if it is of a class that is not declared any more.
+    Raises:
+        LabkitError: The value's class is no longer declared, or has changed.
     """
     if type(data) is not list:
         return data
-    what, *rest = data
-    if what in _CONTAINERS:
-        return _CONTAINERS[what](unpack(item) for item in rest)
-    if what == "dict":
+    tag, *rest = data
+    if tag in _CONTAINERS:
+        return _CONTAINERS[tag](unpack(item) for item in rest)
+    if tag == "dict":
         parts = [unpack(part) for part in rest]
         return dict(zip(parts[::2], parts[1::2], strict=True))
-    if what == "int":
+    if tag == "int":
         return int(rest[0])
+
     module, name, content = rest
-    kind = _class(module, name)
+    kind = _find_class(module, name)
     try:
-        if what == "enum":
+        if tag == "enum":
             return kind[content]
         return kind(**{field: unpack(value) for field, value in content.items()})
     except (KeyError, TypeError) as error:
@@ -69,7 +71,7 @@ def unpack(data: Any) -> Any:
         ) from None
 
 
-def _place(kind: type) -> tuple[str, str]:
+def _module_and_name(kind: type) -> tuple[str, str]:
     if "<locals>" in kind.__qualname__:
         raise LabkitError(
             f"{kind.__name__} is declared inside a function: a class stored on disk must be "
@@ -78,12 +80,12 @@ def _place(kind: type) -> tuple[str, str]:
     return kind.__module__, kind.__qualname__
 
 
-def _class(module: str, name: str) -> Any:
-    found: Any = sys.modules.get(module)
-    for part in name.split("."):
-        found = getattr(found, part, None)
-    if not (isinstance(found, type) and issubclass(found, Message | enum.Enum)):
+def _find_class(module: str, name: str) -> Any:
+    value: Any = sys.modules.get(module)
+    for attribute in name.split("."):
+        value = getattr(value, attribute, None)
+    if not (isinstance(value, type) and issubclass(value, Message | enum.Enum)):
         raise LabkitError(
             f"the disk holds a {name}, which {module} does not declare at its top level"
         )
-    return found
+    return value

@@ -1,22 +1,22 @@
-"""TCP between nodes: an `Endpoint` for each node, a connection for each direction, a bounded queue
-for each peer.
+"""TCP between nodes, with an `Endpoint` for each node and a bounded queue for each peer.
 
-Every node dials all of its peers and sends over the connections that it dialled; what arrives,
-arrives over those that the others dialled. So no two ends ever argue over which of two connections
-to keep. A client dials too, and is nobody's peer: answers go back over its own connection.
+Every node dials all of its peers, and sends on the connections that it has dialled. It receives on
+those that the others have dialled. So two nodes never need to agree on which connection to keep. A
+client dials too, but is nobody's peer: its answers come back on its own connection.
 
-What may happen to a message is what may happen to it on any network: it arrives at most once,
-messages to one peer arrive in order as long as their connection lasts, and some are lost.
+The guarantees are those of any network. A message arrives at most once, messages to one peer arrive
+in order as long as their connection lasts, and some are lost:
 
-- Until a peer has answered for the first time, messages to it wait (so nodes may be started in any order).
-- When its connection breaks, what was under way is lost, and what is sent is dropped ("down") until it shows that it is
-  back.
-- A peer that does not read as fast as it is written to fills its queue; then the oldest messages are dropped ("queue
-  full"), because the newest say best what is the case now.
+- Until a peer has answered for the first time, messages to it wait. So nodes may be started in any
+  order.
+- When a connection breaks, the messages in flight are lost. Later ones are dropped ("down") until
+  the peer shows that it is back.
+- A peer that reads too slowly fills its queue. Then the oldest messages are dropped ("queue full"),
+  because newer ones are more likely to be relevant.
 
-Broken connections are dialled anew after a pause that doubles from 50 ms to 2 s, shortened by a
-random part, so that nodes do not all come back at the same moment (Brooker, "Exponential Backoff
-and Jitter", AWS 2015). On this computer, the pause stays below 200 ms.
+A broken connection is dialled again after a pause that doubles from 50 ms to 2 s. The pause has
+jitter, so that nodes do not all come back at the same moment (Brooker, "Exponential Backoff and
+Jitter", AWS 2015). For a peer on this computer, it stays below 200 ms.
 """
 
 from __future__ import annotations
@@ -28,22 +28,26 @@ import random
 import socket
 import ssl
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from labkit.errors import LabkitError
-from labkit.transport.connection import PARTING, Outgoing, PeerConnection, Refused
+from labkit.transport.connection import CLOSE_TIMEOUT, Outgoing, PeerConnection, Refused
 from labkit.transport.frames import MAX_FRAME, VERSION, Hello, Welcome, greeting, read_greeting
 from labkit.transport.tls import Tls, names_in
 
-QUEUE = 16 << 20  # bytes that may wait for one peer
-CLIENTS = 10_000  # that are remembered
-PATIENCE = 5.0  # seconds that the other end has for the handshake and its greeting
-# seconds between two attempts to connect
+# These limits bound the memory that a slow or hostile party can make a node use.
+QUEUE_LIMIT = 16 << 20  # the bytes that may wait for one peer
+MAX_CLIENTS = 10_000  # the clients whose ids are remembered
+MAX_ID_LENGTH = 100
+HANDSHAKE_TIMEOUT = 5.0  # the seconds that the other end has for TLS and its greeting
+MAX_REASON_LENGTH = 500  # the reason for a refusal has to fit into a greeting
+
+# The seconds between two attempts to connect. On this computer an attempt costs almost nothing.
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 2.0
-# where an attempt costs nothing
-LOCAL = ("127.0.0.1", "::1", "localhost")
-LOCAL_PAUSE = 0.2
+LONGEST_LOCAL_PAUSE = 0.2
+LOCAL_HOSTS = ("127.0.0.1", "::1", "localhost")
 
 Address = tuple[str, int]
 log = logging.getLogger("labkit.transport")
@@ -52,11 +56,17 @@ log = logging.getLogger("labkit.transport")
 class Endpoint:
     """The TCP side of one node: it listens, dials its peers, and moves frames.
 
-    `peers` maps the ids of the peers to their addresses, and is read anew before each attempt to
-    connect. `received(sender, bodies)` takes what arrived, many frames at once; it raises
-    FrameError to close the connection. `dropped(to, id, why)` hears of each message that will not
-    leave. tls: certificates (see `labkit.transport.tls`); without them anyone who reaches the port
-    can speak in any node's name.
+    Args:
+        id: The node's id.
+        peers: The addresses of its peers, by id. They are read again before each attempt to
+            connect.
+        received: Is called as `received(sender, bodies)` with the frames that have arrived. It may
+            raise FrameError to close the connection.
+        dropped: Is called as `dropped(to, id, why)` for each message that will not be sent.
+        tls: The certificates. Without them, anyone who reaches the port can claim any id.
+        loop: The asyncio loop; by default the running one.
+        queue_limit: The most bytes that may wait for one peer.
+        max_frame: The most bytes in a frame that arrives.
     """
 
     def __init__(
@@ -68,7 +78,7 @@ class Endpoint:
         dropped: Callable[[str, int, str], None] = lambda to, id, why: None,
         tls: Tls | None = None,
         loop: asyncio.AbstractEventLoop | None = None,
-        queue_limit: int = QUEUE,
+        queue_limit: int = QUEUE_LIMIT,
         max_frame: int = MAX_FRAME,
     ):
         self.id = id
@@ -83,17 +93,18 @@ class Endpoint:
         self.connections: set[PeerConnection] = set()
         self.address: Address | None = None
         self.closed = False
-        self._clients: dict[str, None] = {}  # whoever dialled and is no peer
-        self._dirty: set[Outgoing] = set()
-        self._awake: dict[str, asyncio.Event] = {}  # dial this peer now
+        self._clients: dict[str, None] = {}  # an ordered set of those who dialled and are no peers
+        self._unflushed: set[Outgoing] = set()
+        self._dial_now: dict[str, asyncio.Event] = {}  # by peer; setting one ends its pause
         self._tasks: set[asyncio.Task[Any]] = set()
         self._listener: socket.socket | None = None
 
-    # --- sending
+    # --- Sending
 
     def reaches(self, to: str) -> bool:
-        """Whether this is a peer, or a client that has been here: an answer to one that has left is
-        dropped, no error.
+        """Whether an id is that of a peer, or of a client that has ever connected.
+
+        So an answer to a client that has left is dropped, and is not an error.
         """
         return to in self.addresses or to in self._clients
 
@@ -104,28 +115,27 @@ class Endpoint:
             self.dropped(to, id, "down")  # a client that has left
         else:
             queue.put(frame, id)
-            self._dirty.add(queue)
+            self._unflushed.add(queue)
 
     def flush(self) -> None:
         """Write what was sent since the last time, all at once."""
-        while self._dirty:
-            self._dirty.pop().flush()
+        while self._unflushed:
+            self._unflushed.pop().flush()
 
-    # --- listening
+    # --- Listening
 
     def listen(self, address: Address = ("127.0.0.1", 0)) -> Address:
-        """Take connections at this address; port 0 lets the system choose one.
+        """Accept connections at an address, and return it. With port 0, the system chooses one.
 
-        Returns the address.
-
-        Raises LabkitError if that is not possible, for example because another program has the
-        port.
+        Raises:
+            LabkitError: That is not possible, for example because another program has the port.
         """
         host, port = address
         try:
-            family = socket.getaddrinfo(
+            options = socket.getaddrinfo(
                 host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-            )[0][0]
+            )
+            family, *_ = options[0]
             self._listener = socket.create_server((host, port), family=family)
         except OSError as error:
             raise LabkitError(
@@ -133,78 +143,92 @@ class Endpoint:
             ) from None
         self._listener.setblocking(False)
         self.address = (host, self._listener.getsockname()[1])
-        self._start(self._accept(self._listener))
+        self._start_task(self._accept(self._listener))
         return self.address
 
     async def _accept(self, listener: socket.socket) -> None:
         while True:
             try:
-                taken, where = await self.loop.sock_accept(listener)
+                accepted, (host, port, *_) = await self.loop.sock_accept(listener)
             except OSError as error:
                 if self.closed:
                     return
-                # too many open files, for example
+                # The cause, such as too many open files, may pass.
                 log.warning("%s cannot accept a connection: %s", self.id, error)
                 await asyncio.sleep(0.2)
                 continue
-            self._start(self._welcome(taken, f"{where[0]}:{where[1]}"))
+            self._start_task(self._handshake(accepted, f"{host}:{port}"))
 
-    async def _welcome(self, taken: socket.socket, where: str) -> None:
+    async def _handshake(self, accepted: socket.socket, origin: str) -> None:
+        """Wait for the greeting on a connection that was accepted, and log a refusal."""
         connection = PeerConnection(self, self._read_hello)
         options: dict[str, Any] = {}
         if self.tls is not None:
-            options = {"ssl": self.tls.server(), "ssl_handshake_timeout": PATIENCE}
+            options = {"ssl": self.tls.server(), "ssl_handshake_timeout": HANDSHAKE_TIMEOUT}
         try:
-            async with asyncio.timeout(PATIENCE):
-                await self.loop.connect_accepted_socket(lambda: connection, taken, **options)
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT):
+                await self.loop.connect_accepted_socket(lambda: connection, accepted, **options)
                 await connection.greeted
         except TimeoutError:
-            log.warning("%s refused %s: no handshake within %g s", self.id, where, PATIENCE)
+            log.warning(
+                "%s refused %s: no handshake within %g s", self.id, origin, HANDSHAKE_TIMEOUT
+            )
             connection.close("the handshake timed out")
         except Refused as error:
-            log.warning("%s refused %s: %s", self.id, where, error)
-        except OSError as error:  # ssl.SSLError is one
-            log.warning("%s refused %s: %s", self.id, where, describe_error(error))
+            log.warning("%s refused %s: %s", self.id, origin, error)
+        except OSError as error:  # which includes ssl.SSLError
+            log.warning("%s refused %s: %s", self.id, origin, describe_error(error))
         finally:
             if connection.transport is None:
-                taken.close()
+                accepted.close()
 
     def _read_hello(self, connection: PeerConnection, body: bytes) -> str:
-        """Who dialled, if it may. What is refused is told why, and raises Refused."""
+        """Answer a greeting, and return its sender's id. After a refusal, raise the reason."""
         try:
-            hello = read_greeting(body, Hello)
-            self._check_claim(connection, hello.id)
-            if hello.to not in ("", self.id):
-                raise Refused(
-                    f"{hello.id} is trying to reach {hello.to}, but this is {self.id}: check the "
-                    "addresses"
-                )
-            if hello.id == self.id:
-                raise Refused(
-                    f"it claims this node's id, {self.id}: either two nodes share an id, or a "
-                    "node is connecting to itself"
-                )
+            hello: Hello = read_greeting(body, Hello)
+            self._check_hello(connection, hello)
         except LabkitError as error:
-            connection.write(greeting(Welcome(VERSION, self.id, str(error)[:500])))
+            reason = str(error)[:MAX_REASON_LENGTH]
+            connection.write(greeting(Welcome(VERSION, self.id, refused=reason)))
             raise
-        connection.write(greeting(Welcome(VERSION, self.id, "")))
-        peer: str = hello.id
-        if peer in self.addresses:
-            self.wake(peer)
-        else:  # a client: answers go back by this connection
-            old = self.queues.get(peer)
-            if old is not None and old.connection is not None:
-                old.connection.close(f"{peer} has reconnected")
-            self.queues[peer] = queue = Outgoing(self, peer)
-            self._clients[peer] = None
-            if len(self._clients) > CLIENTS:
-                del self._clients[next(iter(self._clients))]
-            queue.connect(connection)
-        log.info("%s: connection from %s", self.id, peer)
-        return peer
+        connection.write(greeting(Welcome(VERSION, self.id, refused="")))
+
+        if hello.id in self.addresses:
+            self.wake(hello.id)
+        else:
+            self._add_client(hello.id, connection)
+        log.info("%s: connection from %s", self.id, hello.id)
+        return hello.id
+
+    def _check_hello(self, connection: PeerConnection, hello: Hello) -> None:
+        self._check_claim(connection, hello.id)
+        if hello.to not in ("", self.id):
+            raise Refused(
+                f"{hello.id} is trying to reach {hello.to}, but this is {self.id}: check the "
+                "addresses"
+            )
+        if hello.id == self.id:
+            raise Refused(
+                f"it claims this node's id, {self.id}: either two nodes share an id, or a "
+                "node is connecting to itself"
+            )
+
+    def _add_client(self, client: str, connection: PeerConnection) -> None:
+        """Answer a client on the connection that it has dialled, and close any older one."""
+        old_queue = self.queues.get(client)
+        if old_queue is not None and old_queue.connection is not None:
+            old_queue.connection.close(f"{client} has reconnected")
+        self.queues[client] = Outgoing(self, client)
+
+        self._clients[client] = None
+        if len(self._clients) > MAX_CLIENTS:
+            oldest = next(iter(self._clients))
+            del self._clients[oldest]
+        self.queues[client].connect(connection)
 
     def _check_claim(self, connection: PeerConnection, claimed: str) -> None:
-        if not claimed or len(claimed) > 100:
+        """Raise Refused unless the other end may use the id that it claims."""
+        if not claimed or len(claimed) > MAX_ID_LENGTH:
             raise Refused("it sent no valid id")
         if self.tls is not None:
             names = names_in(connection.transport.get_extra_info("peercert"))
@@ -215,89 +239,88 @@ class Endpoint:
                 )
 
     def connection_ended(self, connection: PeerConnection, why: str) -> None:
-        """A connection is over (its own `connection_lost` tells)."""
+        """Log the end of a connection, and drop the queue if it was a client's."""
         peer = connection.peer
         if peer and not self.closed:
-            (log.warning if connection.why else log.info)(
-                "%s: connection with %s ended: %s", self.id, peer, why
-            )
+            level = logging.WARNING if connection.close_reason else logging.INFO
+            log.log(level, "%s: connection with %s ended: %s", self.id, peer, why)
         queue = connection.queue
         if peer not in self.addresses and queue is not None and self.queues.get(peer) is queue:
             del self.queues[peer]
 
-    # --- dialling
+    # --- Dialling
 
     def dial(self) -> None:
         """Connect to every peer, and stay connected."""
         for peer, queue in self.queues.items():
             if peer in self.addresses:
-                self._awake[peer] = asyncio.Event()
-                self._start(self._keep_connected(peer, queue))
+                self._dial_now[peer] = asyncio.Event()
+                self._start_task(self._keep_connected(peer, queue))
 
     def wake(self, peer: str) -> None:
-        """Dial this peer now, if it is not connected: there is a sign that it is up.
-
-        Messages wait for the outcome.
-        """
-        if peer in self._awake:
-            self._awake[peer].set()
+        """Dial a peer at once, because there is a sign that it is up. Messages wait meanwhile."""
+        if peer in self._dial_now:
+            self._dial_now[peer].set()
             queue = self.queues[peer]
-            queue.waits = queue.waits or queue.connection is None
+            if queue.connection is None:
+                queue.expects_connection = True
 
     async def _keep_connected(self, peer: str, queue: Outgoing) -> None:
+        dial_now = self._dial_now[peer]
         pause = FIRST_PAUSE
-        complained = ""
+        logged_error = ""
         while True:
-            self._awake[peer].clear()
+            dial_now.clear()
             try:
                 connection = await self.connect(peer)
             except (OSError, Refused, TimeoutError) as error:
-                if not self._awake[peer].is_set():  # else it came up while this attempt was failing
-                    queue.missed()
+                if not dial_now.is_set():  # otherwise it came up while this attempt was failing
+                    queue.connection_failed()
                 why = describe_error(error)
-                if why != complained:  # once, not at every attempt
-                    level = logging.WARNING if queue.waits else logging.INFO
-                    log.log(level, "%s cannot connect to %s: %s", self.id, peer, complained := why)
+                if why != logged_error:  # each error is logged once, not at every attempt
+                    logged_error = why
+                    level = logging.WARNING if queue.expects_connection else logging.INFO
+                    log.log(level, "%s cannot connect to %s: %s", self.id, peer, why)
             else:
                 pause = FIRST_PAUSE
-                complained = ""
+                logged_error = ""
                 log.info("%s: connected to %s", self.id, peer)
                 queue.connect(connection)
                 await asyncio.wait([connection.lost])
+
             try:
                 async with asyncio.timeout(pause * random.uniform(0.5, 1.0)):
-                    await self._awake[peer].wait()
+                    await dial_now.wait()
             except TimeoutError:
-                longest = LOCAL_PAUSE if self.addresses[peer][0] in LOCAL else LONGEST_PAUSE
+                host, _ = self.addresses[peer]
+                longest = LONGEST_LOCAL_PAUSE if host in LOCAL_HOSTS else LONGEST_PAUSE
                 pause = min(2 * pause, longest)
 
     async def connect(self, peer: str) -> PeerConnection:
-        """One attempt to reach a peer ("": whoever is at that address), with the greetings.
+        """Make one attempt to connect to a peer and exchange greetings.
 
-        Raises OSError, TimeoutError or Refused.
+        The id "" stands for whichever node is at that address. Raises OSError, TimeoutError or
+        Refused.
         """
-        connection = PeerConnection(
-            self, lambda connection, body: self._read_welcome(connection, body, peer)
-        )
+        connection = PeerConnection(self, partial(self._read_welcome, peer=peer))
         options: dict[str, Any] = {}
         if self.tls is not None:
             options = {
                 "ssl": self.tls.client(),
                 "server_hostname": "",
-                "ssl_handshake_timeout": PATIENCE,
+                "ssl_handshake_timeout": HANDSHAKE_TIMEOUT,
             }
         try:
-            async with asyncio.timeout(PATIENCE):
-                await self.loop.create_connection(
-                    lambda: connection, *self.addresses[peer], **options
-                )
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT):
+                host, port = self.addresses[peer]
+                await self.loop.create_connection(lambda: connection, host, port, **options)
                 connection.write(greeting(Hello(VERSION, self.id, peer)))
                 await connection.greeted
         except BaseException as error:
             connection.close(str(error) or type(error).__name__)
             raise
         if connection.lost.done():
-            raise Refused(connection.why or "the connection was closed immediately")
+            raise Refused(connection.close_reason or "the connection was closed immediately")
         return connection
 
     def _read_welcome(self, connection: PeerConnection, body: bytes, peer: str) -> str:
@@ -309,9 +332,9 @@ class Endpoint:
             raise Refused(f"the node at that address is {welcome.id}: check the addresses")
         return str(welcome.id)
 
-    # --- the end
+    # --- Tasks and closing
 
-    def _start(self, coroutine: Any) -> None:
+    def _start_task(self, coroutine: Any) -> None:
         task = self.loop.create_task(coroutine)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -320,32 +343,31 @@ class Endpoint:
         """End everything at once, as if the process had been killed."""
         self._stop()
         for connection in tuple(self.connections):
-            connection.why = connection.why or "aborted"
+            connection.close_reason = connection.close_reason or "aborted"
             connection.abort()
 
     async def close(self) -> None:
-        """Send what still waits, for a second at most; then close every connection and stop
-        listening.
-        """
+        """Stop listening, send what is queued for at most a second, and close every connection."""
         self._stop()
-        self.flush()
-        end = self.loop.time() + PARTING
-        while (
-            any(queue.size and queue.connection for queue in self.queues.values())
-            and self.loop.time() < end
-        ):
-            await asyncio.sleep(0.01)
-        open_ones = tuple(self.connections)
-        for connection in open_ones:
+        await self._drain_queues()
+
+        connections = tuple(self.connections)
+        for connection in connections:
             connection.close(f"{self.id} stops")
-        if open_ones:
-            await asyncio.wait([connection.lost for connection in open_ones], timeout=PARTING)
+        await _wait_until_lost(connections)
+
         self.abort()
         if self._tasks:
             await asyncio.wait(tuple(self._tasks))
-        lost = [connection.lost for connection in open_ones if not connection.lost.done()]
-        if lost:
-            await asyncio.wait(lost, timeout=PARTING)
+        await _wait_until_lost(connections)
+
+    async def _drain_queues(self) -> None:
+        self.flush()
+        deadline = self.loop.time() + CLOSE_TIMEOUT
+        while self.loop.time() < deadline:
+            if not any(queue.size and queue.connection for queue in self.queues.values()):
+                return
+            await asyncio.sleep(0.01)
 
     def _stop(self) -> None:
         self.closed = True
@@ -356,14 +378,20 @@ class Endpoint:
             self._listener = None
 
 
+async def _wait_until_lost(connections: tuple[PeerConnection, ...]) -> None:
+    pending = [connection.lost for connection in connections if not connection.lost.done()]
+    if pending:
+        await asyncio.wait(pending, timeout=CLOSE_TIMEOUT)
+
+
 def describe_error(error: BaseException) -> str:
-    """An error of sockets or TLS in words."""
+    """Describe an error of sockets or TLS in words."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"its certificate is not valid: {error.verify_message}"
     if isinstance(error, ssl.SSLError):
         return f"TLS: {(error.reason or str(error)).replace('_', ' ').lower()}"
     if isinstance(error, TimeoutError):
-        return f"no answer in {PATIENCE:g} s"
+        return f"no answer in {HANDSHAKE_TIMEOUT:g} s"
     if isinstance(error, OSError) and error.errno is not None:
         return os.strerror(error.errno) if error.errno > 0 else str(error)
     return str(error) or type(error).__name__

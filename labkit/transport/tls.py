@@ -28,31 +28,32 @@ class Tls:
         self._client = self._context(ssl.PROTOCOL_TLS_CLIENT)
 
     def server(self) -> ssl.SSLContext:
-        """For connections that were taken."""
+        """Return the context for connections that this node accepts."""
         return self._server
 
     def client(self) -> ssl.SSLContext:
-        """For connections that this node dials."""
+        """Return the context for connections that this node dials."""
         return self._client
 
     def _context(self, side: ssl._SSLMethod) -> ssl.SSLContext:
         context = ssl.SSLContext(side)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
-        # the name is the node's id, not its host: the endpoint checks it, on both sides
+        # A certificate names a node and not a host, so the endpoint checks it, on both sides.
         context.check_hostname = False
         context.verify_mode = ssl.CERT_REQUIRED
-        paths = [
-            self._directory / name for name in ("ca.pem", f"{self._id}.pem", f"{self._id}.key")
-        ]
-        for path in paths:
+
+        authority = self._directory / "ca.pem"
+        certificate = self._directory / f"{self._id}.pem"
+        key = self._directory / f"{self._id}.key"
+        for path in (authority, certificate, key):
             if not path.is_file():
                 raise LabkitError(
                     f"{path} does not exist: `labkit certificates {self._directory} {self._id}` "
                     "creates certificates"
                 )
         try:
-            context.load_verify_locations(paths[0])
-            context.load_cert_chain(paths[1], paths[2])
+            context.load_verify_locations(authority)
+            context.load_cert_chain(certificate, key)
         except (ssl.SSLError, OSError) as error:
             raise LabkitError(
                 f"the certificates of {self._id} in {self._directory} cannot be used: {error}"
@@ -61,5 +62,5 @@ class Tls:
 
 
 def names_in(certificate: dict[str, Any] | None) -> list[str]:
-    """The node ids that a certificate is for, as `getpeercert` gives it."""
+    """Return the node ids in a certificate, which has the form that `getpeercert` returns."""
     return [name for kind, name in (certificate or {}).get("subjectAltName", ()) if kind == "DNS"]

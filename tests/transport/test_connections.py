@@ -12,7 +12,7 @@ from labkit.transport.tcp import Endpoint
 from tests.transport.players import Ping, Player, Secret, Sink, close, join, make, of, run, until
 
 
-def test_three_nodes_talk_and_stop_in_good_order():
+def test_three_nodes_exchange_messages_and_shut_down_cleanly():
     class Greeter(Sink):
         def start(self):
             super().start()
@@ -29,7 +29,7 @@ def test_three_nodes_talk_and_stop_in_good_order():
     run(scenario)
 
 
-def test_what_was_sent_last_arrives_before_the_end():
+def test_queued_messages_are_delivered_before_closing():
     class Talker(Node):
         def start(self):
             self.broadcast(Ping(n=-1))
@@ -94,7 +94,7 @@ def test_messages_wait_for_a_peer_that_has_not_started_yet():
     run(scenario)
 
 
-def test_a_slow_peer_costs_the_oldest_messages_and_no_memory():
+def test_a_slow_peers_queue_stays_bounded_by_dropping_its_oldest_messages():
     class Talker(Node):
         def flood(self):
             for n in range(500):
@@ -215,7 +215,7 @@ def test_nodes_at_the_wrong_address_are_refused(caplog):
     run(scenario)
 
 
-def test_a_port_that_is_taken_is_named():
+def test_the_error_for_a_busy_port_names_it():
     async def scenario():
         one = make(Sink, "n1")
         other = TcpNode(Sink, "n2", {})
@@ -226,7 +226,7 @@ def test_a_port_that_is_taken_is_named():
     run(scenario)
 
 
-def test_an_endpoint_reaches_its_peers_and_whoever_has_called():
+def test_an_endpoint_can_send_to_peers_and_to_clients_that_have_connected():
     async def scenario():
         endpoint = Endpoint("n1", {"n2": ("127.0.0.1", 1)}, received=lambda sender, bodies: None)
         assert endpoint.reaches("n2") and not endpoint.reaches("c1")

@@ -38,7 +38,7 @@ def reopened(store, directory, id="n1"):
     return FileStore(directory, id)
 
 
-def test_what_was_synced_is_there_again(tmp_path):
+def test_synced_writes_survive_reopening(tmp_path):
     store = FileStore(tmp_path / "new" / "n1", "n1")
     write(store, a=1, b=[1, (2, 3)])
     write(store, a=None, c={"x": {1, 2}})
@@ -86,7 +86,7 @@ def test_a_class_that_cannot_be_found_again_is_refused_when_it_is_written():
         pack(Local(n=1))
 
 
-def test_a_class_that_is_gone_is_named():
+def test_the_error_for_a_missing_class_names_it():
     with pytest.raises(LabkitError, match="the disk holds a Gone"):
         unpack(["message", __name__, "Gone", {}])
     with pytest.raises(LabkitError, match="the disk holds a Entry that does not match"):
@@ -95,7 +95,7 @@ def test_a_class_that_is_gone_is_named():
 
 @settings(max_examples=60, deadline=None)
 @given(st.data())
-def test_a_torn_end_is_cut_off_and_nothing_else(tmp_path_factory, data):
+def test_only_a_torn_last_record_is_truncated(tmp_path_factory, data):
     directory = tmp_path_factory.mktemp("torn")
     store = FileStore(directory, "n1")
     states = [{}]
@@ -121,7 +121,7 @@ def test_a_torn_end_is_cut_off_and_nothing_else(tmp_path_factory, data):
     store.close()
 
 
-def test_damage_before_whole_records_is_refused(tmp_path):
+def test_corruption_before_intact_records_is_refused(tmp_path):
     store = FileStore(tmp_path, "n1")
     for number in range(5):
         write(store, n=number)
@@ -133,7 +133,7 @@ def test_damage_before_whole_records_is_refused(tmp_path):
         FileStore(tmp_path, "n1")
 
 
-def test_of_a_list_that_grows_only_the_new_part_is_written(tmp_path):
+def test_only_the_new_end_of_a_list_is_written(tmp_path):
     store = FileStore(tmp_path, "n1")
     items = [Entry(term=n, command=[7] * 100) for n in range(50)]
     sizes = []
@@ -146,7 +146,7 @@ def test_of_a_list_that_grows_only_the_new_part_is_written(tmp_path):
     assert FileStore(tmp_path, "n1").durable == {"log": items}
 
 
-def test_the_log_is_compacted_and_says_the_same(tmp_path, monkeypatch):
+def test_compaction_preserves_the_state(tmp_path, monkeypatch):
     monkeypatch.setattr(files, "COMPACT_AT", 2_000)
     store = FileStore(tmp_path, "n1")
     for number in range(500):
@@ -168,7 +168,7 @@ def test_a_compaction_that_was_cut_short_leaves_the_old_log(tmp_path, monkeypatc
     with monkeypatch.context() as patch:
         patch.setattr(files.os, "replace", fail)
         with pytest.raises(OSError, match="No space"):
-            store._write_anew()
+            store._compact()
     assert (tmp_path / "log.new").exists()
     store = reopened(store, tmp_path)
     assert store.durable == {"n": 1} and not (tmp_path / "log.new").exists()
@@ -206,8 +206,8 @@ def test_a_directory_is_for_one_process_and_one_node(tmp_path):
 WRITER = textwrap.dedent("""
     import os, sys
     from labkit.transport import files
-    files.COMPACT_AT = 4_000                                # so that kills hit compactions too
-    while sys.stdin.readline():                             # a round: a child that writes until it is killed
+    files.COMPACT_AT = 4_000  # so that kills hit compactions too
+    while sys.stdin.readline():  # A round: a child that writes until it is killed.
         child = os.fork()
         if child == 0:
             store = files.FileStore(sys.argv[1], "n1")

@@ -14,7 +14,7 @@ from tests.transport.players import Ping, Player, Secret
 
 
 @given(st.lists(st.binary(max_size=50), max_size=8), st.data())
-def test_frames_are_cut_the_same_however_they_arrive(bodies, data):
+def test_frames_are_split_correctly_however_the_bytes_are_chunked(bodies, data):
     stream = b"".join(framed(body) for body in bodies)
     splitter = Splitter(50)
     got = []

@@ -1,4 +1,4 @@
-"""One node run for real: what it sees of time, messages and errors is what it sees in a simulation."""
+"""A node in real time, without a network."""
 
 import asyncio
 
@@ -52,7 +52,7 @@ def run(scenario):
     asyncio.run(scenario())
 
 
-def test_two_hosts_play():
+def test_two_hosts_exchange_messages():
     async def scenario():
         wire = Wire()
         one = wire.add(Player, "n1", ["n2"])
@@ -147,7 +147,7 @@ def test_nodes_that_never_let_time_pass_are_stopped(capsys):
         wire.add(Nemesis, "n1", failed=ends.append).boot()
         assert len(ends) == 1 and "virtual time" in str(ends[0])
         assert wire.kinds("n1")[-1] == "crash"
-        assert not wire.time.stands
+        assert not wire.time.is_halted
         wire.time.halt()
 
     run(scenario)
@@ -181,7 +181,7 @@ def test_time_stands_still_when_it_is_halted():
     run(scenario)
 
 
-def test_a_message_to_nobody_is_refused_where_it_is_sent():
+def test_sending_to_an_unknown_node_raises():
     class Lost(Node):
         def start(self):
             try:
@@ -199,7 +199,7 @@ def test_a_message_to_nobody_is_refused_where_it_is_sent():
     run(scenario)
 
 
-def test_what_is_no_node_is_refused():
+def test_a_class_that_is_not_a_node_is_refused():
     async def scenario():
         with pytest.raises(Exception, match="subclass of Node"):
             Wire().add(int, "n1")

@@ -135,7 +135,7 @@ def labkit(folder, *arguments):
     return ran.returncode, ran.stdout, ran.stderr
 
 
-def test_two_processes_and_a_client(program, start, tmp_path):
+def test_a_client_calls_nodes_in_two_processes(program, start, tmp_path):
     one = start("n1", "--listen", "127.0.0.1:0", "--trace", "n1.jsonl")
     two = start("n2", "--listen", "127.0.0.1:0", "--peer", f"n1={one.address}")
     with connect(two.address, id="c1") as client:
@@ -164,7 +164,7 @@ def test_two_processes_and_a_client(program, start, tmp_path):
 
 
 @pytest.mark.slow
-def test_all_addresses_may_stand_in_one_file(program, start, tmp_path):
+def test_addresses_can_come_from_a_cluster_file(program, start, tmp_path):
     one = start("n1", "--listen", "127.0.0.1:0")
     (tmp_path / "cluster.toml").write_text(f'[nodes]\nn1 = "{one.address}"\nn2 = "127.0.0.1:0"\n')
     two = start("n2", "--cluster", "cluster.toml")
@@ -174,7 +174,7 @@ def test_all_addresses_may_stand_in_one_file(program, start, tmp_path):
 
 
 @pytest.mark.slow
-def test_kill_9_keeps_what_was_answered(program, start, tmp_path):
+def test_acknowledged_writes_survive_kill_9(program, start, tmp_path):
     draw = random.Random(3)
     total = 0
     for round in range(4):
@@ -215,7 +215,7 @@ def test_an_error_of_the_node_ends_its_process(program, start, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_disk_is_one_process_s_own(program, start, tmp_path):
+def test_a_second_process_cannot_open_the_same_disk(program, start, tmp_path):
     node = start("n1", "--listen", "127.0.0.1:0", "--data", "disk")
     status, _, err = labkit(
         tmp_path,
@@ -258,7 +258,7 @@ def test_a_disk_is_one_process_s_own(program, start, tmp_path):
         (["call", "127.0.0.1:1", "counting.py:Add", '{"n": "x"}'], "with the fields of a Add"),
     ],
 )
-def test_what_cannot_be_is_said_in_a_sentence(program, tmp_path, arguments, why):
+def test_invalid_options_get_a_one_line_error(program, tmp_path, arguments, why):
     from click.testing import CliRunner
 
     from labkit.cli import main

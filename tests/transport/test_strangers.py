@@ -45,7 +45,7 @@ HELLO = greeting(Hello(VERSION, "c1", "n1"))
     ],
 )
 @pytest.mark.slow
-def test_what_is_not_the_protocol_ends_the_connection_with_a_reason(data, why, caplog):
+def test_invalid_bytes_close_the_connection_with_a_reason(data, why, caplog):
     async def scenario():
         node = make(Sink, "n1")
         node.start()
@@ -59,8 +59,8 @@ def test_what_is_not_the_protocol_ends_the_connection_with_a_reason(data, why, c
 
 
 @pytest.mark.slow
-def test_who_says_nothing_is_not_waited_for(caplog, monkeypatch):
-    monkeypatch.setattr("labkit.transport.tcp.PATIENCE", 0.05)
+def test_a_silent_connection_times_out(caplog, monkeypatch):
+    monkeypatch.setattr("labkit.transport.tcp.HANDSHAKE_TIMEOUT", 0.05)
 
     async def scenario():
         node = make(Sink, "n1")
@@ -88,7 +88,7 @@ def test_who_says_nothing_is_not_waited_for(caplog, monkeypatch):
         max_size=5,
     )
 )
-def test_no_bytes_crash_or_hang_a_node(pieces):
+def test_random_bytes_neither_crash_nor_hang_a_node(pieces):
     async def scenario():
         node = make(Player, "n2")
         node.start()

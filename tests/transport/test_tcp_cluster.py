@@ -1,4 +1,4 @@
-"""A cluster of real nodes in one process: the surface of `Cluster`, over sockets and in real time."""
+"""`TcpCluster`: the same classes and methods as in a simulation, over real sockets."""
 
 import asyncio
 import gc
@@ -72,7 +72,7 @@ def after(rallies):
     return lambda cluster: cluster.nodes["n1"].rallies >= rallies
 
 
-def test_the_same_class_plays_over_sockets():
+def test_a_simulated_nodes_class_runs_over_sockets():
     with TcpCluster(Player, size=2) as cluster:
         assert cluster.run(until=after(5), limit=20)
         kinds = [event.kind for event in cluster.trace]
@@ -174,7 +174,7 @@ def test_a_partition_drops_messages_and_heals():
         assert came  # through the sockets again, not past them
 
 
-def test_settings_of_links_add_to_what_sockets_do():
+def test_link_settings_apply_on_top_of_tcp():
     class Asker(Store):
         async def ask(self):
             self.asked = self.now
@@ -200,7 +200,7 @@ def test_settings_of_links_add_to_what_sockets_do():
         assert len(list(cluster.trace.select("deliver"))) == length + 2
 
 
-def test_an_error_of_a_node_is_its_crash(capsys):
+def test_an_exception_crashes_the_node(capsys):
     class Broken(Player):
         @on(Pong)
         def pong(self, msg, sender):
@@ -222,7 +222,7 @@ def test_nodes_that_never_let_time_pass_end_the_run_with_an_error():
         cluster.run(1)
 
 
-def test_an_async_cell_shares_its_loop():
+def test_run_async_lets_other_tasks_run():
     async def cell():
         ticks = 0
 
@@ -243,7 +243,7 @@ def test_an_async_cell_shares_its_loop():
     asyncio.run(cell())
 
 
-def test_the_live_picture_asks_and_gets_what_has_happened(monkeypatch):
+def test_a_live_view_receives_the_events_of_a_tcp_cluster(monkeypatch):
     from labkit.view.live import LiveView
 
     async def cell():

@@ -49,7 +49,7 @@ def node(id, peers, tls):
     return made
 
 
-def test_nodes_of_one_authority_talk(certificates):
+def test_nodes_with_certificates_of_one_authority_connect(certificates):
     async def scenario():
         one = node("n1", {"n2": ("127.0.0.1", 0)}, Tls(certificates / "ours", "n1"))
         two = node("n2", {"n1": one.endpoint.address}, Tls(certificates / "ours", "n2"))
@@ -82,7 +82,7 @@ def refused(caplog, one_tls, two_tls, *reasons, claims="n2"):
     asyncio.run(scenario())
 
 
-def test_another_authority_s_certificate_is_refused(certificates, caplog):
+def test_a_certificate_of_another_authority_is_refused(certificates, caplog):
     ours = Tls(certificates / "ours", "n1")
     theirs = Tls(certificates / "theirs", "n2")
     refused(caplog, ours, theirs, ["its certificate is not valid", "unknown ca"])
@@ -95,7 +95,7 @@ def test_a_certificate_for_another_id_is_refused(certificates, caplog):
     refused(caplog, ours, stolen, ["refused 127.0.0.1"], [reason], claims="n3")
 
 
-def test_who_dials_an_impostor_finds_out(certificates, caplog):
+def test_dialling_an_impostor_is_detected(certificates, caplog):
     async def scenario():
         impostor = node("n3", {}, Tls(certificates / "ours", "n2"))
         one = node("n1", {"n3": impostor.endpoint.address}, Tls(certificates / "ours", "n1"))
@@ -152,7 +152,7 @@ def test_an_older_tls_is_refused(certificates, caplog):
     asyncio.run(scenario())
 
 
-def test_certificates_are_made_and_added_to(tmp_path):
+def test_certificates_can_be_added_to_an_existing_authority(tmp_path):
     folder = tmp_path / "lab"
     run = CliRunner().invoke
     assert run(main, ["certificates", str(folder), "n1"]).exit_code == 0

@@ -187,7 +187,7 @@ class LoadTest:
         except TimeoutError:
             return  # the computer is busy; the next fetch will get these events
         except NodeDown:
-            output = self.processes.said(GENERATOR_ID)
+            output = self.processes.output(GENERATOR_ID)
             raise LabkitError(f"the load generator has exited:\n{output}") from None
         self.client_events += reply.events
         self.over = reply.over
