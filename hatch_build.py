@@ -18,8 +18,9 @@ OMITTED = {"mutants", "cheats", "passed", "__pycache__"}
 
 
 class StockCourse(BuildHookInterface):
-    """An editable installation reads the clone itself, and the container image is built without the
-    course.
+    """The build hook that adds the course.
+
+    An editable installation reads the clone itself, and the container image has no course.
     """
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:

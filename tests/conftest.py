@@ -57,7 +57,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.fixture(autouse=True)
 def _stock_course_afterwards() -> Iterator[None]:
-    """`--course` and `use_course` set the variable for the whole process."""
+    """Restore the stock course, since `--course` and `use_course` change it for the whole process."""
     yield
     os.environ["LABKIT_COURSE"] = STOCK_COURSE
 
@@ -82,7 +82,7 @@ def _own_event_loop(request: pytest.FixtureRequest) -> Iterator[None]:
 
 @pytest.fixture(scope="session")
 def chromium_path() -> str:
-    """Where Chromium is. Without it the test is skipped, but in CI it fails."""
+    """The path of Chromium. Without it the test is skipped, except in CI, where it fails."""
     path = find_chromium()
     if path is None:
         (pytest.fail if IN_CI else pytest.skip)(f"Chromium is not installed: {CHROMIUM_ADVICE}")
@@ -100,10 +100,7 @@ def browser(chromium_path: str) -> Iterator[Browser]:
 
 @pytest.fixture
 def guard() -> Iterator[PageGuard]:
-    """What the pages of this test did wrong; `guard.allow(pattern)` forgives.
-
-    Checked when the test has ended.
-    """
+    """Fails the test if its pages had errors. `guard.allow(pattern)` accepts expected ones."""
     guard = PageGuard()
     yield guard
     guard.check()

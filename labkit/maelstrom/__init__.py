@@ -1,13 +1,14 @@
-"""Maelstrom both ways: a host for node programs in any language, and labkit nodes as such programs.
+"""Tests node programs as Maelstrom does, and runs labkit nodes as Maelstrom programs.
 
-`labkit maelstrom test` runs programs that speak Maelstrom's protocol on their stdin and stdout,
-with a simulated network between them, drives a workload against them, and judges what came of it.
-`labkit maelstrom serve` runs a `Node` class as such a program. Maelstrom is Kyle Kingsbury's
-workbench for learning distributed systems (https://github.com/jepsen-io/maelstrom); its protocol,
-workloads and services are followed as published there.
+Maelstrom is Kyle Kingsbury's workbench for learning distributed systems
+(https://github.com/jepsen-io/maelstrom). This package follows its published protocol, workloads
+and services.
 
-program.py, network.py, services.py, client.py and cluster.py are the system under test, and
-runner.py runs a test: workloads/ say what clients ask, checks/ judge the answers, store.py and
-report.py keep and print what came of it. Nothing else in labkit imports this package, except the
-command line.
+- `labkit maelstrom test` starts programs that speak the protocol on stdin and stdout, connects
+  them by a simulated network, sends them a workload's operations, and checks the history.
+- `labkit maelstrom serve` runs a `Node` class as such a program.
+
+`runner` runs a test. The system under test consists of `program`, `network`, `services`, `client`
+and `cluster`. `workloads` generates the operations, `checks` judges the history, `store` saves the
+results, and `report` prints them. Only the command line imports this package.
 """

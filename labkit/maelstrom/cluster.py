@@ -1,4 +1,4 @@
-"""Starts, initializes, monitors and stops the node programs of a test and the network between them."""
+"""Starts, monitors and stops the node programs of a test, and the network between them."""
 
 from __future__ import annotations
 
@@ -12,11 +12,13 @@ from typing import Any, TypeVar
 from labkit.maelstrom.client import BadAnswer, Client, OperationError
 from labkit.maelstrom.network import Network, latencies
 from labkit.maelstrom.options import Options
-from labkit.maelstrom.program import CannotStart, Program, find, how_it_ended
+from labkit.maelstrom.program import CannotStart, Program, describe_exit, find_executable
 from labkit.maelstrom.protocol import Body, Malformed, Message, decode, encode, shortened
 from labkit.maelstrom.services import SERVICES, Service
 
-KEPT = 3  # lines that are shown of one kind of trouble of one node
+# A report quotes this many offending lines for each problem, and this many lines of stderr.
+QUOTED_LINES = 3
+QUOTED_STDERR_LINES = 10
 
 T = TypeVar("T")
 
@@ -27,12 +29,15 @@ class NodeExited(Exception):
 
 @dataclass
 class NodeProblem:
-    """What a node's program did wrong.
+    """Something that a node's program did wrong, once or repeatedly.
 
-    A breach makes the test invalid; anything else is only reported.
-
-    `lines` are the first lines that it was about, `times` is how often it happened, and `stderr` is
-    the end of what the node had logged when it first did.
+    Attributes:
+        node: The id of the node.
+        what: A description of the problem.
+        breach: Whether it makes the test invalid. Other problems are only reported.
+        lines: The first few offending lines of output.
+        times: How often it happened.
+        stderr: The last lines that the node had logged when it first happened.
     """
 
     node: str
@@ -43,16 +48,18 @@ class NodeProblem:
     stderr: list[str] = field(default_factory=list)
 
     def describe(self) -> list[str]:
-        found = [
-            f"{self.node}: {self.what}" + (f" ({self.times:,} times)" if self.times > 1 else "")
-        ]
-        found += [f"    {line}" for line in self.lines]
+        heading = f"{self.node}: {self.what}"
+        if self.times > 1:
+            heading += f" ({self.times:,} times)"
+
+        report = [heading]
+        report += [f"    {line}" for line in self.lines]
         if "not a message" in self.what:
-            found.append("    Only messages may go to stdout; a program logs to stderr.")
+            report.append("    Only messages may go to stdout; a program logs to stderr.")
         if self.stderr:
-            found.append(f"  The last lines of {self.node}'s stderr:")
-            found += [f"    {shortened(line)}" for line in self.stderr[-10:]]
-        return found
+            report.append(f"  The last lines of {self.node}'s stderr:")
+            report += [f"    {shortened(line)}" for line in self.stderr[-QUOTED_STDERR_LINES:]]
+        return report
 
 
 class Cluster:
@@ -69,45 +76,55 @@ class Cluster:
     ):
         self.options = options
         self.clock = clock
-        self.troubles: dict[tuple[str, str], NodeProblem] = {}
+        self.problems: dict[tuple[str, str], NodeProblem] = {}  # By node and kind of problem.
+        self._client_count = 0
+        self._program_exited = asyncio.Event()
+
         delay = latencies(options.latency_dist, options.latency, options.stream("latency"))
         self.network = Network(delay, clock, journal)
-        self._clients = 0
-        self._stopped = asyncio.Event()
-        for id, service in SERVICES.items():
-            self.network.join(id, partial(self._serve, service(options.stream(id))))
+        for id, make_service in SERVICES.items():
+            service = make_service(options.stream(id))
+            self.network.join(id, partial(self._serve, service))
+
         self.programs = {
             id: Program(
                 id,
                 logs / f"{id}.log",
-                on_line=partial(self._heard, id),
-                on_exit=self._ended,
-                on_trouble=partial(self.trouble, id),
+                on_line=partial(self._on_line, id),
+                on_exit=self._on_exit,
+                on_problem=partial(self.record_problem, id),
                 echo=echo,
             )
             for id in options.nodes
         }
 
     async def start(self, setup: Callable[[str], Body | None]) -> None:
-        """Start all programs, introduce them to each other, and make the `setup` request of each,
-        if there is one.
+        """Start all programs, and send each of them `init` and then the workload's setup request.
 
-        Raises CannotStart, saying which program did not come up.
+        Args:
+            setup: Returns the setup request for a node, or None if there is none.
+
+        Raises:
+            CannotStart: A program did not start, or did not answer.
         """
-        command = [find(self.options.command[0]), *self.options.command[1:]]
+        executable, *arguments = self.options.command
+        command = [find_executable(executable), *arguments]
         for id, program in self.programs.items():
-            self.network.join(id, partial(_hand_over, program))
+            self.network.join(id, partial(_deliver, program))
         await asyncio.gather(*(program.start(command) for program in self.programs.values()))
+
         nodes = self.options.nodes
         try:
             inits = [
                 self._set_up(id, {"type": "init", "node_id": id, "node_ids": nodes}) for id in nodes
             ]
             await self.unless_exited(asyncio.gather(*inits))
-            setups = [self._set_up(id, body) for id in nodes if (body := setup(id)) is not None]
+
+            requests = {id: setup(id) for id in nodes}
+            setups = [self._set_up(id, body) for id, body in requests.items() if body is not None]
             await self.unless_exited(asyncio.gather(*setups))
         except NodeExited:
-            raise CannotStart(self._why_not_up("The programs did not come up.")) from None
+            raise CannotStart(self._explain_failed_start("The programs did not come up.")) from None
 
     async def stop(self) -> None:
         """Kill all programs and everything that they started."""
@@ -117,95 +134,102 @@ class Cluster:
     async def unless_exited(self, job: Coroutine[Any, Any, T] | Awaitable[T]) -> T:
         """Wait for a job and return its result.
 
-        Raises NodeExited, and cancels the job, if a program ends first.
+        Raises:
+            NodeExited: A program exited first. The job is cancelled.
         """
         task = asyncio.ensure_future(job)
-        stopped = asyncio.ensure_future(self._stopped.wait())
+        exited = asyncio.ensure_future(self._program_exited.wait())
         try:
-            await asyncio.wait({task, stopped}, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait({task, exited}, return_when=asyncio.FIRST_COMPLETED)
             if not task.done():
                 raise NodeExited
             return task.result()
         finally:
             task.cancel()
-            stopped.cancel()
+            exited.cancel()
+
+    def client(self, timeout: float) -> Client:
+        """Add a new client to the network."""
+        id = f"c{self._client_count}"
+        self._client_count += 1
+        return Client(id, self.network, timeout)
+
+    def record_problem(self, node: str, what: str, line: str = "", *, breach: bool = True) -> None:
+        """Record that a node did something wrong. Repetitions are counted in one record."""
+        # Ignore details in parentheses, such as the column at which a line stopped being JSON.
+        kind = what.split(" (")[0]
+        problem = self.problems.get((node, kind))
+        if problem is None:
+            stderr = list(self.programs[node].stderr_tail)
+            problem = NodeProblem(node, what, breach=breach, stderr=stderr)
+            self.problems[node, kind] = problem
+
+        problem.times += 1
+        if line and len(problem.lines) < QUOTED_LINES:
+            problem.lines.append(line)
 
     async def _set_up(self, id: str, body: Body) -> None:
+        """Send a node a request that must succeed before the test can begin."""
         client = self.client(self.options.init_timeout)
         try:
             await client.request(id, body)
         except (OperationError, BadAnswer) as error:
-            text = str(error)
+            reason = str(error)
             if isinstance(error, OperationError) and error.code:
-                text = f"{id} answered with error {error.code} ({text})"
-            hint = "; it did write, but without in_reply_to" if client.unaddressed else ""
-            raise CannotStart(
-                self._why_not_up(f"{id} did not come up. To {body['type']}: {text}{hint}.", id)
-            ) from None
+                reason = f"{id} answered with error {error.code} ({reason})"
+            if client.unaddressed:
+                reason += "; it did write, but without in_reply_to"
+            heading = f"{id} did not come up. To {body['type']}: {reason}."
+            raise CannotStart(self._explain_failed_start(heading, id)) from None
         finally:
             client.close()
 
-    def _why_not_up(self, first: str, silent: str = "") -> str:
-        lines = [first]
-        for trouble in self.troubles.values():
-            lines += trouble.describe()
-        if silent and silent not in {trouble.node for trouble in self.troubles.values()}:
-            words = self.programs[silent].last_words()
-            lines += (
-                [f"The last lines of {silent}'s stderr:", *(f"    {word}" for word in words[-10:])]
-                if words
-                else []
-            )
+    def _explain_failed_start(self, heading: str, failed_node: str | None = None) -> str:
+        """Return the heading, followed by all problems so far and the failed node's stderr."""
+        lines = [heading]
+        for problem in self.problems.values():
+            lines += problem.describe()
+
+        # The description of a problem already quotes its node's stderr.
+        described_nodes = {problem.node for problem in self.problems.values()}
+        if failed_node is not None and failed_node not in described_nodes:
+            stderr = list(self.programs[failed_node].stderr_tail)
+            if stderr:
+                lines.append(f"The last lines of {failed_node}'s stderr:")
+                lines += [f"    {line}" for line in stderr[-QUOTED_STDERR_LINES:]]
         return "\n".join(lines)
 
-    def client(self, timeout: float) -> Client:
-        """A new client on the network."""
-        self._clients += 1
-        return Client(f"c{self._clients - 1}", self.network, timeout)
-
-    # --- what programs write
-
-    def _heard(self, id: str, line: bytes) -> None:
+    def _on_line(self, id: str, line: bytes) -> None:
+        """Send the message that a program wrote to its stdout, or record what is wrong with it."""
         try:
             src, dest, body = decode(line)
         except Malformed as error:
-            text = shortened(line.decode("utf-8", "replace"))
-            self.trouble(id, f"it wrote a line to stdout that is not a message: {error}", text)
+            what = f"it wrote a line to stdout that is not a message: {error}"
+            self.record_problem(id, what, shortened(line.decode("utf-8", "replace")))
             return
+
         if not self.network.knows(src):
-            self.trouble(
-                id, f"it sent a message as {src!r}, which does not exist", shortened(line.decode())
-            )
+            what = f"it sent a message as {src!r}, which does not exist"
+            self.record_problem(id, what, shortened(line.decode()))
         elif not self.network.knows(dest):
             what = f"it sent a message to {dest!r}, which does not exist"
-            self.trouble(id, what, shortened(line.decode()), breach=False)
+            self.record_problem(id, what, shortened(line.decode()), breach=False)
         else:
             self.network.send(src, dest, body)
 
+    def _on_exit(self, program: Program) -> None:
+        what = f"its program {describe_exit(program.status)} at {self.clock():.1f} s"
+        self.record_problem(program.id, what)
+        self._program_exited.set()
+
     def _serve(self, service: Service, message: Message) -> None:
-        if "in_reply_to" not in message.body:
-            answer = service.answer(message.src, message.body)
-            self.network.send(
-                message.dest, message.src, {**answer, "in_reply_to": message.body.get("msg_id")}
-            )
-
-    def _ended(self, program: Program) -> None:
-        self.trouble(
-            program.id, f"its program {how_it_ended(program.status)} at {self.clock():.1f} s"
-        )
-        self._stopped.set()
-
-    def trouble(self, node: str, what: str, line: str = "", *, breach: bool = True) -> None:
-        """Remember that a node did something wrong."""
-        kind = what.split(" (")[0]  # the same trouble, wherever in its line the parser gave up
-        trouble = self.troubles.get((node, kind))
-        if trouble is None:
-            trouble = NodeProblem(node, what, breach, stderr=self.programs[node].last_words())
-            self.troubles[node, kind] = trouble
-        trouble.times += 1
-        if line and len(trouble.lines) < KEPT:
-            trouble.lines.append(line)
+        """Answer a request to a service. Replies that are sent to a service are ignored."""
+        if "in_reply_to" in message.body:
+            return
+        answer = service.answer(message.src, message.body)
+        reply = {**answer, "in_reply_to": message.body.get("msg_id")}
+        self.network.send(message.dest, message.src, reply)
 
 
-def _hand_over(program: Program, message: Message) -> None:
+def _deliver(program: Program, message: Message) -> None:
     program.write(encode(message))

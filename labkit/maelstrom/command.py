@@ -22,21 +22,23 @@ from labkit.maelstrom.services import SERVICES
 from labkit.maelstrom.topology import GRAPHS
 from labkit.maelstrom.workloads import WORKLOADS
 
+# The command's exit statuses.
 VALID = 0
 INVALID = 1
 UNKNOWN = 2
 BAD_INPUT = 3
 INTERRUPTED = 130
-STATUS = {True: VALID, False: INVALID, None: UNKNOWN}
+STATUS_BY_VALIDITY = {True: VALID, False: INVALID, None: UNKNOWN}
 
-AMOUNT = click.FloatRange(0)
-TIME = click.FloatRange(0, min_open=True)
+NON_NEGATIVE = click.FloatRange(0)
+POSITIVE = click.FloatRange(0, min_open=True)
 COUNT = click.IntRange(1)
 
 
 class _Command(click.Command):
-    """A command whose usage errors have the status of bad input; click's own, 2, means that the
-    outcome is unknown.
+    """A command that exits with `BAD_INPUT` after a usage error.
+
+    Click would exit with 2, which here means that the outcome is unknown.
     """
 
     def make_context(
@@ -53,8 +55,8 @@ def _split(text: str) -> tuple[str, ...]:
     return tuple(part.strip() for part in text.split(",") if part.strip())
 
 
-def _some_of(known: Collection[str]) -> Callable[..., tuple[str, ...]]:
-    """Reads an option that takes some of these, with commas between them."""
+def _subset_parser(known: Collection[str]) -> Callable[..., tuple[str, ...]]:
+    """Return the callback for an option that takes a comma-separated list of known names."""
 
     def read(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
         for part in _split(text):
@@ -65,7 +67,7 @@ def _some_of(known: Collection[str]) -> Callable[..., tuple[str, ...]]:
     return read
 
 
-def _nodes(ctx: click.Context, param: click.Parameter, text: str) -> list[str]:
+def _parse_nodes(ctx: click.Context, param: click.Parameter, text: str) -> list[str]:
     nodes = list(_split(text))
     if not nodes or len(set(nodes)) < len(nodes):
         raise click.BadParameter("give different names with commas between them, such as n1,n2,n3.")
@@ -76,19 +78,24 @@ def _nodes(ctx: click.Context, param: click.Parameter, text: str) -> list[str]:
     return nodes
 
 
-def _concurrency(ctx: click.Context, param: click.Parameter, text: str) -> tuple[int, bool]:
-    """The number, and whether it is for each node."""
+def _parse_concurrency(ctx: click.Context, param: click.Parameter, text: str) -> tuple[int, bool]:
+    """Parse "6" or "2n" into the number of clients, and whether that number is per node."""
     number = text.removesuffix("n")
     if not number.isdecimal() or not int(number):
         raise click.BadParameter(
             f"{text!r} is neither a number of clients, nor a number for each node such as 2n."
         )
-    return int(number), text != number
+    return int(number), text.endswith("n")
 
 
-def _availability(ctx: click.Context, param: click.Parameter, text: str | None) -> float | None:
-    share: Any = "1" if text == "total" else text
-    return None if share is None else click.FloatRange(0, 1).convert(share, param, ctx)
+def _parse_availability(
+    ctx: click.Context, param: click.Parameter, text: str | None
+) -> float | None:
+    if text is None:
+        return None
+    if text == "total":
+        return 1.0
+    return float(click.FloatRange(0, 1).convert(text, param, ctx))
 
 
 @click.command(cls=_Command, context_settings={"show_default": True})
@@ -101,18 +108,20 @@ def _availability(ctx: click.Context, param: click.Parameter, text: str | None) 
 @click.option(
     "--nodes",
     default="n1,n2,n3,n4,n5",
-    callback=_nodes,
+    callback=_parse_nodes,
     help="The nodes by name, without --node-count.",
 )
-@click.option("--time-limit", default=60.0, type=AMOUNT, help="Seconds of operations.")
-@click.option("--rate", default=5.0, type=AMOUNT, help="Operations a second, in all.")
+@click.option("--time-limit", default=60.0, type=NON_NEGATIVE, help="Seconds of operations.")
+@click.option("--rate", default=5.0, type=NON_NEGATIVE, help="Operations a second, in all.")
 @click.option(
     "--concurrency",
     default="1n",
-    callback=_concurrency,
+    callback=_parse_concurrency,
     help="Clients; 2n means two for each node.",
 )
-@click.option("--latency", default=0.0, type=AMOUNT, help="Mean latency between nodes, in ms.")
+@click.option(
+    "--latency", default=0.0, type=NON_NEGATIVE, help="Mean latency between nodes, in ms."
+)
 @click.option(
     "--latency-dist",
     default="constant",
@@ -124,11 +133,14 @@ def _availability(ctx: click.Context, param: click.Parameter, text: str | None) 
     default="",
     metavar="FAULTS",
     show_default=False,
-    callback=_some_of(FAULTS),
+    callback=_subset_parser(FAULTS),
     help="Faults: partition.",
 )
 @click.option(
-    "--nemesis-interval", default=10.0, type=TIME, help="Seconds from fault to repair, on average."
+    "--nemesis-interval",
+    default=10.0,
+    type=POSITIVE,
+    help="Seconds from fault to repair, on average.",
 )
 @click.option(
     "--topology",
@@ -144,17 +156,19 @@ def _availability(ctx: click.Context, param: click.Parameter, text: str | None) 
 @click.option(
     "--consistency-models",
     default="strict-serializable",
-    callback=_some_of(LEVELS),
+    callback=_subset_parser(LEVELS),
     metavar="MODELS",
     help="What transactions must satisfy, with commas.",
 )
 @click.option(
     "--availability",
-    callback=_availability,
+    callback=_parse_availability,
     help="The share of operations that must succeed, or total.",
 )
-@click.option("--timeout", type=TIME, help="Seconds that a client waits for an answer.")
-@click.option("--recovery", default=10.0, type=AMOUNT, help="Quiet seconds before the final reads.")
+@click.option("--timeout", type=POSITIVE, help="Seconds that a client waits for an answer.")
+@click.option(
+    "--recovery", default=10.0, type=NON_NEGATIVE, help="Quiet seconds before the final reads."
+)
 @click.option("--log-stderr", is_flag=True, help="Show what the nodes write to stderr.")
 @click.option("--log-net-send", is_flag=True, help="Show messages as they are sent.")
 @click.option("--log-net-recv", is_flag=True, help="Show messages as they are received.")
@@ -167,6 +181,7 @@ def _availability(ctx: click.Context, param: click.Parameter, text: str | None) 
     "--store", default="store", type=click.Path(path_type=Path), help="Where results are kept."
 )
 def test(
+    *,
     program: str,
     args: tuple[str, ...],
     node_count: int | None,
@@ -187,25 +202,32 @@ def test(
 
     Exits with 0 if the outcome is valid, 1 if it is invalid, 2 if it is unknown, and 3 if the
     programs could not be started or the command makes no sense.
-    """
+    """  # noqa: D301 (click needs the backspace character, which keeps the lines as they are)
     if node_count is not None:
         nodes = [f"n{number}" for number in range(node_count)]
-    clients, for_each_node = concurrency
-    chosen = Options(
+    client_count, is_per_node = concurrency
+    if is_per_node:
+        client_count *= len(nodes)
+    if seed is None:
+        seed = random.SystemRandom().getrandbits(32)
+    test_options = Options(
         command=[program, *args],
         nodes=nodes,
-        concurrency=clients * len(nodes) if for_each_node else clients,
+        concurrency=client_count,
         latency=latency / 1000,
-        seed=random.SystemRandom().getrandbits(32) if seed is None else seed,
+        seed=seed,
         **options,
     )
+
     try:
-        test = run_until_signalled(
-            chosen, lambda line: click.echo(f"- {line}"), lambda line: click.echo(line, err=True)
+        running_test = run_until_signalled(
+            test_options,
+            announce=lambda line: click.echo(f"- {line}"),
+            echo=lambda line: click.echo(line, err=True),
         )
-        result = asyncio.run(test)
+        result = asyncio.run(running_test)
         click.echo(report(result))
-        status = STATUS[result.valid]
+        status = STATUS_BY_VALIDITY[result.valid]
     except LabkitError as error:
         click.echo(f"labkit maelstrom test: {error}", err=True)
         status = BAD_INPUT

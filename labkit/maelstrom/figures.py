@@ -9,38 +9,43 @@ from typing import Any
 from labkit.check import History
 from labkit.maelstrom.network import Network
 
-PLANNED = ("crash",)  # operations that are no request of the system; they count neither way
+# Operations that the workload ends on purpose. They count neither as successes nor as failures.
+PLANNED_FAILURES = ("crash",)
+OUTCOMES = ("ok", "fail", "info")
 QUANTILES = {"p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1.0}
 
 
 def percentiles(seconds: list[float]) -> dict[str, float]:
-    """Some quantiles (nearest rank) of times; nothing if there are no times."""
+    """Return the `QUANTILES` of some durations by the nearest-rank method, or {} for none."""
+    if not seconds:
+        return {}
     ordered = sorted(seconds)
-    return {
-        name: round(ordered[math.ceil(q * len(ordered)) - 1], 6)
-        for name, q in QUANTILES.items()
-        if ordered
-    }
+    values = {}
+    for name, quantile in QUANTILES.items():
+        rank = math.ceil(quantile * len(ordered))
+        values[name] = round(ordered[rank - 1], 6)
+    return values
 
 
 def figures(history: History, network: Network) -> dict[str, Any]:
-    """All of them, for the results file."""
-    by_f: dict[str, dict[str, int]] = defaultdict(lambda: {"ok": 0, "fail": 0, "info": 0})
-    times: dict[str, list[float]] = defaultdict(list)
+    """Return the statistics of a test, as they are stored in the results file."""
+    counts_by_function: dict[str, dict[str, int]] = defaultdict(lambda: dict.fromkeys(OUTCOMES, 0))
+    latencies: dict[str, list[float]] = defaultdict(list)
+    totals = dict.fromkeys(OUTCOMES, 0)
     for op in history:
-        by_f[op.f][op.type] += 1
+        counts_by_function[op.f][op.type] += 1
+        if op.f not in PLANNED_FAILURES:
+            totals[op.type] += 1
         if op.type == "ok" and op.time is not None and op.end is not None:
-            times["all"].append(op.end - op.time)
-            times[op.f].append(op.end - op.time)
-    total = {
-        kind: sum(count[kind] for f, count in by_f.items() if f not in PLANNED)
-        for kind in ("ok", "fail", "info")
-    }
-    invoked = sum(total.values())
+            latencies["all"].append(op.end - op.time)
+            latencies[op.f].append(op.end - op.time)
+
+    invoked = sum(totals.values())
+    by_function = dict(sorted(counts_by_function.items()))
     return {
-        "operations": {**total, "count": invoked, "by_f": dict(sorted(by_f.items()))},
-        "availability": round(total["ok"] / invoked, 6) if invoked else None,
-        "latency": {f: percentiles(taken) for f, taken in times.items()},
+        "operations": {**totals, "count": invoked, "by_f": by_function},
+        "availability": round(totals["ok"] / invoked, 6) if invoked else None,
+        "latency": {function: percentiles(seconds) for function, seconds in latencies.items()},
         "messages": {
             "all": network.sent,
             "servers": network.sent_between_servers,

@@ -1,8 +1,14 @@
-"""The history of a test, written down as it happens, for `labkit.check.History` to read.
+"""Records the history of a test, in the form that `labkit.check.History` reads.
 
-An event has `index`, `time` (seconds), `process` (the client, and the node that it asks), `type`
-(invoke, ok, fail, info), `f`, `key` where the workload has keys, `value` and `node`; if something
-went wrong, the `error` and its `code`. `final` marks what was asked after recovery.
+An event has these fields:
+
+- `index`, and `time` in seconds;
+- `process`: the client and its node, such as "c3 on n1";
+- `type`: "invoke", "ok", "fail" or "info";
+- `f`, `value` and `node`: the operation, its argument or result, and the node that was asked;
+- `key`, if the workload has keys;
+- `error` and `code`, if the operation did not succeed;
+- `final`, if the operation was invoked after the recovery period.
 """
 
 from __future__ import annotations
@@ -41,15 +47,15 @@ class Recorder:
 
 
 def answered(history: History, f: str) -> list[Op]:
-    """The operations of one kind that succeeded."""
+    """Return the successful operations whose function is `f`."""
     return [op for op in history if op.f == f and op.type == "ok"]
 
 
-def node(history: History, op: Op) -> str:
-    """The node that was asked."""
+def node_of(history: History, op: Op) -> str:
+    """Return the node to which an operation was sent."""
     return str(history.events[op.invoked]["node"])
 
 
 def is_final(history: History, op: Op) -> bool:
-    """Whether it was asked after recovery."""
+    """Return whether an operation was invoked after the recovery period."""
     return "final" in history.events[op.invoked]

@@ -15,33 +15,55 @@ FAULTS = ("partition",)
 
 
 def groups(nodes: Sequence[str], rng: random.Random) -> tuple[str, list[list[str]]]:
-    """A way to partition the nodes, by name, and who can still talk to whom (a node may be in
-    several groups).
+    """Choose a random partition.
+
+    Returns:
+        The kind of partition, and the groups of nodes that can still reach each other. A node
+        may be in several groups.
     """
-    order = list(nodes)
-    rng.shuffle(order)
-    half = (len(order) + 1) // 2
-    kind = rng.choice(
-        ["one alone", "two halves"] + (["overlapping majorities"] if len(order) > 4 else [])
-    )
+    shuffled = list(nodes)
+    rng.shuffle(shuffled)
+    kinds = ["one alone", "two halves"]
+    if len(nodes) >= 5:
+        kinds.append("overlapping majorities")
+    kind = rng.choice(kinds)
+
     if kind == "one alone":
-        return kind, [order[:1], order[1:]]
+        return kind, [shuffled[:1], shuffled[1:]]
     if kind == "two halves":
-        return kind, [order[:half], order[half:]]
-    # Jepsen's ring: each node sees a majority, and no two see the same one.
-    reach = (len(order) // 2 + 1) // 2
-    ring = [
-        [order[(at + step) % len(order)] for step in range(reach + 1)] for at in range(len(order))
-    ]
-    return kind, ring
+        half = (len(nodes) + 1) // 2
+        return kind, [shuffled[:half], shuffled[half:]]
+    return kind, _overlapping_majorities(shuffled)
+
+
+def _overlapping_majorities(ring: list[str]) -> list[list[str]]:
+    """Return groups in which each node reaches a majority, and no two reach the same one.
+
+    This is Jepsen's `majorities-ring`: a node reaches its nearest neighbours on both sides.
+    """
+    majority = len(ring) // 2 + 1
+    neighbours_per_side = majority // 2
+    twice_around = ring + ring
+    return [twice_around[start : start + neighbours_per_side + 1] for start in range(len(ring))]
 
 
 @contextmanager
 def partitions(options: Options, network: Network, recorder: Recorder) -> Iterator[None]:
-    """Partition and heal the network in turn for as long as the block lasts, if the options ask for
-    it.
-    """
+    """Partition and heal the network in turn during the block, if the options ask for it."""
+    if "partition" not in options.nemesis or len(options.nodes) == 1:
+        yield
+        return
+
     rng = options.stream("nemesis")
+
+    async def wait_an_interval() -> None:
+        await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
+
+    def partition() -> None:
+        kind, connected = groups(options.nodes, rng)
+        network.partition(connected)
+        description = {"kind": kind, "groups": connected}
+        recorder.add("nemesis", "info", "start-partition", value=description)
 
     def heal() -> None:
         network.heal()
@@ -49,18 +71,11 @@ def partitions(options: Options, network: Network, recorder: Recorder) -> Iterat
 
     async def inject() -> None:
         while True:
-            await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
-            kind, parts = groups(options.nodes, rng)
-            network.partition(parts)
-            recorder.add(
-                "nemesis", "info", "start-partition", value={"kind": kind, "groups": parts}
-            )
-            await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
+            await wait_an_interval()
+            partition()
+            await wait_an_interval()
             heal()
 
-    if "partition" not in options.nemesis or len(options.nodes) == 1:
-        yield
-        return
     injecting = asyncio.create_task(inject())
     try:
         yield

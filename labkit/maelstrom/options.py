@@ -11,7 +11,8 @@ from pathlib import Path
 class Options:
     """The options of one test.
 
-    Times are in seconds, `latency` too; `rate` is in operations a second, by all clients together.
+    All times are in seconds, including `latency`. `rate` is the number of operations per second of
+    all clients together.
     """
 
     workload: str
@@ -19,7 +20,7 @@ class Options:
     nodes: list[str]
     time_limit: float = 60.0
     rate: float = 5.0
-    concurrency: int = 0  # clients; 0: one for each node
+    concurrency: int = 0  # The number of clients. 0 means one for each node.
     latency: float = 0.0
     latency_dist: str = "constant"
     nemesis: tuple[str, ...] = ()
@@ -29,10 +30,10 @@ class Options:
     max_txn_length: int = 4
     max_writes_per_key: int | None = None
     consistency_models: tuple[str, ...] = ("strict-serializable",)
-    availability: float | None = None  # the least share of operations that must succeed
-    timeout: float | None = None  # of an operation; None: the workload's own
+    availability: float | None = None  # The share of operations that must succeed.
+    timeout: float | None = None  # How long a client waits. None means the workload's default.
     init_timeout: float = 10.0
-    recovery: float = 10.0  # quiet time before the final reads
+    recovery: float = 10.0  # The pause between the last operation and the final reads.
     log_stderr: bool = False
     log_net_send: bool = False
     log_net_recv: bool = False
@@ -43,5 +44,5 @@ class Options:
         self.concurrency = self.concurrency or len(self.nodes)
 
     def stream(self, name: str) -> random.Random:
-        """The random numbers of one concern."""
+        """Return a random number generator that depends only on the seed and the name."""
         return random.Random(f"{self.seed}/maelstrom/{name}")

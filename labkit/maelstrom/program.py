@@ -1,7 +1,7 @@
 """A node's program: a child process and its pipes.
 
-A program reads messages from stdin, writes messages to stdout and logs to stderr, a line each. It
-is started in a process group of its own, and all of that group is killed in the end.
+A program reads messages from stdin, writes messages to stdout and logs to stderr, one per line. It
+runs in a process group of its own, so that everything it starts can be killed with it.
 """
 
 from __future__ import annotations
@@ -13,22 +13,30 @@ import shutil
 import signal
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import IO
 
 from labkit.errors import LabkitError
 
-LINE_LIMIT = 16 << 20  # bytes; whoever writes a longer line has gone wrong
-KEPT_LINES = 20  # of stderr, for reports
-KILL_PATIENCE = 5.0  # seconds
+MAX_LINE_BYTES = 16 << 20  # Bounds the memory that a program without newlines can make us use.
+STDERR_TAIL_LINES = 20
+KILL_TIMEOUT = 5.0  # Seconds to wait for a killed program's pipes to close.
+# Seconds to wait for the last output of a program that has exited. Its pipes may never close,
+# because a child of the program may hold them open.
+LAST_OUTPUT_TIMEOUT = 0.5
 
 
 class CannotStart(LabkitError):
     """The node programs could not be started, or did not come up."""
 
 
-def find(program: str) -> str:
-    """The path of a program to run: a file, or else a command of the PATH. Raises CannotStart."""
+def find_executable(program: str) -> str:
+    """Return the path of a program, which is given as a file or as a command on the PATH.
+
+    Raises:
+        CannotStart: There is no such program, or it is not executable.
+    """
     path = Path(program).expanduser()
     if path.is_file():
         if not os.access(path, os.X_OK):
@@ -38,19 +46,29 @@ def find(program: str) -> str:
                 f"python3 -- {program}"
             )
         return str(path.absolute())
-    found = shutil.which(program) if os.sep not in program else None
-    if found is None:
+
+    command_path = shutil.which(program) if os.sep not in program else None
+    if command_path is None:
         raise CannotStart(
             f"there is no program {program}: --bin takes the path of a file that can be run"
         )
-    return found
+    return command_path
 
 
 class Program:
     """The running program of one node.
 
-    `on_line(line)` is called with each line of its stdout, `on_exit(program)` when it ends by
-    itself, and `on_trouble(text)` when its output cannot be read. `status` is its exit status.
+    Args:
+        id: The id of the node.
+        log: The file in which its stderr is saved.
+        on_line: Is called with each line of its stdout.
+        on_exit: Is called when it exits without having been stopped.
+        on_problem: Is called with a description when its output cannot be read.
+        echo: Is called with each line of its stderr, prefixed with the id.
+
+    Attributes:
+        stderr_tail: The last lines of its stderr.
+        status: Its exit status, once it has exited.
     """
 
     def __init__(
@@ -60,23 +78,24 @@ class Program:
         *,
         on_line: Callable[[bytes], None],
         on_exit: Callable[[Program], None],
-        on_trouble: Callable[[str], None],
+        on_problem: Callable[[str], None],
         echo: Callable[[str], None] | None = None,
     ):
         self.id = id
         self.log = log
-        self.stderr: deque[str] = deque(maxlen=KEPT_LINES)
+        self.stderr_tail: deque[str] = deque(maxlen=STDERR_TAIL_LINES)
         self.status = 0
         self._on_line = on_line
         self._on_exit = on_exit
-        self._on_trouble = on_trouble
+        self._on_problem = on_problem
         self._echo = echo
         self._process: asyncio.subprocess.Process | None = None
+        self._readers: list[asyncio.Task[None]] = []
         self._tasks: list[asyncio.Task[None]] = []
         self._stopping = False
 
     async def start(self, command: list[str]) -> None:
-        """Start it. Raises CannotStart if the system refuses."""
+        """Start the program, or raise `CannotStart` if the operating system refuses."""
         if not hasattr(os, "killpg"):
             raise CannotStart("running node programs needs Linux or macOS; on Windows, use WSL")
         self.log.parent.mkdir(parents=True, exist_ok=True)
@@ -87,7 +106,7 @@ class Program:
                 stdout=asyncio.subprocess.PIPE,
                 stderr=asyncio.subprocess.PIPE,
                 start_new_session=True,
-                limit=LINE_LIMIT,
+                limit=MAX_LINE_BYTES,
             )
         except OSError as error:
             advice = ""
@@ -96,86 +115,84 @@ class Program:
             elif isinstance(error, FileNotFoundError):
                 advice = "; is the interpreter of its first line there?"
             raise CannotStart(f"{command[0]} cannot be run: {error.strerror}{advice}") from None
-        self._tasks = [
-            asyncio.create_task(job)
-            for job in (self._read_stdout(), self._read_stderr(), self._watch())
+
+        self._readers = [
+            asyncio.create_task(self._read_stdout()),
+            asyncio.create_task(self._read_stderr()),
         ]
+        self._tasks = [*self._readers, asyncio.create_task(self._wait_for_exit())]
 
     def write(self, line: bytes) -> None:
-        """Give it a line, if it is there to read it."""
+        """Write a line to the program's stdin, unless that is closed."""
         stdin = self._process.stdin if self._process is not None else None
         if stdin is not None and not stdin.is_closing():
             stdin.write(line)
 
     async def _read_stdout(self) -> None:
         assert self._process is not None and self._process.stdout is not None
-        await self._lines(self._process.stdout, self._on_line, "stdout")
+        await self._read_lines(self._process.stdout, self._on_line, "stdout")
 
     async def _read_stderr(self) -> None:
         assert self._process is not None and self._process.stderr is not None
         with self.log.open("wb") as log:
-            await self._lines(self._process.stderr, lambda line: self._logged(line, log), "stderr")
+            await self._read_lines(self._process.stderr, partial(self._log_line, log), "stderr")
 
-    def _logged(self, line: bytes, log: IO[bytes]) -> None:
+    def _log_line(self, log: IO[bytes], line: bytes) -> None:
         log.write(line + b"\n")
         log.flush()
         text = line.decode("utf-8", "replace")
-        self.stderr.append(text)
+        self.stderr_tail.append(text)
         if self._echo is not None:
             self._echo(f"{self.id}: {text}")
 
-    async def _lines(
-        self, stream: asyncio.StreamReader, take: Callable[[bytes], None], name: str
+    async def _read_lines(
+        self, stream: asyncio.StreamReader, on_line: Callable[[bytes], None], name: str
     ) -> None:
-        """Call `take` with each line that is not empty."""
+        """Call `on_line` with each line of a stream that is not blank."""
         while True:
             try:
                 line = await stream.readline()
             except ValueError:
-                self._on_trouble(f"it wrote a line of more than {LINE_LIMIT >> 20} MB to {name}")
+                megabytes = MAX_LINE_BYTES >> 20
+                self._on_problem(f"it wrote a line of more than {megabytes} MB to {name}")
                 continue
             if not line:
                 return
             if line.strip():
-                take(line.rstrip(b"\n"))
+                on_line(line.rstrip(b"\n"))
 
-    async def _watch(self) -> None:
+    async def _wait_for_exit(self) -> None:
         assert self._process is not None
         self.status = await self._process.wait()
         if self._stopping:
             return
-        # its last words; but a child of it may hold the pipes open
-        await asyncio.wait(self._tasks[:2], timeout=0.5)
+        await asyncio.wait(self._readers, timeout=LAST_OUTPUT_TIMEOUT)
         if not self._stopping:
             self._on_exit(self)
 
     async def stop(self) -> None:
-        """Kill it, and every process of its group, and wait until it is gone."""
+        """Kill the program and every process of its group, and wait until it has exited."""
         self._stopping = True
         if self._process is None:
             return
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self._process.pid, signal.SIGKILL)
-        await asyncio.wait(self._tasks, timeout=KILL_PATIENCE)
+        await asyncio.wait(self._tasks, timeout=KILL_TIMEOUT)
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
+
+        # A process that has left the group may still hold the pipes open.
         transport = getattr(self._process, "_transport", None)
         if transport is not None:
-            transport.close()  # a process that left the group may hold the pipes open
-
-    def last_words(self) -> list[str]:
-        """The last lines that it wrote to stderr."""
-        return list(self.stderr)
+            transport.close()
 
 
-def how_it_ended(status: int) -> str:
-    """An exit status in words."""
-    if status < 0:
-        name = (
-            signal.Signals(-status).name
-            if -status in signal.valid_signals()
-            else f"signal {-status}"
-        )
-        return f"was killed by {name}"
-    return f"ended with exit status {status}"
+def describe_exit(status: int) -> str:
+    """Describe an exit status. A negative status is the number of a signal."""
+    if status >= 0:
+        return f"ended with exit status {status}"
+    signal_number = -status
+    if signal_number in signal.valid_signals():
+        return f"was killed by {signal.Signals(signal_number).name}"
+    return f"was killed by signal {signal_number}"

@@ -1,23 +1,34 @@
-"""The Maelstrom protocol: what a line between a node and its network may hold, and what the error
-codes mean.
+"""The Maelstrom protocol: the format of messages, and the error codes.
 
-After Maelstrom's published protocol (https://github.com/jepsen-io/maelstrom, doc/protocol.md). A
-message is one line of JSON with `src`, `dest` and `body`; the body of a request has `type` and
-`msg_id`, that of an answer `in_reply_to`.
+A message is one line of JSON with `src`, `dest` and `body`. The body of a request has `type` and
+`msg_id`, and the body of a reply has `in_reply_to`. The source is doc/protocol.md in
+https://github.com/jepsen-io/maelstrom.
 """
 
 from __future__ import annotations
 
 import json
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeGuard
 
 from labkit.check.operation import thaw
 
 Body = dict[str, Any]
 
+JSON_TYPE_NAMES = {
+    dict: "an object",
+    list: "an array",
+    str: "a string",
+    bool: "a boolean",
+    type(None): "null",
+}
+
 
 class Code(NamedTuple):
-    """An error code. Definite: what was asked did not happen and never will; else nobody knows."""
+    """The meaning of an error code.
+
+    A definite error means that the operation has not taken effect and never will. After an
+    indefinite error, it may or may not take effect.
+    """
 
     name: str
     definite: bool
@@ -46,16 +57,21 @@ PRECONDITION_FAILED = 22
 
 
 def name_of(code: Any) -> str:
-    """The name of an error code; "custom" for one that Maelstrom does not define."""
+    """Return the name of an error code, or "custom" if Maelstrom does not define it."""
     return CODES[code].name if isinstance(code, int) and code in CODES else "custom"
 
 
 def is_definite(code: Any) -> bool:
-    """Whether an error says that what was asked did not happen.
+    """Return whether an error code means that the operation did not take effect.
 
     Codes that Maelstrom does not define are indefinite.
     """
     return isinstance(code, int) and code in CODES and CODES[code].definite
+
+
+def is_integer(value: Any) -> TypeGuard[int]:
+    """Return whether a JSON value is an integer. Python counts booleans as integers too."""
+    return isinstance(value, int) and not isinstance(value, bool)
 
 
 class Message(NamedTuple):
@@ -72,48 +88,49 @@ class Malformed(Exception):
 
 
 def decode(line: bytes) -> tuple[str, str, Body]:
-    """The sender, receiver and body of a line. Raises Malformed, saying what is wrong with it."""
+    """Return the sender, receiver and body of a line, or raise `Malformed`."""
     try:
         message = json.loads(line)
     except (ValueError, RecursionError) as error:
         raise Malformed(f"it is not JSON ({error})") from None
     if not isinstance(message, dict):
-        raise Malformed(f"it is not a JSON object with src, dest and body, but {_kind(message)}")
-    for field, wanted, kind in (
-        ("src", str, "a string"),
-        ("dest", str, "a string"),
-        ("body", dict, "an object"),
-    ):
+        raise Malformed(
+            f"it is not a JSON object with src, dest and body, but {_type_name(message)}"
+        )
+
+    for field, field_type in {"src": str, "dest": str, "body": dict}.items():
         if field not in message:
             raise Malformed(f"it has no {field!r}")
-        if not isinstance(message[field], wanted):
-            raise Malformed(f"its {field!r} is not {kind}, but {_kind(message[field])}")
+        if not isinstance(message[field], field_type):
+            expected = JSON_TYPE_NAMES[field_type]
+            raise Malformed(f"its {field!r} is not {expected}, but {_type_name(message[field])}")
     return message["src"], message["dest"], message["body"]
 
 
 def encode(message: Message) -> bytes:
-    """The line of a message, with its newline."""
+    """Return a message as a line, including the newline."""
     return canonical(message._asdict()).encode() + b"\n"
 
 
 def canonical(value: Any) -> str:
-    """A JSON value as text in which equal values are equal and keys can be compared (1, "1" and
-    true all differ).
+    """Return a value as JSON text that is the same for equal values.
+
+    The text is used to compare values and as a dictionary key. Unlike Python, it tells 1 from true.
     """
     return json.dumps(value, separators=(",", ":"), sort_keys=True, default=thaw)
 
 
-def _kind(value: Any) -> str:
-    names = {
-        dict: "an object",
-        list: "an array",
-        str: "a string",
-        bool: "a boolean",
-        type(None): "null",
-    }
-    return names.get(type(value), "a number")
-
-
 def shortened(text: str, limit: int = 300) -> str:
-    """The beginning of a long text, and how much of it there is."""
-    return text if len(text) <= limit else f"{text[:limit]}... ({len(text):,} characters)"
+    """Cut a text after `limit` characters, and say how long it was."""
+    if len(text) <= limit:
+        return text
+    return f"{text[:limit]}... ({len(text):,} characters)"
+
+
+def excerpt(value: Any) -> str:
+    """Return a JSON value as text that is short enough for an error message."""
+    return shortened(canonical(value))
+
+
+def _type_name(value: Any) -> str:
+    return JSON_TYPE_NAMES.get(type(value), "a number")

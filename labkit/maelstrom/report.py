@@ -1,76 +1,86 @@
-"""The report on the terminal: what happened, in plain words, and the figures."""
+"""The report that is printed on the terminal after a test."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import Any
 
+from labkit.maelstrom.figures import OUTCOMES
 from labkit.maelstrom.runner import Result
-from labkit.maelstrom.verdict import SHOWN
 
-WORDS = {True: "VALID", False: "INVALID", None: "UNKNOWN"}
+# The terminal shows this many findings of each check. The results file has all of them.
+SHOWN_FINDINGS = 5
+VALIDITY_LABELS = {True: "VALID", False: "INVALID", None: "UNKNOWN"}
 
 
 def report(result: Result) -> str:
-    """The whole report, as lines of plain text."""
+    """Return the whole report as plain text."""
     return "\n".join(_lines(result))
 
 
 def _lines(result: Result) -> Iterator[str]:
     yield ""
-    yield from _figures(result)
-    for trouble in result.troubles:
+    yield from _figure_lines(result)
+
+    for problem in result.troubles:
         yield ""
-        yield from trouble.describe()
+        yield from problem.describe()
+
     for name, verdict in result.verdicts.items():
-        if verdict.findings:
-            yield ""
-            yield f"{result.options.workload if name == 'workload' else name}: {verdict.summary}"
-            yield from (f"  - {finding}" for finding in verdict.findings[:SHOWN])
-            if len(verdict.findings) > SHOWN:
-                yield f"  and {len(verdict.findings) - SHOWN:,} more, in results.json"
+        if not verdict.findings:
+            continue
+        title = result.options.workload if name == "workload" else name
+        yield ""
+        yield f"{title}: {verdict.summary}"
+        for finding in verdict.findings[:SHOWN_FINDINGS]:
+            yield f"  - {finding}"
+        if len(verdict.findings) > SHOWN_FINDINGS:
+            yield f"  and {len(verdict.findings) - SHOWN_FINDINGS:,} more, in results.json"
+
     yield ""
-    yield f"{WORDS[result.valid]}: {_why(result)}"
+    yield f"{VALIDITY_LABELS[result.valid]}: {_reason(result)}"
     yield f"Everything is kept in {result.folder}"
 
 
-def _why(result: Result) -> str:
-    """The sentences that decided the verdict; if it is valid, what the workload's check says."""
+def _reason(result: Result) -> str:
+    """Return the summaries of the checks that decided the outcome."""
     if result.valid:
         return result.verdicts["workload"].summary
-    return " ".join(
-        verdict.summary for verdict in result.verdicts.values() if verdict.valid is result.valid
-    )
+    deciding = [verdict for verdict in result.verdicts.values() if verdict.valid is result.valid]
+    return " ".join(verdict.summary for verdict in deciding)
 
 
-def _figures(result: Result) -> Iterator[str]:
+def _figure_lines(result: Result) -> Iterator[str]:
     figures = result.figures
-    counts = figures["operations"]
+    operations = figures["operations"]
     messages = figures["messages"]
-    yield f"operations    {_counts(counts)}"
-    if len(counts["by_f"]) > 1:
-        for f, by_f in counts["by_f"].items():
-            yield f"  {f:<12}{_counts(by_f)}"
+
+    yield f"operations    {_format_counts(operations)}"
+    if len(operations["by_f"]) > 1:
+        for function, counts in operations["by_f"].items():
+            yield f"  {function:<12}{_format_counts(counts)}"
     if figures["availability"] is not None:
         yield f"availability  {figures['availability']:.1%}"
+
     if "all" in figures["latency"]:
-        yield f"latency       {_times(figures['latency']['all'])}"
-    stable = result.verdicts["workload"].details.get("stable_latency")
-    if stable:
-        yield f"stable after  {_times(stable)}"
-    if counts["count"]:
+        yield f"latency       {_format_quantiles(figures['latency']['all'])}"
+    stable_latency = result.verdicts["workload"].details.get("stable_latency")
+    if stable_latency:
+        yield f"stable after  {_format_quantiles(stable_latency)}"
+
+    if operations["count"]:
         yield (
-            f"messages      {messages['all'] / counts['count']:.2f} for each operation, "
-            f"{messages['servers'] / counts['count']:.2f} of them between servers "
+            f"messages      {messages['all'] / operations['count']:.2f} for each operation, "
+            f"{messages['servers'] / operations['count']:.2f} of them between servers "
             f"({messages['all']:,} and {messages['servers']:,} in all)"
         )
     if messages["dropped"]:
         yield f"lost          {messages['dropped']:,} messages"
 
 
-def _counts(counts: dict[str, Any]) -> str:
-    return ", ".join(f"{counts[kind]:,} {kind}" for kind in ("ok", "fail", "info"))
+def _format_counts(counts: dict[str, Any]) -> str:
+    return ", ".join(f"{counts[outcome]:,} {outcome}" for outcome in OUTCOMES)
 
 
-def _times(times: dict[str, float]) -> str:
-    return ", ".join(f"{name} {seconds * 1000:,.1f} ms" for name, seconds in times.items())
+def _format_quantiles(quantiles: dict[str, float]) -> str:
+    return ", ".join(f"{name} {seconds * 1000:,.1f} ms" for name, seconds in quantiles.items())

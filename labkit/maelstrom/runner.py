@@ -1,4 +1,4 @@
-"""A test, from start to verdict: programs, operations with faults, recovery, final reads, check."""
+"""Runs a test: starts the programs, sends operations under faults, reads again, and checks."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from labkit.check import History
 from labkit.maelstrom import nemesis
 from labkit.maelstrom.client import BadAnswer, OperationError
 from labkit.maelstrom.cluster import Cluster, NodeExited, NodeProblem
-from labkit.maelstrom.figures import PLANNED, figures
+from labkit.maelstrom.figures import PLANNED_FAILURES, figures
 from labkit.maelstrom.history import Recorder
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.protocol import NO_SUCH_KEY, PRECONDITION_FAILED
@@ -24,12 +24,16 @@ from labkit.maelstrom.verdict import Verdict, count, listed, worst
 from labkit.maelstrom.workloads import WORKLOADS
 from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
-LAG = 0.1  # seconds of operations that are made up for after all clients were busy
+# While all clients are busy, operations fall behind their schedule. At most this many seconds of
+# them are made up afterwards, so that a long stall is not followed by a large burst.
+MAX_BACKLOG = 0.1
+
+LineWriter = Callable[[str], None]
 
 
 @dataclass
 class Result:
-    """A finished test. `verdicts` are by name: what was checked, and what came out."""
+    """A finished test. `verdicts` holds the outcome of each check, by the name of the check."""
 
     options: Options
     folder: Path
@@ -40,13 +44,18 @@ class Result:
     history: History
 
 
-async def run(options: Options, say: Callable[[str], None], echo: Callable[[str], None]) -> Result:
-    """Run a test. `say` takes a line for each phase; `echo` takes what the options want logged: the
-    nodes' stderr, or the messages.
+async def run(options: Options, announce: LineWriter, echo: LineWriter) -> Result:
+    """Run a test. Whatever happens, no program is left running.
 
-    Raises CannotStart if the programs do not come up. Whatever happens, no program is left running.
+    Args:
+        options: What to test, and how.
+        announce: Is called with one line at the start of each phase.
+        echo: Is called with the nodes' stderr and with messages, if the options ask for them.
+
+    Raises:
+        CannotStart: The programs did not start, or did not answer.
     """
-    test = _Test(options, say, echo)
+    test = _Test(options, announce, echo)
     try:
         await test.prepare()
         with contextlib.suppress(NodeExited):
@@ -57,195 +66,220 @@ async def run(options: Options, say: Callable[[str], None], echo: Callable[[str]
     return test.judge()
 
 
+async def run_until_signalled(options: Options, announce: LineWriter, echo: LineWriter) -> Result:
+    """Call `run`, and let SIGTERM and SIGHUP cancel it as Ctrl-C does."""
+    task = asyncio.current_task()
+    assert task is not None
+    if os.name == "posix":
+        for signal_number in (signal.SIGTERM, signal.SIGHUP):
+            # Signal handlers can only be installed in the main thread.
+            with contextlib.suppress(ValueError, RuntimeError, NotImplementedError):
+                asyncio.get_running_loop().add_signal_handler(signal_number, task.cancel)
+    return await run(options, announce, echo)
+
+
 class _Test:
-    def __init__(self, options: Options, say: Callable[[str], None], echo: Callable[[str], None]):
+    """One test, whose public methods are its phases in order."""
+
+    def __init__(self, options: Options, announce: LineWriter, echo: LineWriter):
         self.options = options
-        self.say = say
+        self.announce = announce
         self.loop = asyncio.get_running_loop()
-        self.zero = self.loop.time()
+        self.start_time = self.loop.time()
         self.workload: Workload = WORKLOADS[options.workload](options)
         self.files = Files(options, echo)
-        self.recorder = Recorder(self.clock, self.files.history)
+        self.recorder = Recorder(self._clock, self.files.write_event)
         self.cluster = Cluster(
             options,
-            clock=self.clock,
-            journal=self.files.message,
+            clock=self._clock,
+            journal=self.files.write_message,
             logs=self.files.folder / "node-logs",
             echo=echo if options.log_stderr else None,
         )
         self.workers: list[Worker] = []
-        self.idle: asyncio.Queue[Worker] = asyncio.Queue()
-        self.tasks: set[asyncio.Task[None]] = set()
-
-    def clock(self) -> float:
-        return self.loop.time() - self.zero
-
-    # --- phases
+        self.idle_workers: asyncio.Queue[Worker] = asyncio.Queue()
+        self.running_operations: set[asyncio.Task[None]] = set()
 
     async def prepare(self) -> None:
+        """Start the programs, and assign the workers to the nodes in turn."""
         nodes = self.options.nodes
-        self.say(f"starting {count(len(nodes), 'node')}: {' '.join(self.options.command)}")
+        self.announce(f"starting {count(len(nodes), 'node')}: {' '.join(self.options.command)}")
         await self.cluster.start(self.workload.setup)
         for number in range(self.options.concurrency):
-            self.workers.append(
-                Worker(
-                    number, nodes[number % len(nodes)], self.cluster.client(self.workload.timeout)
-                )
-            )
+            node = nodes[number % len(nodes)]
+            client = self.cluster.client(self.workload.timeout)
+            self.workers.append(Worker(number, node, client))
 
     async def operate(self) -> None:
-        """The main part: operations at the given rate, and faults."""
+        """Send operations at the given rate, and inject faults, until the time limit."""
         options = self.options
-        clients = count(len(self.workers), "client")
-        faults = " and ".join(options.nemesis)
-        self.say(
+        line = (
             f"{options.workload} for {options.time_limit:g} s: {options.rate:g} operations a "
-            f"second by {clients}{f', with {faults}' if faults else ''}"
+            f"second by {count(len(self.workers), 'client')}"
         )
+        if options.nemesis:
+            line += f", with {' and '.join(options.nemesis)}"
+        self.announce(line)
+
         with nemesis.partitions(options, self.cluster.network, self.recorder):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(options.time_limit):
-                    await self.cluster.unless_exited(self._schedule())
-            await asyncio.gather(*self.tasks)
-
-    async def _schedule(self) -> None:
-        """Begin one operation after the other, by whoever is idle, until cancelled."""
-        rng = self.options.stream("schedule")
-        for worker in rng.sample(self.workers, len(self.workers)):
-            self.idle.put_nowait(worker)
-        due = self.loop.time()
-        while self.options.rate > 0:
-            due = max(due, self.loop.time() - LAG) + rng.uniform(0, 2 / self.options.rate)
-            await asyncio.sleep(due - self.loop.time())
-            task = asyncio.create_task(self._work(await self.idle.get()))
-            self.tasks.add(task)
-            task.add_done_callback(self.tasks.discard)
-        await asyncio.Event().wait()
+                    await self.cluster.unless_exited(self._start_operations())
+            await asyncio.gather(*self.running_operations)
 
     async def recover(self) -> None:
-        """Quiet, so that the nodes can come to agree; then the final reads."""
+        """Pause so that the nodes can converge, and then perform the final reads."""
         if not self.workload.has_final:
             return
-        self.say(f"the network is whole; waiting {self.options.recovery:g} s for recovery")
+        self.announce(f"the network is whole; waiting {self.options.recovery:g} s for recovery")
         await self.cluster.unless_exited(asyncio.sleep(self.options.recovery))
-        self.say("final reads")
-        await self.cluster.unless_exited(asyncio.gather(*map(self._finish, self.workers)))
+
+        self.announce("final reads")
+        final_reads = [self._perform_final(worker) for worker in self.workers]
+        await self.cluster.unless_exited(asyncio.gather(*final_reads))
 
     async def end(self) -> None:
-        for task in list(self.tasks):
+        """Cancel what is still running, kill the programs and close the files."""
+        for task in list(self.running_operations):
             task.cancel()
-        await asyncio.gather(*self.tasks, return_exceptions=True)
+        await asyncio.gather(*self.running_operations, return_exceptions=True)
         await self.cluster.stop()
         self.files.close()
 
-    # --- operations
-
-    async def _work(self, worker: Worker) -> None:
-        await self._perform(worker, self.workload.next(worker))
-        self.idle.put_nowait(worker)
-
-    async def _finish(self, worker: Worker) -> None:
-        async for op in self.workload.final(worker):
-            await self._perform(worker, op)
-
-    async def _perform(self, worker: Worker, op: Op) -> None:
-        process = f"{worker.client.id} on {worker.node}"
-        said: dict[str, Any] = {"node": worker.node, "value": op.value}
-        if op.key is not None:
-            said["key"] = op.key
-        self.recorder.add(process, "invoke", op.f, **said, **({"final": True} if op.final else {}))
-        kind, more = await self._carry_out(worker, op)
-        self.recorder.add(process, kind, op.f, **said | more)
-        if kind == "info":  # nobody knows whether it may still happen: another client goes on
-            worker.client.close()
-            worker.client = self.cluster.client(self.workload.timeout)
-            worker.state = {}
-
-    async def _carry_out(self, worker: Worker, op: Op) -> tuple[str, dict[str, Any]]:
-        """How an operation ended, and what is to be recorded of that."""
-        try:
-            return "ok", await self.cluster.unless_exited(self.workload.run(worker, op))
-        except NodeExited:
-            return "info", {"error": "the test was over, because a node's program had ended"}
-        except OperationError as error:
-            harmless = error.definite or op.f in self.workload.idempotent
-            return ("fail" if harmless else "info"), {"error": error.text, "code": error.code}
-        except BadAnswer as error:
-            self.cluster.trouble(worker.node, "its answer breaks the protocol", str(error))
-            return "info", {"error": str(error)}
-        finally:
-            if worker.client.unaddressed:
-                what = "it sent a client messages without in_reply_to, which answer nothing"
-                self.cluster.trouble(worker.node, what, breach=False)
-                worker.client.unaddressed = 0
-
-    # --- the end
-
     def judge(self) -> Result:
+        """Check the history, and write the results file."""
         history = self.recorder.history()
-        figured = figures(history, self.cluster.network)
-        troubles = list(self.cluster.troubles.values())
+        statistics = figures(history, self.cluster.network)
+        problems = list(self.cluster.problems.values())
+
         verdicts = {
             "workload": self.workload.check(history),
             "operations": self._check_operations(history),
         }
         if self.options.availability is not None:
             verdicts["availability"] = _check_availability(
-                self.options.availability, figured["availability"]
+                required=self.options.availability, measured=statistics["availability"]
             )
-        if breaches := [
-            f"{trouble.node}: {trouble.what}" for trouble in troubles if trouble.breach
-        ]:
-            verdicts["programs"] = Verdict(
-                False, f"The programs misbehaved ({listed(breaches, 2)})."
-            )
+        breaches = [f"{problem.node}: {problem.what}" for problem in problems if problem.breach]
+        if breaches:
+            summary = f"The programs misbehaved ({listed(breaches, limit=2)})."
+            verdicts["programs"] = Verdict(False, summary)
         valid = worst(*(verdict.valid for verdict in verdicts.values()))
-        self.files.results(
+
+        self.files.write_results(
             {
                 "valid": "unknown" if valid is None else valid,
                 "options": asdict(self.options),
                 "verdicts": {name: asdict(verdict) for name, verdict in verdicts.items()},
-                "figures": figured,
-                "troubles": [asdict(trouble) for trouble in troubles],
+                "figures": statistics,
+                "troubles": [asdict(problem) for problem in problems],
             }
         )
-        return Result(self.options, self.files.folder, valid, verdicts, figured, troubles, history)
+        return Result(
+            options=self.options,
+            folder=self.files.folder,
+            valid=valid,
+            verdicts=verdicts,
+            figures=statistics,
+            troubles=problems,
+            history=history,
+        )
+
+    def _clock(self) -> float:
+        return self.loop.time() - self.start_time
+
+    async def _start_operations(self) -> None:
+        """Give operations to idle workers at random intervals, until cancelled."""
+        rng = self.options.stream("schedule")
+        for worker in rng.sample(self.workers, len(self.workers)):
+            self.idle_workers.put_nowait(worker)
+        if self.options.rate == 0:
+            await asyncio.Event().wait()  # There is nothing to do but wait to be cancelled.
+
+        mean_interval = 1 / self.options.rate
+        due = self.loop.time()
+        while True:
+            due = max(due, self.loop.time() - MAX_BACKLOG) + rng.uniform(0, 2 * mean_interval)
+            await asyncio.sleep(due - self.loop.time())
+            worker = await self.idle_workers.get()
+            task = asyncio.create_task(self._perform_next(worker))
+            self.running_operations.add(task)
+            task.add_done_callback(self.running_operations.discard)
+
+    async def _perform_next(self, worker: Worker) -> None:
+        await self._perform(worker, self.workload.next(worker))
+        self.idle_workers.put_nowait(worker)
+
+    async def _perform_final(self, worker: Worker) -> None:
+        async for op in self.workload.final(worker):
+            await self._perform(worker, op)
+
+    async def _perform(self, worker: Worker, op: Op) -> None:
+        """Execute an operation, and record its invocation and its completion."""
+        process = f"{worker.client.id} on {worker.node}"
+        fields: dict[str, Any] = {"node": worker.node, "value": op.value}
+        if op.key is not None:
+            fields["key"] = op.key
+        invocation = fields | {"final": True} if op.final else fields
+        self.recorder.add(process, "invoke", op.f, **invocation)
+
+        outcome, completion = await self._execute(worker, op)
+        self.recorder.add(process, outcome, op.f, **(fields | completion))
+
+        # The operation may still take effect, and a process has only one operation at a time.
+        # So the worker continues as a new process.
+        if outcome == "info":
+            worker.client.close()
+            worker.client = self.cluster.client(self.workload.timeout)
+            worker.state = {}
+
+    async def _execute(self, worker: Worker, op: Op) -> tuple[str, dict[str, Any]]:
+        """Execute an operation, and return its outcome and the fields of its completion."""
+        try:
+            return "ok", await self.cluster.unless_exited(self.workload.run(worker, op))
+        except NodeExited:
+            return "info", {"error": "the test was over, because a node's program had ended"}
+        except OperationError as error:
+            had_no_effect = error.definite or op.f in self.workload.read_only
+            outcome = "fail" if had_no_effect else "info"
+            return outcome, {"error": error.text, "code": error.code}
+        except BadAnswer as error:
+            self.cluster.record_problem(worker.node, "its answer breaks the protocol", str(error))
+            return "info", {"error": str(error)}
+        finally:
+            if worker.client.unaddressed:
+                what = "it sent a client messages without in_reply_to, which answer nothing"
+                self.cluster.record_problem(worker.node, what, breach=False)
+                worker.client.unaddressed = 0
 
     def _check_operations(self, history: History) -> Verdict:
-        """At least one operation of each kind must have succeeded, or nothing was tested."""
-        kinds = {op.f for op in history} - {*PLANNED}
-        if not kinds:
+        """Check that each kind of operation succeeded at least once, or it was not tested."""
+        attempted = {op.f for op in history if op.f not in PLANNED_FAILURES}
+        succeeded = {op.f for op in history if op.type == "ok"}
+        if not attempted:
             return Verdict(None, "No operation was made: raise --rate or --time-limit.")
+
         findings = []
-        for f in sorted(kinds - {op.f for op in history if op.type == "ok"}):
-            ends = [
-                event for event in history.events if event["f"] == f and event["type"] != "invoke"
-            ]
-            refused = all(event.get("code") in (NO_SUCH_KEY, PRECONDITION_FAILED) for event in ends)
-            if not (refused and f in self.workload.refusable):
-                why = ends[-1]["error"] if ends else "no answer"
-                findings.append(f"no {f} ever succeeded ({len(ends)} tried; the last error: {why})")
+        for function in sorted(attempted - succeeded):
+            events = [event for event in history.events if event["f"] == function]
+            completions = [event for event in events if event["type"] != "invoke"]
+            codes = {event.get("code") for event in completions}
+            always_refused = codes <= {NO_SUCH_KEY, PRECONDITION_FAILED}
+            if always_refused and function in self.workload.refusable:
+                continue
+            last_error = completions[-1]["error"] if completions else "no answer"
+            findings.append(
+                f"no {function} ever succeeded "
+                f"({len(completions)} tried; the last error: {last_error})"
+            )
+
         if findings:
             return Verdict(False, "Some kinds of operation never succeeded.", findings)
         return Verdict(True, "Every kind of operation succeeded at least once.")
 
 
-def _check_availability(wanted: float, share: float | None) -> Verdict:
-    if share is None:
+def _check_availability(*, required: float, measured: float | None) -> Verdict:
+    if measured is None:
         return Verdict(None, "No operation was made, so availability is unknown.")
-    return Verdict(
-        share >= wanted, f"{share:.2%} of the operations succeeded, {wanted:.2%} were asked for."
-    )
-
-
-async def run_until_signalled(
-    options: Options, say: Callable[[str], None], echo: Callable[[str], None]
-) -> Result:
-    """`run`, for a command: SIGTERM and SIGHUP end it as Ctrl-C does."""
-    task = asyncio.current_task()
-    assert task is not None
-    for number in (signal.SIGTERM, signal.SIGHUP) if os.name == "posix" else ():
-        # not in the main thread
-        with contextlib.suppress(ValueError, RuntimeError, NotImplementedError):
-            asyncio.get_running_loop().add_signal_handler(number, task.cancel)
-    return await run(options, say, echo)
+    summary = f"{measured:.2%} of the operations succeeded, {required:.2%} were asked for."
+    return Verdict(measured >= required, summary)

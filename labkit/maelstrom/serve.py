@@ -1,6 +1,6 @@
-"""`labkit maelstrom serve`: a labkit node as a program that Maelstrom can run.
+"""`labkit maelstrom serve`: run a labkit node as a program that Maelstrom can test.
 
-Stands apart from `test`, so that a node starts quickly.
+This command has a module of its own so that a node does not import the checkers when it starts.
 """
 
 from __future__ import annotations

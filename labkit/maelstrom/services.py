@@ -1,16 +1,17 @@
 """The services that every network offers to its nodes: lin-kv, seq-kv, lww-kv and lin-tso.
 
-After Maelstrom's published description (doc/services.md). A service answers a request body with a
-body. Each of them keeps exactly the promise in its name, and no more: seq-kv answers from the past
-where that is allowed, and lww-kv loses updates, so that a node that needs more is found out.
+The source is doc/services.md in Maelstrom's repository. Each service gives the guarantee in its
+name and no more: seq-kv returns stale values where it may, and lww-kv loses updates. So a node
+that relies on a stronger guarantee fails its test.
 """
 
 from __future__ import annotations
 
+import itertools
 import random
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from labkit.maelstrom.protocol import (
     MALFORMED,
@@ -21,145 +22,181 @@ from labkit.maelstrom.protocol import (
     canonical,
 )
 
-Values = dict[str, Any]  # canonical JSON of the key -> value
-HISTORY = 32  # past states that seq-kv may still answer from
-REPLICAS = 5  # of lww-kv
-NEEDS = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "from", "to")}
+Values = dict[str, Any]  # The contents of a store, by the canonical JSON of each key.
+
+SEQ_KV_PAST_STATES = 32  # Bounds how stale an answer of seq-kv can be, and its memory.
+LWW_KV_REPLICAS = 5
+REQUIRED_FIELDS = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "from", "to")}
 
 
 class Service(Protocol):
+    """Anything that answers the body of a request with the body of a reply."""
+
     def answer(self, client: str, request: Body) -> Body: ...
 
 
-def error(code: int, text: str) -> Body:
+class _Update(NamedTuple):
+    """A new value for a key, which is given as canonical JSON."""
+
+    key: str
+    value: Any
+
+
+def _error(code: int, text: str) -> Body:
     return {"type": "error", "code": code, "text": text}
 
 
-def refusal(request: Body) -> Body | None:
-    """Why a key-value store cannot understand a request, if it cannot."""
+def _validate(request: Body) -> Body | None:
+    """Return an error reply if a key-value store cannot understand a request, or else None."""
     kind = request.get("type")
-    if kind not in NEEDS:
-        return error(NOT_SUPPORTED, f"this service understands read, write and cas, not {kind!r}")
-    missing = [field for field in NEEDS[kind] if field not in request]
-    return error(MALFORMED, f"a {kind} needs the field {missing[0]!r}") if missing else None
+    if kind not in REQUIRED_FIELDS:
+        return _error(NOT_SUPPORTED, f"this service understands read, write and cas, not {kind!r}")
+    for field in REQUIRED_FIELDS[kind]:
+        if field not in request:
+            return _error(MALFORMED, f"a {kind} needs the field {field!r}")
+    return None
 
 
-def change(values: Values, request: Body) -> tuple[tuple[str, Any] | None, Body]:
-    """What a request changes in a key-value store (a key and its new value, or nothing), and the
-    answer.
-    """
+def _evaluate(values: Values, request: Body) -> tuple[_Update | None, Body]:
+    """Return the update that a request causes, if any, and the reply. `values` is not changed."""
     key = canonical(request["key"])
     if request["type"] == "write":
-        return (key, request["value"]), {"type": "write_ok"}
-    if request["type"] == "read":
-        if key in values:
-            return None, {"type": "read_ok", "value": values[key]}
-        return None, error(NO_SUCH_KEY, f"key {key} does not exist")
+        return _Update(key, request["value"]), {"type": "write_ok"}
+
     if key not in values:
-        if request.get("create_if_not_exists") is True:
-            return (key, request["to"]), {"type": "cas_ok"}
-        return None, error(NO_SUCH_KEY, f"key {key} does not exist")
-    if canonical(values[key]) != canonical(request["from"]):
-        text = f"current value {canonical(values[key])} is not {canonical(request['from'])}"
-        return None, error(PRECONDITION_FAILED, text)
-    return (key, request["to"]), {"type": "cas_ok"}
+        if request["type"] == "cas" and request.get("create_if_not_exists") is True:
+            return _Update(key, request["to"]), {"type": "cas_ok"}
+        return None, _error(NO_SUCH_KEY, f"key {key} does not exist")
+
+    if request["type"] == "read":
+        return None, {"type": "read_ok", "value": values[key]}
+
+    current = canonical(values[key])
+    expected = canonical(request["from"])
+    if current != expected:
+        return None, _error(PRECONDITION_FAILED, f"current value {current} is not {expected}")
+    return _Update(key, request["to"]), {"type": "cas_ok"}
+
+
+def _changes(values: Values, update: _Update) -> bool:
+    """Return whether an update makes a difference to a store."""
+    return update.key not in values or canonical(values[update.key]) != canonical(update.value)
 
 
 class LinearizableKV:
-    """One copy, one request at a time."""
+    """A linearizable store: a single copy that handles one request at a time."""
 
     def __init__(self) -> None:
         self.values: Values = {}
 
     def answer(self, client: str, request: Body) -> Body:
-        if refused := refusal(request):
-            return refused
-        update, answer = change(self.values, request)
-        if update:
-            self.values[update[0]] = update[1]
-        return answer
+        if error := _validate(request):
+            return error
+        update, reply = _evaluate(self.values, request)
+        if update is not None:
+            self.values[update.key] = update.value
+        return reply
 
 
 class SequentialKV:
-    """One order of all requests, and each client sees it move forwards; but a client may lag
-    behind.
+    """A sequentially consistent store.
 
-    A request that changes nothing may be answered from any of the last states that its client has
-    not passed yet.
+    The store goes through one sequence of numbered versions. A request that changes nothing is
+    answered from a random recent version, but never from one older than its client has seen.
+    Any other request is applied to the newest version.
     """
 
     def __init__(self, rng: random.Random):
-        self._draw = rng
-        self._states: deque[Values] = deque([{}], maxlen=HISTORY)
-        self._last = 0  # the number of the newest state
-        self._seen: dict[str, int] = {}
+        self._rng = rng
+        self._states: deque[Values] = deque([{}], maxlen=SEQ_KV_PAST_STATES)
+        self._newest_version = 0
+        self._version_seen_by: dict[str, int] = {}
 
     def answer(self, client: str, request: Body) -> Body:
-        if refused := refusal(request):
-            return refused
-        oldest = self._last - len(self._states) + 1
-        number = self._draw.randint(max(self._seen.get(client, 0), oldest), self._last)
-        state = self._states[number - oldest]
-        update, answer = change(state, request)
-        if update and not (
-            update[0] in state and canonical(state[update[0]]) == canonical(update[1])
-        ):
-            state = self._states[-1]
-            update, answer = change(state, request)
-            self._last += 1
-            self._states.append({**state, update[0]: update[1]} if update else state)
-            number = self._last
-        self._seen[client] = number
-        return answer
+        if error := _validate(request):
+            return error
+
+        oldest_version = self._newest_version - len(self._states) + 1
+        oldest_allowed = max(self._version_seen_by.get(client, 0), oldest_version)
+        version = self._rng.randint(oldest_allowed, self._newest_version)
+        state = self._states[version - oldest_version]
+        update, reply = _evaluate(state, request)
+
+        if update is not None and _changes(state, update):
+            reply = self._apply_to_newest(request)
+            version = self._newest_version
+        self._version_seen_by[client] = version
+        return reply
+
+    def _apply_to_newest(self, request: Body) -> Body:
+        """Evaluate a request in the newest version, and add the result as a new version."""
+        state = dict(self._states[-1])
+        update, reply = _evaluate(state, request)
+        if update is not None:
+            state[update.key] = update.value
+        self._states.append(state)
+        self._newest_version += 1
+        return reply
 
 
 class LastWriteWinsKV:
-    """Replicas that answer each on its own and merge now and then, keeping the value with the
-    higher timestamp.
+    """An eventually consistent store.
+
+    A random replica answers each request. Before that, one random replica is merged into another,
+    which keeps the value with the higher timestamp for each key.
     """
 
     def __init__(self, rng: random.Random):
-        self._draw = rng
-        self._replicas: list[dict[str, tuple[int, Any]]] = [{} for _ in range(REPLICAS)]
-        self._clocks = [0] * REPLICAS
+        self._rng = rng
+        # Each replica maps a key to a timestamp and a value.
+        self._replicas: list[dict[str, tuple[int, Any]]] = [{} for _ in range(LWW_KV_REPLICAS)]
+        self._clocks = [0] * LWW_KV_REPLICAS
 
     def answer(self, client: str, request: Body) -> Body:
-        if refused := refusal(request):
-            return refused
-        self._merge(self._draw.randrange(REPLICAS), self._draw.randrange(REPLICAS))
-        chosen = self._draw.randrange(REPLICAS)
-        replica = self._replicas[chosen]
-        update, answer = change({key: value for key, (_, value) in replica.items()}, request)
-        if update:
-            replica[update[0]] = (self._clocks[chosen], update[1])
-            self._clocks[chosen] += 1
-        return answer
+        if error := _validate(request):
+            return error
+        self._merge(source=self._random_replica(), target=self._random_replica())
+
+        index = self._random_replica()
+        replica = self._replicas[index]
+        values = {key: value for key, (_, value) in replica.items()}
+        update, reply = _evaluate(values, request)
+        if update is not None:
+            replica[update.key] = (self._clocks[index], update.value)
+            self._clocks[index] += 1
+        return reply
+
+    def _random_replica(self) -> int:
+        return self._rng.randrange(LWW_KV_REPLICAS)
 
     def _merge(self, source: int, target: int) -> None:
         self._clocks[target] = max(self._clocks[source], self._clocks[target])
-        into = self._replicas[target]
-        for key, (time, value) in self._replicas[source].items():
-            if key not in into or (into[key][0], canonical(into[key][1])) < (
-                time,
-                canonical(value),
-            ):
-                into[key] = (time, value)
+        replica = self._replicas[target]
+        for key, entry in self._replicas[source].items():
+            if key not in replica or _precedence(replica[key]) < _precedence(entry):
+                replica[key] = entry
+
+
+def _precedence(entry: tuple[int, Any]) -> tuple[int, str]:
+    """Order entries by timestamp. The value breaks ties, so that all replicas decide alike."""
+    timestamp, value = entry
+    return timestamp, canonical(value)
 
 
 class LinearizableTSO:
-    """A timestamp oracle: 0, 1, 2, ..."""
+    """A timestamp oracle, which returns 0, 1, 2 and so on."""
 
     def __init__(self) -> None:
-        self.next = 0
+        self._timestamps = itertools.count()
 
     def answer(self, client: str, request: Body) -> Body:
-        if request.get("type") != "ts":
-            return error(NOT_SUPPORTED, f"this service understands ts, not {request.get('type')!r}")
-        self.next += 1
-        return {"type": "ts_ok", "ts": self.next - 1}
+        kind = request.get("type")
+        if kind != "ts":
+            return _error(NOT_SUPPORTED, f"this service understands ts, not {kind!r}")
+        return {"type": "ts_ok", "ts": next(self._timestamps)}
 
 
-# by their ids, each made with its random numbers
+# The id of each service, and a function that creates it from a random number generator.
 SERVICES: dict[str, Callable[[random.Random], Service]] = {
     "lin-kv": lambda rng: LinearizableKV(),
     "seq-kv": SequentialKV,

@@ -1,13 +1,11 @@
 """The output files of a test, in `store/<workload>/<time>/`.
 
-`store/latest` is the folder of the last test.
+`store/latest` links to the folder of the last test. A folder holds:
 
-| file | what |
-|---|---|
-| results.json | the verdicts and the figures |
-| history.jsonl | every operation's invocation and completion, as JSON lines in Jepsen's shape |
-| messages.jsonl | every message, each time that something happened to it: sent, received or dropped |
-| node-logs/n1.log | what the node wrote to stderr |
+- `results.json`: the verdicts and the statistics;
+- `history.jsonl`: the invocation and the completion of every operation, in Jepsen's format;
+- `messages.jsonl`: a line for each time that a message was sent, received or dropped;
+- `node-logs/n1.log` and so on: what each node wrote to stderr.
 """
 
 from __future__ import annotations
@@ -24,15 +22,20 @@ from labkit.maelstrom.options import Options
 
 
 class Files:
-    """The folder of one test, with its open files. Raises LabkitError if it cannot be made.
+    """The folder of one test, with its open files.
 
-    `echo` takes a line for each message that the options want logged.
+    Args:
+        options: The options of the test.
+        echo: Is called with a line for each message that the options ask to be shown.
+
+    Raises:
+        LabkitError: The folder cannot be created.
     """
 
     def __init__(self, options: Options, echo: Callable[[str], None]):
         self.folder = _new_folder(options.store / options.workload)
         self._echo = echo
-        self._echoed = {
+        self._is_echoed = {
             "send": options.log_net_send,
             "receive": options.log_net_recv,
             "drop": False,
@@ -40,26 +43,23 @@ class Files:
         self._history = (self.folder / "history.jsonl").open("w", encoding="utf-8")
         self._messages = (self.folder / "messages.jsonl").open("w", encoding="utf-8")
         latest = options.store / "latest"
-        with contextlib.suppress(OSError):  # not every file system has symbolic links
+        with contextlib.suppress(OSError):  # Not every file system has symbolic links.
             latest.unlink(missing_ok=True)
             latest.symlink_to(self.folder.relative_to(options.store), target_is_directory=True)
 
-    def history(self, event: dict[str, Any]) -> None:
+    def write_event(self, event: dict[str, Any]) -> None:
         self._history.write(json.dumps(event) + "\n")
 
-    def message(self, event: dict[str, Any]) -> None:
-        self._messages.write(json.dumps(event) + "\n")
-        if self._echoed[event["event"]]:
-            body = json.dumps(event["body"])
-            self._echo(
-                f"{event['time']:.3f} s  {event['event']:<7}  {event['src']} -> {event['dest']}  "
-                f"{body}"
-            )
+    def write_message(self, entry: dict[str, Any]) -> None:
+        self._messages.write(json.dumps(entry) + "\n")
+        if self._is_echoed[entry["event"]]:
+            route = f"{entry['src']} -> {entry['dest']}"
+            body = json.dumps(entry["body"])
+            self._echo(f"{entry['time']:.3f} s  {entry['event']:<7}  {route}  {body}")
 
-    def results(self, data: dict[str, Any]) -> None:
-        (self.folder / "results.json").write_text(
-            json.dumps(data, indent=2, default=str) + "\n", encoding="utf-8"
-        )
+    def write_results(self, results: dict[str, Any]) -> None:
+        text = json.dumps(results, indent=2, default=str) + "\n"
+        (self.folder / "results.json").write_text(text, encoding="utf-8")
 
     def close(self) -> None:
         self._history.close()
@@ -67,19 +67,18 @@ class Files:
 
 
 def _new_folder(parent: Path) -> Path:
-    """A folder named after the time; with a number, if another test began in the same second."""
-    stamp = time.strftime("%Y%m%dT%H%M%S")
-    number = 0
+    """Create a folder that is named after the time, with a suffix if that name is taken."""
+    timestamp = time.strftime("%Y%m%dT%H%M%S")
+    suffix = 0
     while True:
-        folder = parent / (f"{stamp}-{number}" if number else stamp)
+        folder = parent / (f"{timestamp}-{suffix}" if suffix else timestamp)
         try:
             folder.mkdir(parents=True)
             return folder
         except OSError as error:
             if not folder.exists():
-                why = (
-                    f"the results cannot be kept in {folder}: {error.strerror}; choose another "
-                    "--store"
-                )
-                raise LabkitError(why) from None
-            number += 1
+                raise LabkitError(
+                    f"the results cannot be kept in {folder}: {error.strerror}; "
+                    "choose another --store"
+                ) from None
+            suffix += 1

@@ -1,6 +1,6 @@
-"""The topologies that Maelstrom offers to nodes: who is whose neighbour.
+"""The topologies of the broadcast workload, which suggest neighbours to each node.
 
-A node is free to ignore it.
+A node is free to ignore the suggestion.
 """
 
 from __future__ import annotations
@@ -14,13 +14,11 @@ import networkx as nx
 
 
 def grid(count: int) -> Any:
-    """Rows and columns of a square, the last row perhaps not full."""
+    """Return a square grid of `count` numbered vertices, whose last rows may be incomplete."""
     side = math.ceil(math.sqrt(count))
-    cells = [(number // side, number % side) for number in range(count)]
-    return nx.relabel_nodes(
-        nx.grid_2d_graph(side, side).subgraph(cells),
-        {cell: number for number, cell in enumerate(cells)},
-    )
+    number_of_cell = {divmod(number, side): number for number in range(count)}
+    occupied = nx.grid_2d_graph(side, side).subgraph(number_of_cell)
+    return nx.relabel_nodes(occupied, number_of_cell)
 
 
 GRAPHS: dict[str, Callable[[int], Any]] = {
@@ -35,7 +33,7 @@ GRAPHS: dict[str, Callable[[int], Any]] = {
 
 
 def neighbours(topology: str, nodes: Sequence[str]) -> dict[str, list[str]]:
-    """Each node's neighbours, in order."""
+    """Return the neighbours of each node, in the order of `nodes`."""
     graph = GRAPHS[topology](len(nodes))
     return {
         node: [nodes[other] for other in sorted(graph[number])] for number, node in enumerate(nodes)

@@ -1,19 +1,20 @@
-"""Verdicts: what a check found, in plain words, with its evidence."""
+"""The verdict of a check, and helpers for wording it."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from typing import Any
 
-SHOWN = 5  # findings of one kind on the terminal
-
 
 @dataclass
 class Verdict:
-    """`valid` is True, False, or None: nobody can tell.
+    """The outcome of one check.
 
-    `summary` is a sentence, `findings` say what is wrong, one each, and `details` is data for the
-    results file.
+    Attributes:
+        valid: True, False, or None if the history does not allow a decision.
+        summary: The outcome in a sentence.
+        findings: A description of each thing that is wrong.
+        details: Data for the results file.
     """
 
     valid: bool | None
@@ -22,20 +23,26 @@ class Verdict:
     details: dict[str, Any] = field(default_factory=dict)
 
 
-def worst(*verdicts: bool | None) -> bool | None:
-    """One verdict of many: invalid if any is, else unknown if any is."""
-    if False in verdicts:
+def worst(*outcomes: bool | None) -> bool | None:
+    """Combine outcomes: invalid if any is invalid, otherwise unknown if any is unknown."""
+    if False in outcomes:
         return False
-    return None if None in verdicts else True
+    if None in outcomes:
+        return None
+    return True
 
 
 def listed(items: Any, limit: int = 8) -> str:
-    """The first of some items, and how many more there are."""
+    """Join the first `limit` items with commas, and say how many more there are."""
     items = list(items)
-    more = f" and {len(items) - limit:,} more" if len(items) > limit else ""
-    return ", ".join(str(item) for item in items[:limit]) + more
+    text = ", ".join(str(item) for item in items[:limit])
+    if len(items) > limit:
+        text += f" and {len(items) - limit:,} more"
+    return text
 
 
 def count(number: int, noun: str, plural: str | None = None) -> str:
-    """ "1 node", "2 nodes"."""
-    return f"{number:,} {noun if number == 1 else plural or noun + 's'}"
+    """Return a number with its noun, such as "1 node" or "2 nodes"."""
+    if number != 1:
+        noun = plural or noun + "s"
+    return f"{number:,} {noun}"

@@ -1,4 +1,4 @@
-"""What a page may do in a test: run without errors, and talk to nobody but this machine."""
+"""Browser helpers, and a guard against console errors and requests to other machines."""
 
 import re
 from collections.abc import Iterator
@@ -62,7 +62,7 @@ class PageGuard:
             self.outside.append(url)
 
     def problems(self) -> Iterator[str]:
-        """What is to be said against the pages, one line each."""
+        """Return a line for each error and each forbidden request of the pages."""
         for error in self.errors:
             if not any(pattern.search(error) for pattern in self.allowed):
                 yield error

@@ -54,15 +54,12 @@ class Kernel:
         self.manager.shutdown_kernel(now=True)
 
     def start(self, code: str) -> str:
-        """Queue a cell; the id of its request."""
+        """Queue a cell, and return the id of its request."""
         _pause()
         return str(self.client.execute(code, allow_stdin=False, stop_on_error=False))
 
     def run(self, code: str) -> str:
-        """Run a cell to its end; what it printed.
-
-        Raises AssertionError with its traceback if it failed.
-        """
+        """Run a cell and return what it printed, or raise AssertionError with its traceback."""
         request = self.start(code)
         self.ended(request)
         for message in self.of(request, "error"):
@@ -80,7 +77,7 @@ class Kernel:
         return "".join(message["content"]["text"] for message in self.of(request, "stream"))
 
     def of(self, request: str, kind: str) -> list[Message]:
-        """What came of one request."""
+        """Return the messages that the kernel has published in response to one request."""
         return [
             message
             for message in self.seen
@@ -88,9 +85,7 @@ class Kernel:
         ]
 
     def until(self, wanted: Callable[[Message], bool], since: int = 0) -> Message:
-        """The first message published that is as wanted, from this number on; wait for it if need
-        be.
-        """
+        """Wait for the first message from the index `since` on that satisfies a condition."""
         deadline = time.monotonic() + PATIENCE
         at = since
         while True:
@@ -127,9 +122,7 @@ class Kernel:
         return str(reply["content"]["subshell_id"])
 
     def tell(self, comm: str, content: Message, subshell: str | None = None) -> str:
-        """Send a widget's model a message of its frontend, as JupyterLab does; the id of the
-        request.
-        """
+        """Send a widget a message as its frontend would, and return the id of the request."""
         _pause()
         data = {"method": "custom", "content": content}
         request = self.client.session.msg("comm_msg", {"comm_id": comm, "data": data})
@@ -139,7 +132,7 @@ class Kernel:
         return str(request["header"]["msg_id"])
 
     def live_view(self, since: int = 0) -> str:
-        """The comm of the first live view that was opened since."""
+        """Return the comm of the first live view that was opened from the index `since` on."""
         opened = self.until(
             lambda message: (
                 message["msg_type"] == "comm_open"

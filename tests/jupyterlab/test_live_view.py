@@ -76,8 +76,8 @@ def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
     assert box["width"] < 1300 and box["height"] <= 700
 
 
-def test_the_host_changes_no_list_and_no_table_of_the_view(lab):
-    """JupyterLab has rules for lists, which once put the keys beside the words of others."""
+def test_the_hosts_css_does_not_restyle_the_views_lists_and_tables(lab):
+    """JupyterLab's CSS for lists once misaligned the keyboard shortcuts and their labels."""
     page = lab.open(lab.write("keys.ipynb", *CELLS))
     lab.run_all(page)
     lab.wait_idle(page)

@@ -17,7 +17,7 @@ CELLS = [
 ]
 
 
-def test_in_the_past_another_run_begins_and_stands_beside_the_first(lab):
+def test_acting_in_the_past_forks_a_run_that_can_be_compared(lab):
     path = lab.write("forks.ipynb", *CELLS)
     page = lab.open(path)
     lab.run_all(page)
@@ -39,7 +39,7 @@ def test_in_the_past_another_run_begins_and_stands_beside_the_first(lab):
     expect(view.locator(f".lk-other .lk-node.lk-leader[data-node={first}]")).to_have_count(1)
 
 
-def test_what_was_done_to_a_message_by_hand_can_be_pasted_and_happens_again(lab):
+def test_a_manual_message_fault_can_be_pasted_into_a_cell_and_repeated(lab):
     path = lab.write("message.ipynb", *(cell.replace("at=0.4", "") for cell in CELLS))
     page = lab.open(path)
     lab.run_all(page)

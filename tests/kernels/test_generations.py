@@ -146,7 +146,7 @@ def test_a_request_on_a_subshell_is_answered_from_the_main_thread(running: Kerne
     assert running.run("print(Beat.where == {main})") == "True\n"
 
 
-def test_a_handler_that_fails_is_told_to_the_view_and_the_kernel_goes_on(running: Kernel) -> None:
+def test_a_failing_handler_is_reported_to_the_view_and_the_kernel_survives(running: Kernel) -> None:
     since = len(running.seen)
     running.run(
         "class Bad(Beat):\n    def beat(self):\n        raise ValueError('no heart')\n"

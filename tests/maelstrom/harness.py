@@ -46,13 +46,11 @@ def alone(options: Options) -> Result:
 
 
 def quiet(line: str) -> None:
-    """Nobody reads it."""
+    """Discard a line of output."""
 
 
 def together(tests: list[Options]) -> list[Result | CannotStart]:
-    """Run tests side by side, since they wait most of the time; a few at once, so that nodes come
-    up in time.
-    """
+    """Run a few tests at a time. They mostly wait, but too many would not start in time."""
 
     async def all_of_them() -> list[Any]:
         places = asyncio.Semaphore(AT_ONCE)

@@ -1,4 +1,4 @@
-"""The checks of workloads, on histories told by hand and on histories that hypothesis makes up."""
+"""The workloads' checks, on handwritten histories and on histories that Hypothesis generates."""
 
 from typing import Any
 
@@ -15,7 +15,7 @@ from labkit.maelstrom.verdict import Verdict
 
 
 class Story:
-    """A history told one operation after the other, on nodes n0, n1, ...; process p is at node p."""
+    """Builds a sequential history, in which process 0 talks to n0, process 1 to n1, and so on."""
 
     def __init__(self) -> None:
         self.time = 0.0
@@ -92,7 +92,7 @@ def test_an_element_that_was_neither_acknowledged_nor_seen_is_not_missed() -> No
     assert verdict.valid is True and verdict.details["never_read"] == 1
 
 
-def test_a_node_that_misses_an_element_in_the_end_is_found_whoever_reads_last() -> None:
+def test_an_element_missing_from_any_nodes_final_read_is_lost() -> None:
     for order in ([0, 1], [1, 0]):
         story = Story()
         story.do(0, "add", 1)
@@ -103,7 +103,7 @@ def test_a_node_that_misses_an_element_in_the_end_is_found_whoever_reads_last() 
         assert "n1" in verdict.findings[0]
 
 
-def test_stable_latency_runs_from_the_acknowledgement_to_the_last_read_without() -> None:
+def test_stable_latency_ends_at_the_last_read_that_misses_the_element() -> None:
     story = Story()
     story.do(0, "add", 1)
     story.do(1, "read", told=[])
@@ -112,7 +112,7 @@ def test_stable_latency_runs_from_the_acknowledgement_to_the_last_read_without()
     assert abs(latency - 0.1) < 1e-6
 
 
-def test_elements_from_nowhere_and_elements_returned_twice_are_nonsense() -> None:
+def test_reading_an_element_twice_or_one_that_was_never_added_is_invalid() -> None:
     story = Story()
     story.do(0, "add", 1)
     story.do(0, "read", told=[1, 1])
@@ -121,7 +121,7 @@ def test_elements_from_nowhere_and_elements_returned_twice_are_nonsense() -> Non
     assert verdict.valid is False and len(verdict.findings) == 2
 
 
-def test_without_reads_nobody_can_tell() -> None:
+def test_the_outcome_is_unknown_without_reads() -> None:
     story = Story()
     story.do(0, "add", 1)
     assert judge_set(story).valid is None
@@ -162,7 +162,7 @@ def test_a_counter_may_count_additions_of_unknown_outcome_or_not() -> None:
         assert check_counter(story.history).valid is valid
 
 
-def test_a_counter_that_one_node_does_not_tell_is_unknown() -> None:
+def test_the_outcome_is_unknown_if_one_node_fails_its_final_read() -> None:
     story = Story()
     story.do(0, "add", 3)
     story.do(0, "read", told=3, final=True)
@@ -206,7 +206,7 @@ def test_logs_read_in_order_are_valid_also_with_sparse_offsets() -> None:
     )
 
 
-def test_each_anomaly_of_polls_is_told_by_its_name() -> None:
+def test_each_poll_anomaly_is_reported_by_name() -> None:
     assert anomalies(log_story([[0, 10], [2, 12]])) == {"internal poll-skip"}
     assert anomalies(log_story([[0, 10]], [[2, 12]])) == {"poll-skip"}
     assert anomalies(log_story([[1, 11], [0, 10]])) == {"internal nonmonotonic-poll"}
@@ -222,7 +222,7 @@ def test_an_assign_may_move_a_client() -> None:
     assert check_logs(story.history).valid is True
 
 
-def test_lost_unseen_and_aborted_messages_are_told() -> None:
+def test_lost_unseen_and_aborted_messages_are_reported() -> None:
     story = Story()
     for offset in range(4):
         story.do(0, "send", offset, [offset, offset], key="k")

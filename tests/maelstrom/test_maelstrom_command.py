@@ -1,4 +1,4 @@
-"""`labkit maelstrom test` as a user runs it: words, exit statuses, and what is kept."""
+"""`labkit maelstrom test` as a user runs it: its output, exit statuses and stored files."""
 
 import json
 import subprocess
@@ -22,7 +22,7 @@ def labkit(*arguments: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_a_valid_test_exits_with_0_and_keeps_what_happened(tmp_path: Path) -> None:
+def test_a_valid_test_exits_with_0_and_stores_its_results(tmp_path: Path) -> None:
     done = labkit(
         "-w",
         "broadcast",
@@ -78,7 +78,7 @@ def test_an_invalid_test_exits_with_1_and_says_why(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_test_that_tells_nothing_exits_with_2(tmp_path: Path) -> None:
+def test_an_unknown_outcome_exits_with_2(tmp_path: Path) -> None:
     done = labkit(
         "-w", "echo", "--bin", str(PROGRAMS / "echo.py"), *SHORT, "--rate", "0", cwd=tmp_path
     )
@@ -140,7 +140,7 @@ def test_bad_input_exits_with_3_and_says_what_is_wrong(
 
 
 @pytest.mark.slow
-def test_the_same_seed_asks_the_same(tmp_path: Path) -> None:
+def test_the_same_seed_generates_the_same_operations(tmp_path: Path) -> None:
     asked = []
     for result in together(
         [with_program("echo", "echo.py", tmp_path, seed=seed) for seed in (1, 1, 2)]

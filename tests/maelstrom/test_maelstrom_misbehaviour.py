@@ -1,6 +1,4 @@
-"""Programs that go wrong are reported with node, line and last words; nothing hangs, and nothing is
-left running.
-"""
+"""Misbehaving programs are reported with their output, and are never left running."""
 
 import os
 import signal
@@ -47,7 +45,7 @@ WRONG = {
 }
 
 
-def test_programs_that_do_not_come_up_are_named_with_their_last_words(tmp_path: Path) -> None:
+def test_programs_that_fail_to_start_are_reported_with_their_stderr(tmp_path: Path) -> None:
     def make(how: str, more: float) -> Options:
         limit = {"init_timeout": 1.5 * more} if how in IMPATIENT else {}
         return with_program("echo", "bad.py", tmp_path / how, how, **SHORT, **limit)
@@ -64,7 +62,7 @@ def test_programs_that_do_not_come_up_are_named_with_their_last_words(tmp_path: 
 
 
 @pytest.mark.slow
-def test_programs_that_go_wrong_are_reported_with_the_line_and_their_last_words(
+def test_misbehaving_programs_are_reported_with_the_line_and_their_stderr(
     tmp_path: Path,
 ) -> None:
     def make(how: str, more: float) -> Options:
@@ -93,7 +91,7 @@ def test_programs_that_go_wrong_are_reported_with_the_line_and_their_last_words(
 
 
 @pytest.mark.slow
-def test_a_message_to_nobody_is_told_but_breaks_nothing(tmp_path: Path) -> None:
+def test_a_message_to_an_unknown_id_is_reported_but_not_invalid(tmp_path: Path) -> None:
     result = alone(with_program("echo", "bad.py", tmp_path, "unknown-destination", **SHORT))
     assert result.valid is True
     assert "it sent a message to 'n99', which does not exist" in report(result)

@@ -111,9 +111,7 @@ def test_each_client_of_seq_kv_moves_forwards_and_sees_its_own_writes(
             seen[client] = value
 
 
-def test_seq_kv_answers_from_the_past_now_and_then_but_a_new_write_brings_its_client_to_the_present() -> (
-    None
-):
+def test_seq_kv_may_return_stale_values_except_after_the_clients_own_new_write() -> None:
     store = SequentialKV(random.Random(1))
     stale = 0
     for number in range(100):
@@ -124,7 +122,7 @@ def test_seq_kv_answers_from_the_past_now_and_then_but_a_new_write_brings_its_cl
     assert 0 < stale < 100
 
 
-def test_lww_kv_forgets_and_disagrees_but_comes_to_one_value() -> None:
+def test_lww_kv_replicas_disagree_and_then_converge() -> None:
     store = LastWriteWinsKV(random.Random(1))
     write(store, "k", 1)
     answers = [read(store, "k").get("value") for _ in range(300)]
@@ -200,7 +198,7 @@ def deliveries(
     return asyncio.run(scene())
 
 
-def test_clients_have_no_latency_and_nodes_have() -> None:
+def test_latency_applies_between_nodes_but_not_to_clients() -> None:
     arrived, _ = deliveries(
         "constant", 0.02, [("n0", "n1"), ("c1", "n0"), ("n0", "c1"), ("n0", "lin-kv")]
     )
@@ -215,7 +213,7 @@ def test_random_latency_reorders_messages(distribution: str) -> None:
     assert sorted(ids) == list(range(20)) != ids
 
 
-def test_a_partition_parts_nodes_but_neither_clients_nor_services() -> None:
+def test_a_partition_separates_nodes_but_neither_clients_nor_services() -> None:
     pairs = [
         ("n0", "n1"),
         ("n0", "n2"),

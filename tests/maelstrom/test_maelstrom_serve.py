@@ -95,7 +95,7 @@ def test_a_node_starts_at_init_answers_by_type_and_ends_with_its_stdin(serve: Se
     assert "I print to stdout" in errors
 
 
-def test_what_a_node_cannot_take_is_answered_with_an_error(serve: Serve) -> None:
+def test_an_invalid_request_is_answered_with_an_error(serve: Serve) -> None:
     node = serve().init()
     node.read()
     assert node.ask("delete", key="a")["code"] == 10
@@ -129,7 +129,7 @@ def test_a_call_to_a_service_returns_its_answer_or_raises_its_error(serve: Serve
         assert node.read()["body"] == {"type": "forwarded", "in_reply_to": 50, "said": said}
 
 
-def test_what_comes_before_init_waits_for_it(serve: Serve) -> None:
+def test_messages_before_init_are_handled_after_it(serve: Serve) -> None:
     node = serve()
     node.write({"type": "get", "msg_id": 70, "key": "a"})
     node.init()
@@ -147,7 +147,7 @@ def test_an_error_in_a_handler_ends_the_program_with_its_traceback(serve: Serve)
 
 
 @pytest.mark.slow
-def test_a_disk_is_kept_where_it_is_told(serve: Serve, tmp_path: Path) -> None:
+def test_the_disk_is_stored_in_the_data_folder(serve: Serve, tmp_path: Path) -> None:
     node = serve("--data", str(tmp_path)).init()
     node.read()
     node.ask("put", key="a", value=3)
@@ -160,7 +160,7 @@ def test_a_disk_is_kept_where_it_is_told(serve: Serve, tmp_path: Path) -> None:
     assert (status, third.process.returncode) == (3, 3) and "in use" in errors
 
 
-def test_a_node_without_handlers_takes_everything(serve: Serve) -> None:
+def test_a_node_without_handlers_receives_every_message(serve: Serve) -> None:
     node = serve(name="served.py:Loop").init()
     node.read()
     node.write({"type": "never_seen_before", "x": 1})

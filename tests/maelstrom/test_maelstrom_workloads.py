@@ -1,6 +1,4 @@
-"""Every workload with programs that are right, and with programs that are wrong in a way that it
-must find.
-"""
+"""Each workload accepts correct programs, and rejects programs with a bug that it should find."""
 
 import shutil
 from pathlib import Path
@@ -64,7 +62,7 @@ SAMPLES = [
 
 
 @pytest.mark.slow
-def test_right_programs_are_valid(tmp_path: Path) -> None:
+def test_correct_programs_are_valid(tmp_path: Path) -> None:
     interpreters = {"js": "node", "pl": "perl"}
     cases = [
         case
@@ -89,7 +87,7 @@ def test_right_programs_are_valid(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_wrong_programs_are_found_out(tmp_path: Path) -> None:
+def test_wrong_programs_are_invalid(tmp_path: Path) -> None:
     def make(case: tuple[str, str, str, str], more: float) -> Options:
         workload, program, bug, _ = case
         latency = 0.005 if bug in ("torn", "aborted") else 0.0
@@ -98,22 +96,20 @@ def test_wrong_programs_are_found_out(tmp_path: Path) -> None:
             workload, program, tmp_path, bug, time_limit=0.8 * more, key_count=2, **network
         )
 
-    def found(case: tuple[str, str, str, str], result: Any) -> bool:
-        """The summary gives an anomaly of transactions its common name, and the details give
-        Adya's.
-        """
+    def is_rejected(case: tuple[str, str, str, str], result: Any) -> bool:
+        """Look in the summary for an anomaly's common name, and in the details for Adya's."""
         verdict = result.verdicts["workload"] if isinstance(result, Result) else None
         return (
             verdict is not None
             and case[-1] in f"{verdict.summary} {verdict.details.get('anomalies')}"
         )
 
-    for case, result in zip(WRONG, patiently(WRONG, make, found), strict=True):
+    for case, result in zip(WRONG, patiently(WRONG, make, is_rejected), strict=True):
         assert isinstance(result, Result), (case, result)
         assert result.valid is False, (case, result.verdicts)
         verdict = result.verdicts["workload"]
         assert verdict.valid is False and verdict.findings, case
-        assert found(case, result), (case, verdict.summary)
+        assert is_rejected(case, result), (case, verdict.summary)
 
 
 @pytest.mark.slow
@@ -129,7 +125,7 @@ def test_labkits_own_samples_are_valid(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_partition_loses_what_is_told_only_once(tmp_path: Path) -> None:
+def test_a_broadcast_without_retries_loses_messages_in_a_partition(tmp_path: Path) -> None:
     chaos: dict[str, Any] = {"nemesis": ("partition",), "nemesis_interval": 0.3, "topology": "line"}
     results = patiently(
         ("", "once"),

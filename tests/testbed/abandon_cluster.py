@@ -1,4 +1,4 @@
-"""Starts a cluster with a paused node and a partition, prints its folder, and waits to be killed."""
+"""Starts a cluster with a paused node and a partition, prints its folder, and waits forever."""
 
 from labkit.testbed import Postgres, RealCluster
 

@@ -1,4 +1,1 @@
-"""The checks of the workloads: a history in, a verdict in plain words out.
-
-Each is a pure function.
-"""
+"""The checks of the workloads. Each is a pure function from a history to a `Verdict`."""

@@ -8,66 +8,65 @@ from labkit.check import History, linearizable, serializable
 from labkit.check.transactions import level_number
 from labkit.maelstrom.verdict import Verdict, count
 
-OUTCOMES = {"holds": True, "violated": False, "unknown": None}
-
 
 def check_lin_kv(history: History) -> Verdict:
-    """Whether reads, writes and compare-and-sets of each key are linearizable; a key starts out
-    with nothing (null).
-    """
-    answered = [op for op in history if op.type == "ok"]
-    if not any(op.f == "read" for op in answered):
+    """Check that the operations on each key are linearizable. A key starts with the value null."""
+    succeeded = [op for op in history if op.type == "ok"]
+    if not any(op.f == "read" for op in succeeded):
         return Verdict(None, "No read succeeded, so nothing can be said.")
-    found = linearizable(history, "cas-register")
-    steps = "\n  ".join(found.text().splitlines()[1:])
-    findings = [
-        "the last operations in an order that can be explained, then the one that cannot:\n  "
-        f"{steps}"
-    ]
-    keys = len({op.key for op in answered})
-    summary = {
-        "holds": (
-            f"Linearizable: {count(len(answered), 'operation')} on {count(keys, 'key')} have an "
-            "order that explains every answer."
-        ),
-        "violated": f"Not linearizable: {found.why}",
-    }.get(found.outcome, found.why)
+
+    result = linearizable(history, "cas-register")
+    key_count = len({op.key for op in succeeded})
     details = {
-        "keys": keys,
-        "operations": len(answered),
-        "key": found.key,
-        "states": list(found.states),
+        "keys": key_count,
+        "operations": len(succeeded),
+        "key": result.key,
+        "states": list(result.states),
     }
-    return Verdict(
-        OUTCOMES[found.outcome], summary, findings if found.outcome == "violated" else [], details
-    )
+
+    if result.outcome == "holds":
+        summary = (
+            f"Linearizable: {count(len(succeeded), 'operation')} on {count(key_count, 'key')} "
+            "have an order that explains every answer."
+        )
+        return Verdict(True, summary, details=details)
+    if result.outcome == "unknown":
+        return Verdict(None, result.why, details=details)
+
+    heading = "the last operations in an order that can be explained, then the one that cannot:"
+    steps = result.text().splitlines()[1:]
+    finding = f"{heading}\n  " + "\n  ".join(steps)
+    return Verdict(False, f"Not linearizable: {result.why}", [finding], details)
 
 
 def check_transactions(history: History, models: Sequence[str], workload: str) -> Verdict:
-    """Whether transactions keep to the strongest of some consistency models.
+    """Check that transactions satisfy the strongest of some consistency models.
 
-    `workload` is "list-append" or "rw-register". What the history does not prove wrong, and no
-    order of the transactions explains, is unknown.
+    `workload` is "list-append" or "rw-register". The outcome is unknown if the checker finds
+    neither an anomaly nor an order of the transactions that explains the history.
     """
-    answered = [op for op in history if op.type == "ok"]
-    if not answered:
+    succeeded = [op for op in history if op.type == "ok"]
+    if not succeeded:
         return Verdict(None, "No transaction succeeded, so nothing can be said.")
+
     strongest = max(models, key=level_number)
-    found = serializable(history, workload, consistency=strongest)
+    result = serializable(history, workload, consistency=strongest)
     details = {
-        "transactions": len(answered),
-        "levels": found.levels,
-        "anomalies": sorted({a.name for a in found.anomalies}),
+        "transactions": len(succeeded),
+        "levels": result.levels,
+        "anomalies": sorted({anomaly.name for anomaly in result.anomalies}),
     }
-    holds = [level for level, outcome in found.levels.items() if outcome == "holds"]
-    if found.outcome == "holds":
-        return Verdict(True, found.why, [], details)
-    if found.outcome == "unknown":
-        return Verdict(None, f"Whether it is {strongest} is unknown. {found.why}", [], details)
-    findings = [found.explain(anomaly) for anomaly in found.examples().values()]
-    kept = (
-        f"It does keep to {holds[-1]}."
-        if holds
-        else "It keeps to none of the models that labkit checks."
-    )
-    return Verdict(False, f"Not {strongest}: {found.why} {kept}", findings, details)
+
+    if result.outcome == "holds":
+        return Verdict(True, result.why, details=details)
+    if result.outcome == "unknown":
+        summary = f"Whether it is {strongest} is unknown. {result.why}"
+        return Verdict(None, summary, details=details)
+
+    satisfied_levels = [level for level, outcome in result.levels.items() if outcome == "holds"]
+    if satisfied_levels:
+        best_level = f"It does keep to {satisfied_levels[-1]}."
+    else:
+        best_level = "It keeps to none of the models that labkit checks."
+    findings = [result.explain(anomaly) for anomaly in result.examples().values()]
+    return Verdict(False, f"Not {strongest}: {result.why} {best_level}", findings, details)

@@ -1,20 +1,17 @@
-"""Logs, as Kafka keeps them: each offset of a key has one message, and clients read them in order,
-without holes.
+"""Checks Kafka-style logs: each offset has one message, and clients read the offsets in order.
 
-The anomalies are those that Maelstrom publishes for its kafka workload, after Jepsen's checker for
-Kafka and Redpanda:
+The anomalies are those of Maelstrom's kafka workload, which follows Jepsen's checker for Kafka
+and Redpanda:
 
-| anomaly | what happened |
-|---|---|
-| inconsistent-offset | one offset of a key had two messages |
-| duplicate | one message was at two offsets |
-| lost-write | a message is known to be at an offset, a later one was polled, but it itself never was |
-| unseen | an acknowledged message was never polled, not even after recovery |
-| aborted-read | a message was polled whose send had definitely failed |
-| nonmonotonic-poll, -send | the offsets that a client polled (or sent to) did not rise |
-| poll-skip | a client's offsets went past one that is known to exist |
+- `inconsistent-offset`: one offset of a key had two messages.
+- `duplicate`: one message was at two offsets.
+- `lost-write`: an acknowledged message was never polled, although a later one was.
+- `unseen`: an acknowledged message was never polled, not even after recovery.
+- `aborted-read`: a message was polled although its send had definitely failed.
+- `nonmonotonic-poll` and `nonmonotonic-send`: the offsets of one client did not increase.
+- `poll-skip`: a client's polls skipped an offset that is known to exist.
 
-The last two are called internal if they happen in a single poll. They are not looked for across an
+An anomaly within a single poll is called internal. The order of offsets is not checked across an
 assign, which moves a client on purpose.
 """
 
@@ -31,171 +28,186 @@ from labkit.maelstrom.history import answered, is_final
 from labkit.maelstrom.protocol import canonical, shortened
 from labkit.maelstrom.verdict import Verdict, count, listed
 
-Findings = dict[str, list[str]]
+Anomalies = dict[str, list[str]]  # The descriptions of all instances, by the anomaly's name.
+
+MAX_MESSAGE_LENGTH = 80  # Of a message that is quoted in a finding, in characters.
 
 
 class _Log:
-    """What is known of one key."""
+    """What the history reveals about the log of one key. Messages are canonical JSON."""
 
     def __init__(self) -> None:
-        # offset -> message -> who says so
+        # For each offset, the messages seen there and who first saw each of them.
         self.messages: dict[int, dict[str, str]] = defaultdict(dict)
-        self.offsets: dict[str, set[int]] = defaultdict(set)  # message -> offsets
-        self.acknowledged: dict[int, Op] = {}
+        self.offsets_of: dict[str, set[int]] = defaultdict(set)
+        self.acknowledged: dict[int, Op] = {}  # The send that was given each offset.
         self.polled: set[int] = set()
-        self.failed: dict[str, str] = {}  # message -> why its send failed
-        self.known: list[int] = []  # all offsets, sorted
+        self.send_errors: dict[str, str] = {}  # By message.
+        self.sorted_offsets: list[int] = []
 
-    def note(self, offset: int, message: str, who: str) -> None:
-        self.messages[offset].setdefault(message, who)
-        self.offsets[message].add(offset)
+    def observe(self, offset: int, message: str, witness: str) -> None:
+        self.messages[offset].setdefault(message, witness)
+        self.offsets_of[message].add(offset)
+
+    def offsets_between(self, low: int, high: int) -> list[int]:
+        """Return the known offsets that lie strictly between two others."""
+        start = bisect_right(self.sorted_offsets, low)
+        end = bisect_left(self.sorted_offsets, high)
+        return self.sorted_offsets[start:end]
 
 
 def check_logs(history: History) -> Verdict:
-    """The verdict on a history of assign, send, poll and crash operations."""
-    logs = _read(history)
-    found: Findings = defaultdict(list)
-    for key, log in logs.items():
-        _check_log(key, log, found)
-    finals = [op for op in answered(history, "poll") if is_final(history, op)]
-    if finals:
-        _check_unseen(logs, found)
-    by_process: dict[Any, list[Op]] = defaultdict(list)
+    """Check a history of assign, send, poll and crash operations."""
+    logs = _reconstruct_logs(history)
+    has_final_poll = any(is_final(history, op) for op in answered(history, "poll"))
+    ops_by_process: dict[Any, list[Op]] = defaultdict(list)
     for op in history:
-        by_process[op.process].append(op)
-    for ops in by_process.values():
-        _check_process(ops, logs, found)
-    sent = sum(len(log.acknowledged) for log in logs.values())
-    polled = sum(len(log.polled) for log in logs.values())
+        ops_by_process[op.process].append(op)
+
+    anomalies: Anomalies = defaultdict(list)
+    for key, log in logs.items():
+        _check_log(key, log, anomalies)
+    if has_final_poll:
+        _check_unseen(logs, anomalies)
+    for ops in ops_by_process.values():
+        _check_process(ops, logs, anomalies)
+
+    acknowledged = sum(len(log.acknowledged) for log in logs.values())
+    anomaly_counts = {name: len(texts) for name, texts in anomalies.items()}
     details = {
-        "acknowledged": sent,
-        "polled": polled,
+        "acknowledged": acknowledged,
+        "polled": sum(len(log.polled) for log in logs.values()),
         "keys": len(logs),
-        "anomalies": {name: len(texts) for name, texts in found.items()},
+        "anomalies": anomaly_counts,
     }
-    if found:
-        counts = listed(f"{name} ({len(texts)})" for name, texts in found.items())
-        turns = zip_longest(
-            *([f"{name}: {text}" for text in texts] for name, texts in found.items())
-        )
-        # one of each kind first
-        findings = [text for turn in turns for text in turn if text is not None]
-        return Verdict(False, f"The logs misbehaved: {counts}.", findings, details)
-    if not sent:
-        return Verdict(None, "No send was acknowledged, so nothing can be said.", [], details)
-    if not finals:
-        return Verdict(
-            None, "No poll after recovery succeeded, so lost messages cannot be told.", [], details
-        )
-    what = count(sent, "acknowledged message")
-    return Verdict(True, f"All {what} were polled, in order and without holes.", [], details)
+
+    if anomalies:
+        counts = listed(f"{name} ({number})" for name, number in anomaly_counts.items())
+        return Verdict(False, f"The logs misbehaved: {counts}.", _interleave(anomalies), details)
+    if not acknowledged:
+        return Verdict(None, "No send was acknowledged, so nothing can be said.", details=details)
+    if not has_final_poll:
+        summary = "No poll after recovery succeeded, so lost messages cannot be told."
+        return Verdict(None, summary, details=details)
+    messages = count(acknowledged, "acknowledged message")
+    summary = f"All {messages} were polled, in order and without holes."
+    return Verdict(True, summary, details=details)
 
 
-def _read(history: History) -> dict[str, _Log]:
+def _interleave(anomalies: Anomalies) -> list[str]:
+    """List one instance of each anomaly in turn, because a report shows only the first few."""
+    findings = []
+    for instances in zip_longest(*anomalies.values()):
+        for name, text in zip(anomalies, instances, strict=True):
+            if text is not None:
+                findings.append(f"{name}: {text}")
+    return findings
+
+
+def _reconstruct_logs(history: History) -> dict[str, _Log]:
     logs: dict[str, _Log] = defaultdict(_Log)
     for op in history:
         if op.f == "send" and op.type == "ok":
             offset, message = op.result
-            logs[op.key].note(offset, canonical(message), f"sent by {op.process}")
+            logs[op.key].observe(offset, canonical(message), f"sent by {op.process}")
             logs[op.key].acknowledged.setdefault(offset, op)
         elif op.f == "send" and op.completed is not None:
-            logs[op.key].failed[canonical(op.value)] = history.events[op.completed]["error"]
+            logs[op.key].send_errors[canonical(op.value)] = history.events[op.completed]["error"]
         elif op.f == "poll" and op.type == "ok":
             for key, pairs in op.result:
                 for offset, message in pairs:
-                    logs[key].note(offset, canonical(message), f"polled by {op.process}")
+                    logs[key].observe(offset, canonical(message), f"polled by {op.process}")
                     logs[key].polled.add(offset)
+
     for log in logs.values():
-        log.known = sorted(log.messages)
+        log.sorted_offsets = sorted(log.messages)
     return logs
 
 
-def _check_log(key: str, log: _Log, found: Findings) -> None:
-    for offset in log.known:
+def _quote(message: str) -> str:
+    return shortened(message, MAX_MESSAGE_LENGTH)
+
+
+def _check_log(key: str, log: _Log, anomalies: Anomalies) -> None:
+    """Look for inconsistent offsets, duplicates, aborted reads and lost writes in one log."""
+    for offset in log.sorted_offsets:
         messages = log.messages[offset]
         if len(messages) > 1:
-            said = listed(f"{shortened(message, 80)} ({who})" for message, who in messages.items())
-            found["inconsistent-offset"].append(
-                f"offset {offset} of key {key} has {len(messages)} messages: {said}"
+            versions = [f"{_quote(message)} ({witness})" for message, witness in messages.items()]
+            anomalies["inconsistent-offset"].append(
+                f"offset {offset} of key {key} has {len(messages)} messages: {listed(versions)}"
             )
-    for message, offsets in log.offsets.items():
+
+    for message, offsets in log.offsets_of.items():
         if len(offsets) > 1:
-            places = listed(sorted(offsets))
-            found["duplicate"].append(
-                f"message {shortened(message, 80)} of key {key} is at offsets {places}"
+            anomalies["duplicate"].append(
+                f"message {_quote(message)} of key {key} is at offsets {listed(sorted(offsets))}"
             )
-        if message in log.failed and offsets & log.polled:
-            found["aborted-read"].append(
-                f"message {shortened(message, 80)} of key {key} was polled, but its send failed: "
-                f"{log.failed[message]}"
+        if message in log.send_errors and offsets & log.polled:
+            anomalies["aborted-read"].append(
+                f"message {_quote(message)} of key {key} was polled, but its send failed: "
+                f"{log.send_errors[message]}"
             )
-    last = max(log.polled, default=-1)
+
+    highest_polled = max(log.polled, default=-1)
     for offset, op in log.acknowledged.items():
-        if offset not in log.polled and offset < last:
-            found["lost-write"].append(
+        if offset not in log.polled and offset < highest_polled:
+            anomalies["lost-write"].append(
                 f"{op.process} was told that message {canonical(op.value)} of key {key} is at "
-                f"offset {offset}; offset {last} was polled, but {offset} never"
+                f"offset {offset}; offset {highest_polled} was polled, but {offset} never"
             )
 
 
-def _check_unseen(logs: dict[str, _Log], found: Findings) -> None:
+def _check_unseen(logs: dict[str, _Log], anomalies: Anomalies) -> None:
+    """Look for acknowledged messages beyond the highest offset that was ever polled."""
     for key, log in logs.items():
-        last = max(log.polled, default=-1)
-        unseen = sorted(
-            offset for offset in log.acknowledged if offset not in log.polled and offset > last
-        )
+        highest_polled = max(log.polled, default=-1)
+        unseen = sorted(offset for offset in log.acknowledged if offset > highest_polled)
         if unseen:
-            found["unseen"].append(
+            anomalies["unseen"].append(
                 f"key {key}: {count(len(unseen), 'acknowledged message')} never came up in a "
                 f"poll, not even after recovery (offsets {listed(unseen)})"
             )
 
 
-def _check_process(ops: list[Op], logs: dict[str, _Log], found: Findings) -> None:
-    """The offsets that one client saw, one operation after the other."""
-    polled: dict[str, int] = {}  # the last offset
-    sent: dict[str, int] = {}
+def _check_process(ops: list[Op], logs: dict[str, _Log], anomalies: Anomalies) -> None:
+    """Check the order of the offsets that one client saw."""
+    last_polled: dict[str, int] = {}
+    last_sent: dict[str, int] = {}
     for op in ops:
         if op.f == "assign":
-            polled = {}
-            sent = {}
+            last_polled = {}
+            last_sent = {}
         elif op.f == "send" and op.type == "ok":
-            key = op.key
             offset = op.result[0]
-            if offset <= sent.get(key, -1):
-                found["nonmonotonic-send"].append(
-                    f"{op.process} sent to key {key} and got offset {offset}, after offset "
-                    f"{sent[key]}"
+            if offset <= last_sent.get(op.key, -1):
+                anomalies["nonmonotonic-send"].append(
+                    f"{op.process} sent to key {op.key} and got offset {offset}, after offset "
+                    f"{last_sent[op.key]}"
                 )
-            sent[key] = offset
+            last_sent[op.key] = offset
         elif op.f == "poll" and op.type == "ok":
-            for key, pairs in op.result:
-                for place, (offset, _) in enumerate(pairs):
-                    _check_step(
-                        op,
-                        key,
-                        polled.get(key),
-                        offset,
-                        "" if place == 0 else "internal ",
-                        logs[key],
-                        found,
-                    )
-                    polled[key] = offset
+            _check_poll(op, last_polled, logs, anomalies)
 
 
-def _check_step(
-    op: Op, key: str, before: int | None, offset: int, how: str, log: _Log, found: Findings
+def _check_poll(
+    poll: Op, last_polled: dict[str, int], logs: dict[str, _Log], anomalies: Anomalies
 ) -> None:
-    if before is None:
-        return
-    where = f"{op.process} polled key {key}"
-    if offset <= before:
-        found[f"{how}nonmonotonic-poll"].append(
-            f"{where}: offset {offset} came after offset {before}"
-        )
-        return
-    skipped = log.known[bisect_right(log.known, before) : bisect_left(log.known, offset)]
-    if skipped:
-        found[f"{how}poll-skip"].append(
-            f"{where}: offset {offset} came after {before}; {listed(skipped)} exist"
-        )
+    """Check that each offset of a poll follows the previous one, and update `last_polled`."""
+    for key, pairs in poll.result:
+        subject = f"{poll.process} polled key {key}"
+        for position, (offset, _) in enumerate(pairs):
+            previous = last_polled.get(key)
+            last_polled[key] = offset
+            if previous is None:
+                continue
+
+            prefix = "internal " if position > 0 else ""
+            if offset <= previous:
+                anomalies[f"{prefix}nonmonotonic-poll"].append(
+                    f"{subject}: offset {offset} came after offset {previous}"
+                )
+            elif skipped := logs[key].offsets_between(previous, offset):
+                anomalies[f"{prefix}poll-skip"].append(
+                    f"{subject}: offset {offset} came after {previous}; {listed(skipped)} exist"
+                )

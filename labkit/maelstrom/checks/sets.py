@@ -1,10 +1,12 @@
-"""Sets that only grow, and broadcasts: nothing that was acknowledged or seen may be lost.
+"""Checks grow-only sets and broadcasts: nothing that was acknowledged or seen may be lost.
 
-An element is *known* from the moment when its addition was acknowledged, or a read has seen it. It
-is *lost* if a read that began later misses it, and no read that began after that one sees it again;
-or if the last read of some node, after recovery, misses it. It is *stable* from the moment after
-which every read sees it; how long after it became known is its stable latency. After Jepsen's
-set-full checker, as Maelstrom describes its broadcast workload.
+This follows Jepsen's set-full checker, as Maelstrom describes it for its broadcast workload.
+
+- An element is *known* once its addition was acknowledged or a read has returned it.
+- A known element is *lost* if a read that began later misses it and no read after that one returns
+  it, or if it is missing from some node's last read after recovery.
+- An element is *stable* from the moment after which every read returns it. The time from known to
+  stable is its *stable latency*.
 """
 
 from __future__ import annotations
@@ -15,72 +17,103 @@ from typing import Any
 from labkit.check import History
 from labkit.check.operation import Op
 from labkit.maelstrom.figures import percentiles
-from labkit.maelstrom.history import answered, is_final, node
+from labkit.maelstrom.history import answered, is_final, node_of
 from labkit.maelstrom.protocol import canonical
 from labkit.maelstrom.verdict import Verdict, count, listed
 
-Reads = list[tuple[Op, set[str]]]  # in order of their invocation
+NEVER = -1  # An index that is smaller than that of every event.
+
+# Successful reads in the order of their invocation, each with the elements that it returned.
+Reads = list[tuple[Op, set[str]]]
 
 
 @dataclass
 class Element:
-    """What is known of one element. Places are numbers of events in the history, -1 for never."""
+    """What the history reveals about one element.
+
+    Attributes:
+        name: The element as canonical JSON.
+        addition: The operation that added it.
+        known_index: The index of the event at which it became known.
+        known_time: The time of that event.
+        last_present: The last read that returned it.
+        last_absent: The last read that missed it.
+        finally_missing_on: The nodes whose last read after recovery misses it.
+    """
 
     name: str
-    asked: Op
-    known: int = -1
-    known_at: float = 0.0
-    present: Op | None = None  # the last read that saw it
-    absent: Op | None = None  # the last read that missed it
-    unseen_by: list[str] = field(default_factory=list)  # nodes whose read after recovery misses it
+    addition: Op
+    known_index: int = NEVER
+    known_time: float = 0.0
+    last_present: Op | None = None
+    last_absent: Op | None = None
+    finally_missing_on: list[str] = field(default_factory=list)
+
+    @property
+    def known(self) -> bool:
+        return self.known_index != NEVER
 
     @property
     def lost(self) -> bool:
-        missed = _invoked(self.absent) >= self.known and _invoked(self.present) < _invoked(
-            self.absent
-        )
-        return self.known >= 0 and (missed or bool(self.unseen_by))
+        if not self.known:
+            return False
+        if self.finally_missing_on:
+            return True
+        absent_index = _invocation_index(self.last_absent)
+        present_index = _invocation_index(self.last_present)
+        return absent_index >= self.known_index and absent_index > present_index
 
     @property
     def stable(self) -> bool:
-        return (
-            not self.lost
-            and self.present is not None
-            and _invoked(self.absent) < _invoked(self.present)
-        )
+        if self.lost:
+            return False
+        return _invocation_index(self.last_absent) < _invocation_index(self.last_present)
 
     @property
-    def latency(self) -> float:
-        """Seconds from known to stable."""
-        return max(0.0, _time(self.absent) - self.known_at) if self.absent is not None else 0.0
+    def stable_latency(self) -> float:
+        """The seconds from known to stable."""
+        if self.last_absent is None:
+            return 0.0
+        return max(0.0, _invocation_time(self.last_absent) - self.known_time)
 
 
-def _invoked(op: Op | None) -> int:
-    return -1 if op is None else op.invoked
+def _invocation_index(op: Op | None) -> int:
+    return NEVER if op is None else op.invoked
 
 
-def _name(item: Any) -> str:
-    # most are integers, and there may be millions
-    return str(item) if type(item) is int else canonical(item)
+def _completion_index(op: Op) -> int:
+    return op.completed or 0
 
 
-def _time(op: Op) -> float:
+def _invocation_time(op: Op) -> float:
     return op.time or 0.0
 
 
+def _name(item: Any) -> str:
+    # Reads may return millions of items in all, mostly integers, for which `str` is much faster.
+    return str(item) if type(item) is int else canonical(item)
+
+
 def check_set(history: History, *, add: str, noun: str) -> Verdict:
-    """The verdict on a history of `add` and `read` operations, whose reads return lists of
-    elements.
+    """Check a history of additions and of reads that return lists of elements.
+
+    Args:
+        history: The history of the test.
+        add: The name of the operation that adds an element.
+        noun: What the findings call an element.
     """
-    elements = {
-        canonical(op.value): Element(canonical(op.value), op) for op in history if op.f == add
-    }
-    told = [(read, [_name(item) for item in read.result]) for read in answered(history, "read")]
-    nonsense = _nonsense(told, elements, noun)
-    reads = [(read, set(items)) for read, items in told]
-    _find_known(elements, reads)
-    _find_last_reads(history, elements, reads)
-    acknowledged = [element for element in elements.values() if element.asked.type == "ok"]
+    additions = {canonical(op.value): op for op in history if op.f == add}
+    elements = {name: Element(name, addition) for name, addition in additions.items()}
+    read_lists = [(op, [_name(item) for item in op.result]) for op in answered(history, "read")]
+    reads = [(op, set(items)) for op, items in read_lists]
+
+    impossible_reads = _find_impossible_reads(read_lists, elements, noun)
+    _mark_known(elements, reads)
+    _mark_last_reads(elements, reads)
+    _mark_finally_missing(history, elements, reads)
+
+    acknowledged = [element for element in elements.values() if element.addition.type == "ok"]
+    known = [element for element in elements.values() if element.known]
     lost = [element for element in elements.values() if element.lost]
     stable = [element for element in elements.values() if element.stable]
     details = {
@@ -88,96 +121,110 @@ def check_set(history: History, *, add: str, noun: str) -> Verdict:
         "acknowledged": len(acknowledged),
         "stable": len(stable),
         "lost": [element.name for element in lost],
-        "never_read": sum(element.present is None for element in elements.values()),
-        "stable_latency": percentiles([element.latency for element in stable]),
+        "never_read": sum(element.last_present is None for element in elements.values()),
+        "stable_latency": percentiles([element.stable_latency for element in stable]),
     }
-    if lost or nonsense:
-        summary = f"{count(len(lost), noun)} of {len(elements):,} were lost. " if lost else ""
-        summary += "Reads returned nonsense." if nonsense else ""
-        findings = nonsense + [_how_lost(history, element, noun) for element in lost]
-        return Verdict(False, summary.strip(), findings, details)
+
+    if lost or impossible_reads:
+        sentences = []
+        if lost:
+            sentences.append(f"{count(len(lost), noun)} of {len(elements):,} were lost.")
+        if impossible_reads:
+            sentences.append("Reads returned nonsense.")
+        findings = impossible_reads + [_describe_loss(history, element, noun) for element in lost]
+        return Verdict(False, " ".join(sentences), findings, details)
     if not stable:
-        why = "no read succeeded" if acknowledged else "nothing was acknowledged"
-        return Verdict(None, f"Nothing can be said: {why}.", [], details)
-    known = sum(element.known >= 0 for element in elements.values())
+        reason = "no read succeeded" if acknowledged else "nothing was acknowledged"
+        return Verdict(None, f"Nothing can be said: {reason}.", details=details)
     summary = (
-        f"Every one of {count(known, noun)} that was acknowledged or seen was there to the end, "
-        "on every node."
+        f"Every one of {count(len(known), noun)} that was acknowledged or seen was there to the "
+        "end, on every node."
     )
-    return Verdict(True, summary, [], details)
+    return Verdict(True, summary, details=details)
 
 
-def _nonsense(
+def _find_impossible_reads(
     reads: list[tuple[Op, list[str]]], elements: dict[str, Element], noun: str
 ) -> list[str]:
-    """Elements that nobody had added, and elements that one read returned twice."""
-    found: dict[str, str] = {}
+    """Describe reads of elements that nobody had added, and reads that return an element twice."""
+    findings: dict[tuple[str, str], str] = {}  # Only the first for each problem and element.
     for read, items in reads:
         distinct = set(items)
         for item in distinct:
-            if item not in elements or elements[item].asked.invoked > (read.completed or 0):
-                found.setdefault(item, f"{read.process} read {noun} {item}, which nobody had sent")
-        for item in distinct if len(distinct) < len(items) else ():
+            if item not in elements or elements[item].addition.invoked > _completion_index(read):
+                finding = f"{read.process} read {noun} {item}, which nobody had sent"
+                findings.setdefault(("never added", item), finding)
+
+        if len(distinct) == len(items):
+            continue
+        for item in distinct:
             if items.count(item) > 1:
-                found.setdefault(
-                    f"2 {item}", f"{read.process} read {noun} {item} more than once at a time"
-                )
-    return list(found.values())
+                finding = f"{read.process} read {noun} {item} more than once at a time"
+                findings.setdefault(("repeated", item), finding)
+    return list(findings.values())
 
 
-def _find_known(elements: dict[str, Element], reads: Reads) -> None:
-    """Find out when each element became known: acknowledged, or seen for the first time."""
-    acknowledged = [
-        (element.asked, {name}) for name, element in elements.items() if element.asked.type == "ok"
+def _mark_known(elements: dict[str, Element], reads: Reads) -> None:
+    """Record when each element was first acknowledged or returned by a read."""
+    acknowledgements = [
+        (element.addition, {name})
+        for name, element in elements.items()
+        if element.addition.type == "ok"
     ]
+    sightings = sorted(acknowledgements + reads, key=lambda pair: _completion_index(pair[0]))
+
     unknown = set(elements)
-    for op, names in sorted([*acknowledged, *reads], key=lambda pair: pair[0].completed or 0):
+    for op, names in sightings:
         for name in unknown & names:
-            elements[name].known = op.completed or 0
-            elements[name].known_at = op.end or 0.0
+            elements[name].known_index = _completion_index(op)
+            elements[name].known_time = op.end or 0.0
         unknown -= names
 
 
-def _find_last_reads(history: History, elements: dict[str, Element], reads: Reads) -> None:
-    """Find the last read that saw each element, the last that missed it, and the nodes that miss it
-    in the end.
-    """
-    unseen = set(elements)
-    unmissed = set(elements)
-    last: dict[str, set[str]] = {}
+def _mark_last_reads(elements: dict[str, Element], reads: Reads) -> None:
+    """Record the last read that returned each element, and the last read that missed it."""
+    without_present = set(elements)
+    without_absent = set(elements)
     for read, items in reversed(reads):
-        for name in unseen & items:
-            elements[name].present = read
-        unseen -= items
-        missing = {
-            name
-            for name in unmissed - items
-            if elements[name].asked.invoked < (read.completed or 0)
-        }
-        for name in missing:
-            elements[name].absent = read
-        unmissed -= missing
-        if is_final(history, read):
-            last.setdefault(node(history, read), items)
+        for name in without_present & items:
+            elements[name].last_present = read
+        without_present -= items
+
+        for name in without_absent - items:
+            # A read cannot miss an element whose addition began after the read had completed.
+            if elements[name].addition.invoked < _completion_index(read):
+                elements[name].last_absent = read
+                without_absent.remove(name)
+
+
+def _mark_finally_missing(history: History, elements: dict[str, Element], reads: Reads) -> None:
+    """Record for each known element the nodes whose last read after recovery misses it."""
+    final_items = {node_of(history, op): items for op, items in reads if is_final(history, op)}
     for name, element in elements.items():
-        if element.known >= 0:
-            element.unseen_by = sorted(id for id, items in last.items() if name not in items)
+        if element.known:
+            nodes = [node for node, items in final_items.items() if name not in items]
+            element.finally_missing_on = sorted(nodes)
 
 
-def _how_lost(history: History, element: Element, noun: str) -> str:
-    asked = element.asked
-    how = "acknowledged" if asked.type == "ok" else "not acknowledged, but seen in a read"
-    text = (
-        f"{noun} {element.name} was sent to {node(history, asked)} at {_time(asked):.2f} s and "
-        f"{how}"
+def _describe_loss(history: History, element: Element, noun: str) -> str:
+    addition = element.addition
+    evidence = "acknowledged" if addition.type == "ok" else "not acknowledged, but seen in a read"
+    origin = (
+        f"{noun} {element.name} was sent to {node_of(history, addition)} at "
+        f"{_invocation_time(addition):.2f} s and {evidence}"
     )
-    if element.present is None:
-        return f"{text}, but no read has ever returned it"
-    if element.unseen_by:
-        return f"{text}, but is missing from the last read of {listed(element.unseen_by)}"
-    assert element.absent is not None
+
+    present = element.last_present
+    if present is None:
+        return f"{origin}, but no read has ever returned it"
+    if element.finally_missing_on:
+        nodes = listed(element.finally_missing_on)
+        return f"{origin}, but is missing from the last read of {nodes}"
+
+    absent = element.last_absent
+    assert absent is not None
     return (
-        f"{text}; {node(history, element.present)} still had it at {_time(element.present):.2f} "
-        f"s, but {node(history, element.absent)} did not at {_time(element.absent):.2f} s, and "
-        "nobody returned it since"
+        f"{origin}; {node_of(history, present)} still had it at {_invocation_time(present):.2f} s, "
+        f"but {node_of(history, absent)} did not at {_invocation_time(absent):.2f} s, "
+        "and nobody returned it since"
     )

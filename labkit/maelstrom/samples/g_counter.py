@@ -1,8 +1,10 @@
-"""A grow-only counter over the service seq-kv: one key for each node, which only that node writes.
+"""A grow-only counter on top of the seq-kv service.
 
-Nobody else writes a node's key, so no addition is lost, and the counter is the sum of all keys.
-seq-kv may answer a read from the past. But a write of something new happens in the present, and a
-client never goes back: so a node that has just written reads no older state than that.
+Each node stores the sum of its own additions under its own key. Nobody else writes that key, so
+no addition is lost, and the counter is the sum of all keys.
+
+seq-kv may answer a read from an old state. But it applies the write of a new value to the newest
+state, and never shows a client an older state than it has seen. So a node writes before it reads.
 """
 
 import asyncio
@@ -14,31 +16,41 @@ KEY_DOES_NOT_EXIST = 20
 
 
 class Add(Message):
+    """A client's request to increase the counter."""
+
     delta: int
 
 
 class AddOk(Message):
-    pass
+    """The reply to `Add`."""
 
 
 class Read(Message):
-    key: str | None = None  # a client's request has none
+    """A client's request for the counter, or a node's request for one key of seq-kv."""
+
+    key: str | None = None
 
 
 class ReadOk(Message):
+    """The reply to `Read`."""
+
     value: int
 
 
 class Write(Message):
+    """A node's request to set one key of seq-kv."""
+
     key: str
     value: Any
 
 
 class GCounter(Node):
+    """A node of the counter."""
+
     def start(self):
-        self.mine = 0  # what was added here
+        self.mine = 0  # The sum of the additions at this node.
         self.reads = 0
-        self._writing = asyncio.Lock()  # one write at a time: the network may reorder two
+        self._writing = asyncio.Lock()  # The network could reorder two concurrent writes.
 
     @on(Add)
     async def add(self, msg, sender):

@@ -1,4 +1,4 @@
-"""The workloads that Maelstrom publishes: what clients ask, and what they must be told."""
+"""Maelstrom's workloads. Each generates the clients' operations and checks their results."""
 
 from labkit.maelstrom.workloads.base import Workload
 from labkit.maelstrom.workloads.broadcast import Broadcast, GSet

@@ -1,6 +1,4 @@
-"""The base class of workloads, which generate operations, execute them and check the resulting
-history.
-"""
+"""The base class of workloads, which generate operations, execute them and check the history."""
 
 from __future__ import annotations
 
@@ -14,12 +12,12 @@ from labkit.maelstrom.options import Options
 from labkit.maelstrom.protocol import Body
 from labkit.maelstrom.verdict import Verdict
 
-DEFAULT_TIMEOUT = 5.0  # seconds that a client waits for an answer
+DEFAULT_TIMEOUT = 5.0  # Seconds that a client waits for a reply.
 
 
 @dataclass
 class Op:
-    """An operation to carry out. `key` is None where the workload has no keys."""
+    """An operation to execute. `f` is its name, and `final` marks those after recovery."""
 
     f: str
     value: Any = None
@@ -29,24 +27,36 @@ class Op:
 
 @dataclass
 class Worker:
-    """One worker: it asks always the same node, and goes on with a new client after an answer that
-    never came.
+    """A source of operations that always talks to the same node.
+
+    After an operation whose outcome is unknown, the worker gets a new client and an empty `state`.
+    Workloads keep in `state` whatever they must remember about a client.
     """
 
     number: int
     node: str
     client: Client
-    state: dict[str, Any] = field(default_factory=dict)  # the workload's own; lost with the client
+    state: dict[str, Any] = field(default_factory=dict)
+
+    async def request(self, body: Body, fields: dict[str, Any] | None = None) -> Body:
+        """Send a request to the worker's node, as `Client.request` does."""
+        return await self.client.request(self.node, body, fields)
 
 
 class Workload:
-    """A workload. `setup` goes to every node once, before the first operation."""
+    """A kind of test.
+
+    Attributes:
+        name: Its name on the command line.
+        read_only: The operations that change nothing, so that a timeout counts as a failure.
+        refusable: The operations that a correct system may refuse every time.
+        has_final: Whether the test ends with a recovery period and final reads.
+    """
 
     name = ""
-    # operations that change nothing: without an answer they fail, harmlessly
-    idempotent: frozenset[str] = frozenset()
-    refusable: frozenset[str] = frozenset()  # operations that may rightly be refused every time
-    has_final = False  # whether it ends with reads after recovery
+    read_only: frozenset[str] = frozenset()
+    refusable: frozenset[str] = frozenset()
+    has_final = False
 
     def __init__(self, options: Options):
         self.options = options
@@ -54,26 +64,26 @@ class Workload:
         self.timeout = options.timeout or DEFAULT_TIMEOUT
 
     def setup(self, node: str) -> Body | None:
-        """A request to make of a node before the first operation; its answer is awaited."""
+        """Return the request that a node must answer before the first operation, if any."""
         return None
 
     def next(self, worker: Worker) -> Op:
-        """The next operation for a worker."""
+        """Generate a worker's next operation."""
         raise NotImplementedError
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        """Carry an operation out.
+        """Execute an operation, and return the fields to add to its completion in the history.
 
-        Returns what the completion says besides what the invocation said.
-
-        Raises OperationError if it did not succeed, BadAnswer if the node broke the protocol.
+        Raises:
+            OperationError: The operation did not succeed.
+            BadAnswer: The node broke the protocol.
         """
         raise NotImplementedError
 
     async def final(self, worker: Worker) -> AsyncIterator[Op]:
-        """The operations after recovery, on every worker. By default one read."""
+        """Generate a worker's operations after recovery. The default is one read."""
         yield Op("read", final=True)
 
     def check(self, history: History) -> Verdict:
-        """Judge what happened."""
+        """Check the history of a finished test."""
         raise NotImplementedError

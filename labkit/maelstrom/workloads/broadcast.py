@@ -1,7 +1,8 @@
-"""Broadcast and g-set: what one node is told, every node must come to know and never forget."""
+"""The g-set and broadcast workloads: every node must learn each element and never lose it."""
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 from labkit.check import History
@@ -14,43 +15,43 @@ from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
 
 class GSet(Workload):
+    """Adds increasing integers to a grow-only set, and reads the set."""
+
     name = "g-set"
-    idempotent = frozenset({"read"})
+    read_only = frozenset({"read"})
     has_final = True
-    # the request, its field, and the field of what is read
-    add = "add"
-    noun = "element"
-    elements = "value"
+    add_type = "add"  # The type of the request that adds an element.
+    element_field = "element"  # The field of that request that holds the element.
+    read_field = "value"  # The field of a read's reply that lists the elements.
 
     def __init__(self, options: Options):
         super().__init__(options)
-        self._added = 0
+        self._elements = itertools.count()
 
     def next(self, worker: Worker) -> Op:
         if self.rng.random() < 0.5:
             return Op("read")
-        self._added += 1
-        return Op(self.add, self._added - 1)
+        return Op(self.add_type, next(self._elements))
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        if op.f == self.add:
-            await worker.client.request(worker.node, {"type": self.add, self.noun: op.value})
+        if op.f == self.add_type:
+            await worker.request({"type": self.add_type, self.element_field: op.value})
             return {}
-        reply = await worker.client.request(worker.node, {"type": "read"}, {self.elements: list})
-        return {"value": reply[self.elements]}
+        reply = await worker.request({"type": "read"}, fields={self.read_field: list})
+        return {"value": reply[self.read_field]}
 
     def check(self, history: History) -> Verdict:
-        return check_set(history, add=self.add, noun=self.noun)
+        return check_set(history, add=self.add_type, noun=self.element_field)
 
 
 class Broadcast(GSet):
+    """A grow-only set with other message names, whose nodes are first told a topology."""
+
     name = "broadcast"
-    add = "broadcast"
-    noun = "message"
-    elements = "messages"
+    add_type = "broadcast"
+    element_field = "message"
+    read_field = "messages"
 
     def setup(self, node: str) -> Body:
-        return {
-            "type": "topology",
-            "topology": neighbours(self.options.topology, self.options.nodes),
-        }
+        topology = neighbours(self.options.topology, self.options.nodes)
+        return {"type": "topology", "topology": topology}

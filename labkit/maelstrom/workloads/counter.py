@@ -1,7 +1,4 @@
-"""Counters: in the end, every node knows the sum.
-
-A g-counter only grows; a pn-counter also shrinks.
-"""
+"""The counter workloads: after recovery, every node must know the sum of all additions."""
 
 from __future__ import annotations
 
@@ -14,23 +11,24 @@ from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
 
 class PNCounter(Workload):
+    """Adds positive and negative numbers to a counter, and reads it."""
+
     name = "pn-counter"
-    idempotent = frozenset({"read"})
+    read_only = frozenset({"read"})
     has_final = True
-    # of what is added
-    smallest = -5
-    largest = 4
+    min_delta = -5
+    max_delta = 4
 
     def next(self, worker: Worker) -> Op:
         if self.rng.random() < 0.5:
             return Op("read")
-        return Op("add", self.rng.randint(self.smallest, self.largest))
+        return Op("add", self.rng.randint(self.min_delta, self.max_delta))
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
         if op.f == "add":
-            await worker.client.request(worker.node, {"type": "add", "delta": op.value})
+            await worker.request({"type": "add", "delta": op.value})
             return {}
-        reply = await worker.client.request(worker.node, {"type": "read"}, {"value": int})
+        reply = await worker.request({"type": "read"}, fields={"value": int})
         return {"value": reply["value"]}
 
     def check(self, history: History) -> Verdict:
@@ -38,6 +36,7 @@ class PNCounter(Workload):
 
 
 class GCounter(PNCounter):
+    """A counter that only grows."""
+
     name = "g-counter"
-    smallest = 0
-    largest = 4
+    min_delta = 0

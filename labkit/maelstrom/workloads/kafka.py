@@ -1,10 +1,9 @@
-"""Kafka: logs by key, to which clients send, from which they poll, and in which they commit how far
-they have read.
-"""
+"""The kafka workload: clients append to logs, poll them, and commit how far they have read."""
 
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -12,25 +11,28 @@ from labkit.check import History
 from labkit.maelstrom.checks.logs import check_logs
 from labkit.maelstrom.client import BadAnswer, OperationError
 from labkit.maelstrom.options import Options
-from labkit.maelstrom.protocol import canonical, shortened
+from labkit.maelstrom.protocol import excerpt, is_integer
 from labkit.maelstrom.verdict import Verdict
 from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
-KEYS = 4
-WRITES_PER_KEY = 1024
-# the shares of operations that are an assign, or the end of a client
-ASSIGN = 1 / 16
-CRASH = 1 / 128
-# seconds of polling after recovery, at least; else as long as the recovery itself
-LEAST_FINAL = 1.0
+DEFAULT_KEY_COUNT = 4
+DEFAULT_WRITES_PER_KEY = 1024
+ASSIGN_PROBABILITY = 1 / 16
+CRASH_PROBABILITY = 1 / 128
+# The final polls may take as long as the recovery period, but at least this many seconds.
+MIN_FINAL_POLL_TIME = 1.0
+FINAL_POLL_INTERVAL = 0.05
 
 
 class Kafka(Workload):
-    """A worker's state is `offsets`: for each assigned key, from where to poll next.
+    """Sends to and polls one log for each key.
 
-    Operations: `assign` (value: the keys), `send` (key, value; the completion's value is [offset,
-    message]), `poll` (the completion's value maps keys to pairs of offset and message), and `crash`
-    (the client is thrown away).
+    `worker.state["offsets"]` holds the next offset to poll for each assigned key. The operations:
+
+    - `assign`: poll the keys in `value` from now on.
+    - `send`: append `value` to the log `key`. The result is [offset, message].
+    - `poll`: the result maps keys to lists of [offset, message].
+    - `crash`: replace the client, which forgets its offsets.
     """
 
     name = "kafka"
@@ -38,33 +40,38 @@ class Kafka(Workload):
 
     def __init__(self, options: Options):
         super().__init__(options)
-        self._writes_per_key = options.max_writes_per_key or WRITES_PER_KEY
-        self._keys = [str(number) for number in range(options.key_count or KEYS)]
-        self._all_keys = list(self._keys)
-        self._sent: dict[str, int] = {}
-        self._highest: dict[str, int] = {}  # the highest offset that was acknowledged or polled
+        self._writes_per_key = options.max_writes_per_key or DEFAULT_WRITES_PER_KEY
+        key_count = options.key_count or DEFAULT_KEY_COUNT
+        self._active_keys = [str(number) for number in range(key_count)]
+        self._all_keys = list(self._active_keys)
+        self._send_counts: Counter[str] = Counter()
+        self._highest_offsets: dict[str, int] = {}  # Acknowledged or polled, by any client.
 
     def next(self, worker: Worker) -> Op:
-        luck = self.rng.random()
-        if luck < CRASH:
+        draw = self.rng.random()
+        if draw < CRASH_PROBABILITY:
             return Op("crash")
-        if luck < CRASH + ASSIGN or "offsets" not in worker.state:
-            return Op(
-                "assign", sorted(self.rng.sample(self._keys, self.rng.randint(1, len(self._keys))))
-            )
+        if draw < CRASH_PROBABILITY + ASSIGN_PROBABILITY or "offsets" not in worker.state:
+            key_count = self.rng.randint(1, len(self._active_keys))
+            return Op("assign", sorted(self.rng.sample(self._active_keys, key_count)))
         if self.rng.random() < 0.5:
             return Op("poll")
-        place = self.rng.randrange(len(self._keys))
-        key = self._keys[place]
-        self._sent[key] = value = self._sent.get(key, 0) + 1
-        if value >= self._writes_per_key:
-            self._keys[place] = str(len(self._all_keys))
-            self._all_keys.append(self._keys[place])
-        return Op("send", value, key)
+        return self._next_send()
+
+    def _next_send(self) -> Op:
+        """Generate a send to a random key, and replace that key if its log is full."""
+        index = self.rng.randrange(len(self._active_keys))
+        key = self._active_keys[index]
+        self._send_counts[key] += 1
+        if self._send_counts[key] >= self._writes_per_key:
+            new_key = str(len(self._all_keys))
+            self._active_keys[index] = new_key
+            self._all_keys.append(new_key)
+        return Op("send", value=self._send_counts[key], key=key)
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
         if op.f == "crash":
-            raise OperationError(None, "the client was thrown away, as planned", False)
+            raise OperationError(None, "the client was thrown away, as planned", definite=False)
         if op.f == "send":
             return await self._send(worker, op)
         if op.f == "assign":
@@ -72,85 +79,89 @@ class Kafka(Workload):
         return await self._poll(worker)
 
     async def _send(self, worker: Worker, op: Op) -> dict[str, Any]:
-        reply = await worker.client.request(
-            worker.node, {"type": "send", "key": op.key, "msg": op.value}, {"offset": int}
-        )
-        self._highest[op.key] = max(self._highest.get(op.key, -1), reply["offset"])
+        body = {"type": "send", "key": op.key, "msg": op.value}
+        reply = await worker.request(body, fields={"offset": int})
+        self._observe_offset(op.key, reply["offset"])
         return {"value": [reply["offset"], op.value]}
 
     async def _assign(self, worker: Worker, op: Op) -> dict[str, Any]:
-        """Poll these keys from now on: each from where it was, or after the committed offset, or
-        from 0.
+        """Switch to the given keys.
+
+        A key that was already assigned keeps its offset. A new one starts after the committed
+        offset, or at 0 if there is none. After recovery, all keys start at 0.
         """
         if op.final:
             worker.state["offsets"] = dict.fromkeys(op.value, 0)
             return {}
+
         body = {"type": "list_committed_offsets", "keys": op.value}
-        reply = await worker.client.request(worker.node, body, {"offsets": dict})
+        reply = await worker.request(body, fields={"offsets": dict})
         committed = reply["offsets"]
         for key, offset in committed.items():
-            if not isinstance(offset, int) or isinstance(offset, bool):
+            if not is_integer(offset):
                 raise BadAnswer(
                     f"{worker.node} listed the committed offset of key {key} as {offset!r}, not "
                     "an integer"
                 )
-        offsets = worker.state.get("offsets", {})
+
+        old_offsets = worker.state.get("offsets", {})
         worker.state["offsets"] = {
-            key: offsets.get(key, committed.get(key, -1) + 1) for key in op.value
+            key: old_offsets.get(key, committed.get(key, -1) + 1) for key in op.value
         }
         return {}
 
     async def _poll(self, worker: Worker) -> dict[str, Any]:
+        """Poll the assigned keys, and commit the highest offset that was read of each."""
         offsets = worker.state.get("offsets", {})
-        reply = await worker.client.request(
-            worker.node, {"type": "poll", "offsets": dict(offsets)}, {"msgs": dict}
-        )
-        messages = reply["msgs"]
-        for key, pairs in messages.items():
-            if not isinstance(pairs, list) or not all(_is_pair(pair) for pair in pairs):
-                text = shortened(canonical(pairs))
+        body = {"type": "poll", "offsets": dict(offsets)}
+        reply = await worker.request(body, fields={"msgs": dict})
+
+        highest_read = {}
+        for key, pairs in reply["msgs"].items():
+            if not isinstance(pairs, list) or not all(_is_offset_pair(pair) for pair in pairs):
                 raise BadAnswer(
-                    f"{worker.node} polled key {key} as {text}, which is no array of [offset, "
-                    "message]"
+                    f"{worker.node} polled key {key} as {excerpt(pairs)}, which is no array of "
+                    "[offset, message]"
                 )
-        read = {key: max(offset for offset, _ in pairs) for key, pairs in messages.items() if pairs}
-        for key, offset in read.items():
+            if pairs:
+                highest_read[key] = max(offset for offset, _ in pairs)
+
+        for key, offset in highest_read.items():
             if key in offsets:
                 offsets[key] = max(offsets[key], offset + 1)
-            self._highest[key] = max(self._highest.get(key, -1), offset)
-        done: dict[str, Any] = {"value": messages}
-        if read:
+            self._observe_offset(key, offset)
+
+        completion: dict[str, Any] = {"value": reply["msgs"]}
+        if highest_read:
             try:
-                await worker.client.request(
-                    worker.node, {"type": "commit_offsets", "offsets": read}
-                )
+                await worker.request({"type": "commit_offsets", "offsets": highest_read})
             except OperationError as error:
-                done["commit_error"] = error.text
-        return done
+                completion["commit_error"] = error.text
+        return completion
+
+    def _observe_offset(self, key: str, offset: int) -> None:
+        self._highest_offsets[key] = max(self._highest_offsets.get(key, -1), offset)
 
     async def final(self, worker: Worker) -> AsyncIterator[Op]:
-        """Every client polls all keys from the beginning, until it has seen the end of each or time
-        is up.
-        """
-        end = asyncio.get_running_loop().time() + max(self.options.recovery, LEAST_FINAL)
+        """Poll all keys from the beginning, until the end of each is reached or time is up."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + max(self.options.recovery, MIN_FINAL_POLL_TIME)
         yield Op("assign", list(self._all_keys), final=True)
-        while asyncio.get_running_loop().time() < end:
+        while loop.time() < deadline:
             yield Op("poll", final=True)
-            offsets = worker.state.get("offsets", {})
-            if offsets and all(
-                offsets.get(key, 0) > offset for key, offset in self._highest.items()
-            ):
+            if self._has_read_everything(worker):
                 break
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(FINAL_POLL_INTERVAL)
+
+    def _has_read_everything(self, worker: Worker) -> bool:
+        offsets = worker.state.get("offsets")
+        if not offsets:
+            return False
+        return all(offsets.get(key, 0) > highest for key, highest in self._highest_offsets.items())
 
     def check(self, history: History) -> Verdict:
         return check_logs(history)
 
 
-def _is_pair(pair: Any) -> bool:
-    return (
-        isinstance(pair, list)
-        and len(pair) == 2
-        and isinstance(pair[0], int)
-        and not isinstance(pair[0], bool)
-    )
+def _is_offset_pair(pair: Any) -> bool:
+    return isinstance(pair, list) and len(pair) == 2 and is_integer(pair[0])

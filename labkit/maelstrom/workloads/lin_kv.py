@@ -1,7 +1,8 @@
-"""Lin-kv: a linearizable key-value store with read, write and compare-and-set."""
+"""The lin-kv workload: a linearizable key-value store with read, write and compare-and-set."""
 
 from __future__ import annotations
 
+import itertools
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -11,59 +12,69 @@ from labkit.maelstrom.options import Options
 from labkit.maelstrom.verdict import Verdict
 from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
-VALUES = 5  # 0 to 4: few, so that a compare-and-set often finds what it expects
-OPERATIONS_PER_KEY = 128
-CLIENTS_PER_KEY = 20
+VALUE_COUNT = 5  # With few values, a compare-and-set often finds the one that it expects.
+# The cost of checking linearizability grows quickly with the number of operations on a key and
+# with their concurrency, so a key is retired when it reaches either of these limits.
+MAX_OPERATIONS_PER_KEY = 128
+MAX_CLIENTS_PER_KEY = 20
 
 
 @dataclass
 class _Group:
-    """Workers that use the same key, until it has had enough operations, or enough clients."""
+    """Workers that use the same key at the same time."""
 
     key: int = -1
-    left: int = 0
+    operations_left: int = 0
     clients: set[str] = field(default_factory=set)
 
 
 class LinKV(Workload):
+    """Reads, writes and compare-and-sets registers. Two workers of each node share a key."""
+
     name = "lin-kv"
-    idempotent = frozenset({"read"})
+    read_only = frozenset({"read"})
     refusable = frozenset({"cas", "read"})
 
     def __init__(self, options: Options):
         super().__init__(options)
         self.timeout = options.timeout or max(10 * options.latency, 1.0)
-        self._keys = 0
+        self._unused_keys = itertools.count()
         self._groups: dict[int, _Group] = {}
 
     def next(self, worker: Worker) -> Op:
-        key = self._key(worker)
+        key = self._choose_key(worker)
         kind = self.rng.choice(["read", "read", "read", "write", "cas", "cas"])
         if kind == "read":
-            return Op("read", None, key)
+            return Op("read", key=key)
         if kind == "write":
-            return Op("write", self.rng.randrange(VALUES), key)
-        return Op("cas", [self.rng.randrange(VALUES), self.rng.randrange(VALUES)], key)
+            return Op("write", self._random_value(), key=key)
+        return Op("cas", [self._random_value(), self._random_value()], key=key)
 
-    def _key(self, worker: Worker) -> int:
-        group = self._groups.setdefault(worker.number // (2 * len(self.options.nodes)), _Group())
+    def _random_value(self) -> int:
+        return self.rng.randrange(VALUE_COUNT)
+
+    def _choose_key(self, worker: Worker) -> int:
+        """Return the key of the worker's group, after replacing it if it has reached a limit."""
+        group_size = 2 * len(self.options.nodes)
+        group = self._groups.setdefault(worker.number // group_size, _Group())
         group.clients.add(worker.client.id)
-        if not group.left or len(group.clients) > CLIENTS_PER_KEY:
-            group.key = self._keys
-            self._keys = self._keys + 1
-            group.left = self.options.max_writes_per_key or OPERATIONS_PER_KEY
+        if group.operations_left == 0 or len(group.clients) > MAX_CLIENTS_PER_KEY:
+            group.key = next(self._unused_keys)
+            group.operations_left = self.options.max_writes_per_key or MAX_OPERATIONS_PER_KEY
             group.clients = {worker.client.id}
-        group.left -= 1
+        group.operations_left -= 1
         return group.key
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        body: dict[str, Any] = {"type": op.f, "key": op.key}
         if op.f == "read":
-            return {
-                "value": (await worker.client.request(worker.node, body, {"value": None}))["value"]
-            }
-        body |= {"value": op.value} if op.f == "write" else {"from": op.value[0], "to": op.value[1]}
-        await worker.client.request(worker.node, body)
+            reply = await worker.request({"type": "read", "key": op.key}, fields={"value": None})
+            return {"value": reply["value"]}
+
+        if op.f == "write":
+            await worker.request({"type": "write", "key": op.key, "value": op.value})
+        else:
+            expected, new = op.value
+            await worker.request({"type": "cas", "key": op.key, "from": expected, "to": new})
         return {}
 
     def check(self, history: History) -> Verdict:

@@ -1,99 +1,102 @@
-"""Transactions over lists that are appended to, and over registers that are written."""
+"""The transactional workloads, over append-only lists and over registers."""
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Any
 
 from labkit.check import History
 from labkit.maelstrom.checks.consistency import check_transactions
 from labkit.maelstrom.client import BadAnswer
 from labkit.maelstrom.options import Options
-from labkit.maelstrom.protocol import canonical, shortened
+from labkit.maelstrom.protocol import canonical, excerpt
 from labkit.maelstrom.verdict import Verdict
 from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
-KEYS = 10
-WRITES_PER_KEY = 16
+DEFAULT_KEY_COUNT = 10
+DEFAULT_WRITES_PER_KEY = 16
+# Keys are drawn from an exponential distribution with this rate, which is about ln 2. So each key
+# is half as popular as the one before it, and transactions often conflict.
+POPULARITY_DECAY = 0.7
 
 
 class TxnListAppend(Workload):
+    """Runs transactions that read lists and append unique values to them."""
+
     name = "txn-list-append"
-    write = "append"
+    write_function = "append"
+    value_noun = "list"
 
     def __init__(self, options: Options):
         super().__init__(options)
-        self._writes_per_key = options.max_writes_per_key or WRITES_PER_KEY
-        self._keys = list(range(options.key_count or KEYS))  # those in use
-        self._written: dict[int, int] = {}
+        self._writes_per_key = options.max_writes_per_key or DEFAULT_WRITES_PER_KEY
+        self._active_keys = list(range(options.key_count or DEFAULT_KEY_COUNT))
+        self._write_counts: Counter[int] = Counter()
 
     def next(self, worker: Worker) -> Op:
-        return Op(
-            "txn", [self._step() for _ in range(self.rng.randint(1, self.options.max_txn_length))]
-        )
+        length = self.rng.randint(1, self.options.max_txn_length)
+        return Op("txn", [self._next_step() for _ in range(length)])
 
-    def _step(self) -> list[Any]:
-        """A read or a write, half the time each.
-
-        Of the keys in use the first is the most popular, and each next one is half as popular; one
-        that was written to often enough makes way for a new one.
-        """
-        place = min(int(self.rng.expovariate(0.7)), len(self._keys) - 1)
-        key = self._keys[place]
+    def _next_step(self) -> list[Any]:
+        """Generate a read or a write. A key that was written often enough is replaced."""
+        index = min(int(self.rng.expovariate(POPULARITY_DECAY)), len(self._active_keys) - 1)
+        key = self._active_keys[index]
         if self.rng.random() < 0.5:
             return ["r", key, None]
-        self._written[key] = value = self._written.get(key, 0) + 1
-        if value >= self._writes_per_key:
-            self._keys[place] = max(self._keys) + 1
-        return [self.write, key, value]
+
+        self._write_counts[key] += 1
+        if self._write_counts[key] >= self._writes_per_key:
+            self._active_keys[index] = max(self._active_keys) + 1
+        return [self.write_function, key, self._write_counts[key]]
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        reply = await worker.client.request(
-            worker.node, {"type": "txn", "txn": op.value}, {"txn": list}
-        )
-        if why := self._unlike(op.value, reply["txn"]):
+        reply = await worker.request({"type": "txn", "txn": op.value}, fields={"txn": list})
+        mismatch = self._find_mismatch(op.value, reply["txn"])
+        if mismatch is not None:
             raise BadAnswer(
                 f"{worker.node} answered the txn {canonical(op.value)} with "
-                f"{_short(reply['txn'])}: {why}"
+                f"{excerpt(reply['txn'])}: {mismatch}"
             )
         return {"value": reply["txn"]}
 
-    def _unlike(self, asked: list[Any], told: list[Any]) -> str | None:
-        """In what a completed transaction differs from the one that was asked for, apart from what
-        was read.
-        """
-        if len(asked) != len(told):
-            return f"it has {len(told)} operations, not {len(asked)}"
-        for want, got in zip(asked, told, strict=True):
-            if not isinstance(got, list) or len(got) != 3:
-                return f"{_short(got)} is not an array of three"
-            compared = 2 if want[0] == "r" else 3
-            if canonical(got[:compared]) != canonical(want[:compared]):
-                return f"{_short(got)} answers {canonical(want)}"
-            if want[0] == "r" and not self._readable(got[2]):
-                return (
-                    f"{_short(got)} reads something that is no "
-                    f"{'list' if self.write == 'append' else 'value'}"
-                )
+    def _find_mismatch(self, requested: list[Any], completed: list[Any]) -> str | None:
+        """Describe how a completed transaction differs from the request, apart from its reads."""
+        if len(requested) != len(completed):
+            return f"it has {len(completed)} operations, not {len(requested)}"
+
+        for request, step in zip(requested, completed, strict=True):
+            if not isinstance(step, list) or len(step) != 3:
+                return f"{excerpt(step)} is not an array of three"
+
+            # A step is [function, key, value], and the node fills in the value of a read.
+            function, key, value = request
+            expected = [function, key, step[2] if function == "r" else value]
+            if canonical(step) != canonical(expected):
+                return f"{excerpt(step)} answers {canonical(request)}"
+            if function == "r" and not self._is_valid_read(step[2]):
+                return f"{excerpt(step)} reads something that is no {self.value_noun}"
         return None
 
-    def _readable(self, value: Any) -> bool:
-        return value is None or (
-            isinstance(value, list) and not any(isinstance(item, list | dict) for item in value)
-        )
+    def _is_valid_read(self, value: Any) -> bool:
+        if value is None:
+            return True
+        return isinstance(value, list) and all(_is_scalar(item) for item in value)
 
     def check(self, history: History) -> Verdict:
-        return check_transactions(
-            history, self.options.consistency_models, self.name.removeprefix("txn-")
-        )
+        workload = self.name.removeprefix("txn-")
+        return check_transactions(history, self.options.consistency_models, workload)
 
 
 class TxnRWRegister(TxnListAppend):
+    """Runs transactions that read registers and write unique values to them."""
+
     name = "txn-rw-register"
-    write = "w"
+    write_function = "w"
+    value_noun = "value"
 
-    def _readable(self, value: Any) -> bool:
-        return not isinstance(value, list | dict)
+    def _is_valid_read(self, value: Any) -> bool:
+        return _is_scalar(value)
 
 
-def _short(value: Any) -> str:
-    return shortened(canonical(value))
+def _is_scalar(value: Any) -> bool:
+    return not isinstance(value, list | dict)

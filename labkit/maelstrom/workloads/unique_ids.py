@@ -1,44 +1,47 @@
-"""Unique ids: no id is given out twice, whichever nodes gave it."""
+"""The unique-ids workload."""
 
 from __future__ import annotations
 
 from typing import Any
 
 from labkit.check import History
-from labkit.maelstrom.history import answered, node
+from labkit.maelstrom.history import answered, node_of
 from labkit.maelstrom.protocol import canonical, shortened
 from labkit.maelstrom.verdict import Verdict, count, listed
 from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
 
 class UniqueIds(Workload):
+    """Asks the nodes for ids, which must all be different."""
+
     name = "unique-ids"
 
     def next(self, worker: Worker) -> Op:
         return Op("generate")
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        reply = await worker.client.request(worker.node, {"type": "generate"}, {"id": None})
+        reply = await worker.request({"type": "generate"}, fields={"id": None})
         return {"value": reply["id"]}
 
     def check(self, history: History) -> Verdict:
-        givers: dict[str, list[str]] = {}
-        for op in answered(history, "generate"):
-            givers.setdefault(canonical(op.result), []).append(node(history, op))
-        given = sum(map(len, givers.values()))
-        twice = {id: nodes for id, nodes in givers.items() if len(nodes) > 1}
-        details = {"acknowledged": given, "distinct": len(givers), "duplicated": twice}
-        if twice:
+        generated = answered(history, "generate")
+        nodes_by_id: dict[str, list[str]] = {}
+        for op in generated:
+            nodes_by_id.setdefault(canonical(op.result), []).append(node_of(history, op))
+        duplicated = {id: nodes for id, nodes in nodes_by_id.items() if len(nodes) > 1}
+        details = {
+            "acknowledged": len(generated),
+            "distinct": len(nodes_by_id),
+            "duplicated": duplicated,
+        }
+
+        if duplicated:
             findings = [
                 f"the id {shortened(id, 100)} was given out {len(nodes)} times, by {listed(nodes)}"
-                for id, nodes in twice.items()
+                for id, nodes in duplicated.items()
             ]
-            return Verdict(
-                False,
-                f"{count(len(twice), 'id')} of {len(givers):,} were not unique.",
-                findings,
-                details,
-            )
-        if not given:
-            return Verdict(None, "No id was given out, so nothing can be said.", [], details)
-        return Verdict(True, f"All {count(given, 'id')} were different.", [], details)
+            summary = f"{count(len(duplicated), 'id')} of {len(nodes_by_id):,} were not unique."
+            return Verdict(False, summary, findings, details)
+        if not generated:
+            return Verdict(None, "No id was given out, so nothing can be said.", details=details)
+        return Verdict(True, f"All {count(len(generated), 'id')} were different.", details=details)
