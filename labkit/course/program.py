@@ -81,15 +81,15 @@ def assemble(
     program = Program(cells=[(GIVEN_LABEL, source)], given=[GIVEN_LABEL], names=names)
 
     given_code = _GivenCodeFilter(program, given, notebook)
-    if saved:
-        leftovers = set(_leftover_stubs(notebook))
-    else:
-        leftovers = set()
+    if not saved:
         given_code.ignore_undone_edits()
     given_code.ignore_redefinitions()
     extended_messages = given_code.review_messages()
+    ignored = set(given_code.ignored)
+    if saved:
+        ignored.update(_leftover_stubs(notebook))
 
-    definitions = Definitions(notebook, given_code.ignored | leftovers, known=names_in_given)
+    definitions = Definitions(notebook, ignored, known=names_in_given)
     selected = definitions.select([*names, *extended_messages])
     for cell, kept in groupby(selected, key=lambda statement: definitions.cell_of[statement]):
         program.cells.append((cell.label, _source_to_run(cell, set(kept), notebook)))
