@@ -15,9 +15,9 @@ from typing import TypeVar
 from rich.console import Console
 from rich.table import Table
 
-# seconds after which these rounds are enough: make bench ends in time on a busy machine too
-PATIENCE = 45
-ENOUGH = 3
+# After this many seconds, `MIN_ROUNDS` are enough, so that a busy machine also finishes in time.
+TIME_BUDGET = 45
+MIN_ROUNDS = 3
 
 Name = TypeVar("Name")
 Work = Callable[[], int]  # does the work, returns how many messages were delivered
@@ -54,7 +54,7 @@ def turns(
     start = time.perf_counter()
     figures: dict[Name, list[float]] = {name: [] for name in jobs}
     for number in range(rounds):
-        if number >= ENOUGH and time.perf_counter() - start > PATIENCE:
+        if number >= MIN_ROUNDS and time.perf_counter() - start > TIME_BUDGET:
             break
         for name, job in jobs.items():
             figures[name].append(job())

@@ -57,7 +57,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.fixture(autouse=True)
 def _stock_course_afterwards() -> Iterator[None]:
-    """Restore the stock course, since `--course` and `use_course` change it for the whole process."""
+    """Restore the stock course, which `--course` and `use_course` change for the process."""
     yield
     os.environ["LABKIT_COURSE"] = STOCK_COURSE
 

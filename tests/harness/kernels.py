@@ -15,7 +15,7 @@ from tests.harness.lab import REPOSITORY
 
 # `make dev` puts each generation into a folder of its own here
 GENERATIONS = Path(sys.prefix) / "kernels"
-PATIENCE = 120.0  # seconds to wait for what must come, however busy the machine is
+TIMEOUT = 120.0  # seconds to wait for what must come, however busy the machine is
 
 Message = dict[str, Any]
 
@@ -45,7 +45,7 @@ class Kernel:
         )
         self.client: BlockingKernelClient = self.manager.client()
         self.client.start_channels()
-        self.client.wait_for_ready(timeout=PATIENCE)
+        self.client.wait_for_ready(timeout=TIMEOUT)
         self.seen: list[Message] = []
 
     def close(self) -> None:
@@ -86,7 +86,7 @@ class Kernel:
 
     def until(self, wanted: Callable[[Message], bool], since: int = 0) -> Message:
         """Wait for the first message from the index `since` on that satisfies a condition."""
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT
         at = since
         while True:
             while at < len(self.seen):
@@ -97,7 +97,7 @@ class Kernel:
             if left <= 0:
                 last = [message["msg_type"] for message in self.seen[-10:]]
                 raise AssertionError(
-                    f"the kernel did not publish it in {PATIENCE:g} s; the last it published: "
+                    f"the kernel did not publish it in {TIMEOUT:g} s; the last it published: "
                     f"{last}"
                 )
             self.seen.append(self.client.get_iopub_msg(timeout=left))
@@ -117,7 +117,7 @@ class Kernel:
         """A subshell of this kernel (JEP 91): a thread of its own that serves the shell channel."""
         request = self.client.session.msg("create_subshell_request")
         self.client.control_channel.send(request)
-        reply = self.client.get_control_msg(timeout=PATIENCE)
+        reply = self.client.get_control_msg(timeout=TIMEOUT)
         assert reply["content"]["status"] == "ok", reply["content"]
         return str(reply["content"]["subshell_id"])
 

@@ -22,7 +22,7 @@ def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(
 
 @pytest.mark.slow
 def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
-    """The original nest_asyncio lost the cells queued behind such a cell; nest_asyncio2 must not."""
+    """The original nest_asyncio lost the cells queued behind such a cell."""
     drive = "import asyncio, nest_asyncio2\nnest_asyncio2.apply()\nasyncio.run(asyncio.sleep(0.3))"
     page = lab.open(lab.write("nested.ipynb", drive, *(f"{number} + 1" for number in range(5))))
     lab.run_all(page)

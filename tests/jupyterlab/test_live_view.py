@@ -88,7 +88,8 @@ def test_the_hosts_css_does_not_restyle_the_views_lists_and_tables(lab):
     rows = view.locator(".lk-keys").evaluate(
         """list => {
           const top = one => Math.round(one.getBoundingClientRect().top);
-          return [...list.querySelectorAll("dt")].map(key => [top(key), top(key.nextElementSibling)]);
+          const keys = [...list.querySelectorAll("dt")];
+          return keys.map(key => [top(key), top(key.nextElementSibling)]);
         }"""
     )
     assert rows and all(abs(key - words) < 4 for key, words in rows), rows

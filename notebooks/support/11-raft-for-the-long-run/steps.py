@@ -208,9 +208,8 @@ STEPS = (
             roles={"till": "Tidy"},
         ),
         report_compaction,
-        seeds=range(
-            MAX_LOG_LENGTH - 1, MAX_LOG_LENGTH + 5
-        ),  # the disk writes around the first compaction
+        # A seed selects a disk write. These are the writes around the first compaction.
+        seeds=range(MAX_LOG_LENGTH - 1, MAX_LOG_LENGTH + 5),
     ),
     StepCheck("two changes", ("bad_luck",), check_counterexample),
     StepCheck("one line", ("Fixed",), check_fix),

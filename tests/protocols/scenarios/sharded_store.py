@@ -31,7 +31,7 @@ from tests.protocols.invariants.sharded_store import SETTLED, all_owned, strictl
 
 FAULTY = 2.5  # seconds in which faults occur and shards move
 # seconds: a transaction may have to wait for the locks of all ten others, one after the other
-PATIENCE = 8.0
+SERVICE_DEADLINE = 8.0
 CLIENTS = ("ann", "bob", "eve")
 GUESTS = [f"guest{number}" for number in range(1, 9)]
 KEYS = [next(letter for letter in ascii_lowercase if shard_of(letter) == shard) for shard in SHARDS]
@@ -53,7 +53,7 @@ MODEL = SystemModel(
         Delays(),
     ),
     epoch=("owns", "raft.role"),
-    assumptions=(f"When the faults end, a client is served within {PATIENCE:g} s.",),
+    assumptions=(f"When the faults end, a client is served within {SERVICE_DEADLINE:g} s.",),
 )
 
 
@@ -137,7 +137,7 @@ def serve(s: Scenario, faults: Callable[[], None]) -> None:
         *(guest(s, name) for name in GUESTS),
     )
     faults()
-    s.join(working, PATIENCE + 3)
+    s.join(working, SERVICE_DEADLINE + 3)
     s.wait(SETTLED if s.cluster.seed % 4 == 0 else 0.0)
 
 
@@ -177,7 +177,7 @@ def adversary(s: Scenario) -> None:
 
 
 SAFETY = (strictly_serializable, one_owner)
-RULES = (*SAFETY, all_owned, clients_served(PATIENCE))
+RULES = (*SAFETY, all_owned, clients_served(SERVICE_DEADLINE))
 
 exercise = Exercise(
     "A sharded store",
