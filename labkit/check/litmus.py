@@ -12,6 +12,7 @@ from labkit.check.verdict import VIOLATED, Verdict
 from labkit.check.views import Views
 from labkit.errors import LabkitError
 
+# The consistency models that `classify` checks.
 MODELS = (
     "linearizable",
     "sequential",

@@ -17,6 +17,11 @@ _CONDITIONAL_OPERATIONS = ("cas", "acquire", "release")
 # With fewer times than this, even a small step back may span half of the history.
 _MIN_TIMES_FOR_ORDER_CHECK = 12
 
+# The valid types of an event's entries. Building these unions for each event would be slow.
+_NAME_TYPES = str | None
+_PROCESS_TYPES = str | int
+_TIME_TYPES = int | float
+
 # Describes the position of the event with a given index, such as "h.jsonl, line 3".
 Place = Callable[[int], str]
 _IndexedEvent = tuple[int, dict[str, Any]]
@@ -196,7 +201,7 @@ def _check_time_order(events: list[Any], place: Place) -> None:
     times = {
         index: event["time"]
         for index, event in enumerate(events)
-        if isinstance(event.get("time"), int | float)
+        if isinstance(event.get("time"), _TIME_TYPES)
     }
     if len(times) < _MIN_TIMES_FOR_ORDER_CHECK:
         return
@@ -228,11 +233,11 @@ def _event_problem(event: Any) -> str:  # noqa: C901
         return "the event has no 'f', and its value is not a transaction"
     if event_type not in _EVENT_TYPES:
         return f"type {event_type!r} is not one of {', '.join(_EVENT_TYPES)}"
-    if not isinstance(f, str | None):
+    if not isinstance(f, _NAME_TYPES):
         return f"f is {f!r}; it must be the operation's name, such as 'read'"
-    if isinstance(process, bool) or not isinstance(process, str | int):
+    if isinstance(process, bool) or not isinstance(process, _PROCESS_TYPES):
         return f"process {process!r} is neither a string nor an integer"
-    if time is not None and (isinstance(time, bool) or not isinstance(time, int | float)):
+    if time is not None and (isinstance(time, bool) or not isinstance(time, _TIME_TYPES)):
         return f"time {time!r} is not a number"
     if f == "txn" and event_type == "invoke":
         return _transaction_problem(event)

@@ -254,9 +254,8 @@ def read_steps(trace: Trace) -> Iterator[Step | Event]:  # noqa: C901
             # End the current step, unless this event belongs to it or occurs in the middle of it.
             if step is not None:
                 same_node_and_time = node == step.node and time == step.time
-                if not (
-                    same_node_and_time and kind in _EFFECTS and (not has_state or kind == "set")
-                ):
+                may_follow = kind == "set" if has_state else kind in _EFFECTS
+                if not (same_node_and_time and may_follow):
                     if kind == "damage" and data["how"] == "rotten":
                         if same_node_and_time:
                             # Rot is recorded during a boot, but the booting node already sees it.
