@@ -28,8 +28,8 @@ from labkit.shared_memory.process import (
     LocalState,
     Probe,
     Process,
-    listed,
-    tupled,
+    lists_to_tuples,
+    tuples_to_lists,
 )
 from labkit.shared_memory.programs import Lock
 
@@ -128,7 +128,7 @@ class ProgramUnderTest:
         self._cluster = build(nodes={"n1": name}, seed=0, faults=Faults())
         self._client = self._cluster.client(CLIENT)
         description = self._call(Describe())
-        declarations = [tuple(entry) for entry in tupled(description.objects)]
+        declarations = [tuple(entry) for entry in lists_to_tuples(description.objects)]
         self.program = _stand_in_class(name, base, declarations, kinds)
 
     def search(self, setting: ModelSetting) -> SearchResult:
@@ -148,9 +148,9 @@ class ProgramUnderTest:
         """Ask for the local state of process `me` after each history of its steps' results."""
         states: list[LocalState] = []
         for start in range(0, len(histories), PROBE_BATCH_SIZE):
-            batch = listed(histories[start : start + PROBE_BATCH_SIZE])
-            reply = self._call(Probe(me, setting.n, listed(input), setting.rounds, batch))
-            states += [_decode_local_state(entry) for entry in tupled(reply.locals)]
+            batch = tuples_to_lists(histories[start : start + PROBE_BATCH_SIZE])
+            reply = self._call(Probe(me, setting.n, tuples_to_lists(input), setting.rounds, batch))
+            states += [_decode_local_state(entry) for entry in lists_to_tuples(reply.locals)]
         if len(states) != len(histories):
             raise WrongAnswer(f"{self.name} answered {len(states)} of {len(histories)} questions")
         return states
@@ -248,7 +248,7 @@ def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
     table = result.graph.table
     advice = "leave `run` unchanged, and write only acquire and release"
 
-    for before, after in table.ways():
+    for before, after in table.transitions():
         works_in_remainder = (
             before.phase == REMAINDER and before.step is not None and before.step.op != REMAINDER
         )
@@ -260,9 +260,9 @@ def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
             )
 
     for number, local in enumerate(table.records[1:], 1):
-        if local.phase == DONE and table.entered[number] != setting.rounds:
-            process = table.owner[number][0]
-            entries = table.entered[number]
+        if local.phase == DONE and table.critical_section_counts[number] != setting.rounds:
+            process = table.owners[number][0]
+            entries = table.critical_section_counts[number]
             raise WrongAnswer(f"p{process} stops after {entries} critical sections: {advice}")
 
 

@@ -23,8 +23,8 @@ from labkit.shared_memory.process import (
     Done,
     Process,
     Value,
-    listed,
-    tupled,
+    lists_to_tuples,
+    tuples_to_lists,
 )
 
 # All times are in virtual seconds.
@@ -71,8 +71,8 @@ class Memory(Node):
     @on(Access)
     def _on_access(self, msg: Access, sender: str) -> None:
         """Execute a process's step, or hold it until the schedule reaches it."""
-        location = (msg.name, tupled(msg.index)) if msg.name else None
-        self._requested_steps[sender] = MemoryStep(msg.op, location, tupled(msg.args))
+        location = (msg.name, lists_to_tuples(msg.index)) if msg.name else None
+        self._requested_steps[sender] = MemoryStep(msg.op, location, lists_to_tuples(msg.args))
         if self._schedule is not None:
             return
         if msg.op in (CRITICAL, REMAINDER):
@@ -102,7 +102,7 @@ class Memory(Node):
         self._publish()
         if outcome.completed:
             del self._requested_steps[sender]
-            reply = Done(None) if outcome.result is None else Value(listed(outcome.result))
+            reply = Done(None) if outcome.result is None else Value(tuples_to_lists(outcome.result))
             self.send(sender, reply)
 
         if action is None:

@@ -329,7 +329,7 @@ class Graph:
         if CRASHED_ID in local_ids:
             # The local state of a crashed process does not record its input.
             return self._root_inputs[self.root_of(state_id)]
-        owners = [self.table.owner[local_id] for local_id in local_ids]
+        owners = [self.table.owners[local_id] for local_id in local_ids]
         return tuple(input for _, input in owners)
 
     # --- Following edges

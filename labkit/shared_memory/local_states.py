@@ -31,7 +31,7 @@ from labkit.shared_memory.process import (
 
 # Replays a program. Takes a process's number, its input and several sequences of results, and
 # returns the local state that each sequence leads to.
-Ask = Callable[[int, Any, Sequence[tuple[Any, ...]]], list[LocalState]]
+Replayer = Callable[[int, Any, Sequence[tuple[Any, ...]]], list[LocalState]]
 
 CRASHED_ID = 0  # the id of the local state that all crashed processes share
 NO_STEP = -1  # replaces the id of the next step for a process that has stopped
@@ -67,7 +67,7 @@ def _line_budget() -> Iterator[None]:
         sys.settrace(previous_tracer)
 
 
-def local_replayer(program: type[Process], n: int, rounds: int | None) -> Ask:
+def local_replayer(program: type[Process], n: int, rounds: int | None) -> Replayer:
     """Return a function that replays `program` in this interpreter."""
 
     def ask(me: int, input: Any, sequences: Sequence[tuple[Any, ...]]) -> list[LocalState]:
@@ -91,22 +91,22 @@ class LocalStates:
 
     Attributes:
         records: The local states, by local id.
-        owner: For each local id, the number and the input of the process.
-        entered: For each local id, how many critical sections the process had completed when it
-            first reached that state.
+        owners: For each local id, the number and the input of the process.
+        critical_section_counts: For each local id, how many critical sections the process had
+            completed when it first reached that state.
         step_ids: For each local id, the position of its next step in `steps`, or `NO_STEP`.
         steps: The distinct steps.
         incomparable: A description of the first variable that could not be compared, or "".
     """
 
-    def __init__(self, program_name: str, ask: Ask):
+    def __init__(self, program_name: str, ask: Replayer):
         self._program_name = program_name
         self._ask = ask
 
         # The first entry of each of these lists belongs to `CRASHED_ID`.
         self.records: list[LocalState] = [LocalState(None, CRASHED, key=(CRASHED,))]
-        self.owner: list[tuple[int, Any]] = [(-1, None)]
-        self.entered: list[int] = [0]
+        self.owners: list[tuple[int, Any]] = [(-1, None)]
+        self.critical_section_counts: list[int] = [0]
         self.step_ids: list[int] = [NO_STEP]
         self._results_to_reach: list[tuple[Any, ...]] = [()]
 
@@ -119,7 +119,7 @@ class LocalStates:
     def initial(self, me: int, input: Any) -> int:
         """Return the id of the local state in which a process starts."""
         (state,) = self._ask(me, input, [()])
-        return self._intern(me, input, state, results=(), entered=0)
+        return self._intern(me, input, state, results=(), critical_sections=0)
 
     def successor(self, local_id: int, result: Any) -> int | None:
         """Return the local id after a step that returned `result`, or None if not yet computed."""
@@ -127,7 +127,7 @@ class LocalStates:
         result_key = result if type(result) is int else typed_key(result)
         return self._successors.get((local_id, result_key))
 
-    def ways(self) -> Iterator[tuple[LocalState, LocalState]]:
+    def transitions(self) -> Iterator[tuple[LocalState, LocalState]]:
         """Yield the local states before and after each transition computed so far."""
         for (local_id, _), successor_id in self._successors.items():
             yield self.records[local_id], self.records[successor_id]
@@ -140,12 +140,12 @@ class LocalStates:
         """
         batches: dict[Any, list[tuple[int, Any]]] = {}
         for local_id, result in transitions:
-            me, input = self.owner[local_id]
+            me, input = self.owners[local_id]
             batches.setdefault((me, typed_key(input)), []).append((local_id, result))
 
         for batch in batches.values():
             first_id, _ = batch[0]
-            me, input = self.owner[first_id]
+            me, input = self.owners[first_id]
             sequences = [(*self._results_to_reach[local_id], result) for local_id, result in batch]
             successors = self._ask(me, input, sequences)
             for (local_id, result), successor in zip(batch, successors, strict=True):
@@ -181,12 +181,14 @@ class LocalStates:
                 f"after {state.step}"
             )
 
-        entered = self.entered[local_id]
+        critical_sections = self.critical_section_counts[local_id]
         if state.step is not None and state.step.op == CRITICAL:
-            entered += 1
-        me, input = self.owner[local_id]
+            critical_sections += 1
+        me, input = self.owners[local_id]
         results = (*self._results_to_reach[local_id], result)
-        successor_id = self._intern(me, input, successor, results=results, entered=entered)
+        successor_id = self._intern(
+            me, input, successor, results=results, critical_sections=critical_sections
+        )
 
         result_key = result if type(result) is int else typed_key(result)
         self._successors[local_id, result_key] = successor_id
@@ -213,7 +215,13 @@ class LocalStates:
         return local_id
 
     def _intern(
-        self, me: int, input: Any, state: LocalState, *, results: tuple[Any, ...], entered: int
+        self,
+        me: int,
+        input: Any,
+        state: LocalState,
+        *,
+        results: tuple[Any, ...],
+        critical_sections: int,
     ) -> int:
         """Return the id of a local state, adding the state to the table if it is new."""
         local_id = self._find(me, input, state)
@@ -223,12 +231,12 @@ class LocalStates:
         local_id = len(self.records)
         self._ids_by_key[_table_key(me, input, state)] = local_id
         self.records.append(state)
-        self.owner.append((me, input))
-        self.entered.append(entered)
+        self.owners.append((me, input))
+        self.critical_section_counts.append(critical_sections)
         self.step_ids.append(self._intern_step(state.step))
         self._results_to_reach.append(results)
-        if not state.plain and not self.incomparable:
-            self.incomparable = state.why
+        if not state.is_comparable and not self.incomparable:
+            self.incomparable = state.incomparable_variable
         return local_id
 
     def _intern_step(self, step: MemoryStep | None) -> int:

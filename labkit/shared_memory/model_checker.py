@@ -24,7 +24,7 @@ from labkit.shared_memory.execution import (
     schedule_entry,
 )
 from labkit.shared_memory.graph import NO_ERRORS, STEP, Action, Graph
-from labkit.shared_memory.local_states import Ask, LocalStates, ProcessPath, local_replayer
+from labkit.shared_memory.local_states import LocalStates, ProcessPath, Replayer, local_replayer
 from labkit.shared_memory.memory import MemoryModel, typed_key
 from labkit.shared_memory.process import Process
 from labkit.shared_memory.properties import NO_DEADLOCK, Property
@@ -206,7 +206,7 @@ def search(
     properties: Iterable[Property] | None = None,
     limit: int = DEFAULT_STATE_LIMIT,
     random_walks: int = 0,
-    ask: Ask | None = None,
+    ask: Replayer | None = None,
 ) -> SearchResult:
     """Check a program's properties in every interleaving of its processes.
 
@@ -324,7 +324,7 @@ def _sample_walk(graph: Graph, state_id: int, rng: random.Random) -> list[Proces
     paths = []
     for process in range(graph.n):
         local_id = graph.local_id(state_id, process)
-        me, input = graph.table.owner[local_id]
+        me, input = graph.table.owners[local_id]
         paths.append(ProcessPath(me, input, results=(), local_id=local_id))
 
     for _ in range(DETERMINISM_CHECK_STEPS):

@@ -134,9 +134,9 @@ class LocalState(NamedTuple):
         error: A description of the exception that it raised, if it has failed.
         key: A hashable snapshot of its position in the code and its variables. Two states of a
             process with equal keys behave alike.
-        plain: Whether its variables could be compared. If not, `key` consists of the results of
-            all its steps so far.
-        why: A description of the variable that could not be compared.
+        is_comparable: Whether its variables could be compared. If not, `key` consists of the
+            results of all its steps so far.
+        incomparable_variable: A description of the variable that could not be compared.
     """
 
     step: MemoryStep | None
@@ -144,8 +144,8 @@ class LocalState(NamedTuple):
     result: Any = None
     error: str = ""
     key: Any = None
-    plain: bool = True
-    why: str = ""
+    is_comparable: bool = True
+    incomparable_variable: str = ""
 
 
 class Identity(NamedTuple):
@@ -234,7 +234,7 @@ class Process(Node):
 
     @on(Response)
     def _on_response(self, msg: Response, sender: str) -> None:
-        self._labkit_enter(self._labkit_driver.resume(tupled(msg.value)))
+        self._labkit_enter(self._labkit_driver.resume(lists_to_tuples(msg.value)))
 
     def _labkit_enter(self, state: LocalState) -> None:
         """Publish a new local state as attributes, and ask the memory to execute its next step."""
@@ -251,7 +251,11 @@ class Process(Node):
         name, index = step.place or ("", None)
         access_type = ACCESS_TYPES.get(step.op, Access)
         request = access_type(
-            step=str(step), op=step.op, name=name, index=listed(index), args=listed(step.args)
+            step=str(step),
+            op=step.op,
+            name=name,
+            index=tuples_to_lists(index),
+            args=tuples_to_lists(step.args),
         )
         self.send(MEMORY, request)
 
@@ -260,16 +264,16 @@ class Process(Node):
     @on(Probe)
     def _on_probe(self, msg: Probe, sender: str) -> Probed:
         """Replay the program in new instances, which leaves this node's own state unchanged."""
-        identity = Identity(msg.me, msg.n, tupled(msg.input))
+        identity = Identity(msg.me, msg.n, lists_to_tuples(msg.input))
         states = []
-        for results in tupled(msg.results):
+        for results in lists_to_tuples(msg.results):
             state = replay(type(self), identity, msg.rounds, results)
             states.append(state._replace(key=_digest(state.key)))
-        return Probed(listed(states))
+        return Probed(tuples_to_lists(states))
 
     @on(Describe)
     def _on_describe(self, msg: Describe, sender: str) -> Described:
-        return Described(listed(_describe_declarations(type(self))))
+        return Described(tuples_to_lists(_describe_declarations(type(self))))
 
 
 def default_input(program: type[Process], me: int) -> Any:
@@ -373,7 +377,13 @@ class Driver:
         except NotComparable as error:
             # The results so far determine the state too, but such keys never merge two histories.
             key = tuple(self._result_keys)
-            return LocalState(self._next_step, self._phase, key=key, plain=False, why=str(error))
+            return LocalState(
+                self._next_step,
+                self._phase,
+                key=key,
+                is_comparable=False,
+                incomparable_variable=str(error),
+            )
         return LocalState(self._next_step, self._phase, key=(self._phase, frozen))
 
 
@@ -420,17 +430,17 @@ def _describe_error(error: BaseException) -> str:
     return f"{text} (line {frames[-1].lineno}, in {frames[-1].name})"
 
 
-def tupled(value: Any) -> Any:
+def lists_to_tuples(value: Any) -> Any:
     """Convert lists to tuples, recursively. This restores a value that arrived in a message."""
     if isinstance(value, list | tuple):
-        return tuple(tupled(item) for item in value)
+        return tuple(lists_to_tuples(item) for item in value)
     return value
 
 
-def listed(value: Any) -> Any:
+def tuples_to_lists(value: Any) -> Any:
     """Convert tuples to lists, recursively, so that a value can be sent in a message."""
     if isinstance(value, list | tuple):
-        return [listed(item) for item in value]
+        return [tuples_to_lists(item) for item in value]
     return value
 
 
