@@ -82,7 +82,9 @@ def test_causal_past_future_and_vector_clock_match_happened_before(page: Page, r
             for other in seqs
         ]
         assert lit["stands"] == stands
-        assert lit["counts"] == {name: stands.count(name) for name in ("past", "future", "concurrent")}
+        assert lit["counts"] == {
+            name: stands.count(name) for name in ("past", "future", "concurrent")
+        }
         clock = {
             id: sum(node[other] == id for other in past[seq])
             for id in {node[other] for other in past[seq]}
