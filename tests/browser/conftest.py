@@ -80,7 +80,7 @@ def open_widget(
     page.evaluate("css => { window.labkitStyle = css; }", assets.style())
     import_bundle(page, "widget.js", "labkitWidget")
     page.add_script_tag(content=HARNESS, type="module")
-    page.wait_for_function("window.mount")
+    page.wait_for_function("'mount' in window")
     page.evaluate("([run, options]) => { window.view = mount(run, options); }", [document, options])
     page.wait_for_selector(wait_for)
     page.wait_for_function("view.model.sent.length")
