@@ -30,8 +30,8 @@ from labkit.authoring import (
 from labkit.check import clients_served
 
 from . import diagnose, rules
-from .rules import CONTROLLER, KEYS, LARGE_VALUE, PROBE, SOON
-from .workload import PATIENCE, RECOVERY, SETTLED, Administrator, StaleTransfers
+from .rules import CONTROLLER, KEYS, LARGE_VALUE, PROBE, UNAFFECTED_REPLY_TIME
+from .workload import MOVE_TIME, RECOVERY_TIME, REPLY_TIME, Administrator, StaleTransfers
 
 SERVERS = ("n1", "n2", "n3", "n4")
 CLERKS = {"ann": "client1", "bob": "client2", "eve": "client3"}
@@ -73,8 +73,8 @@ MODEL = SystemModel(
         ),
         (
             "Without faults or reconfigurations, and with the controller and all servers up, a "
-            f"request is answered within {PATIENCE:g} s, and moves finish within {SETTLED:g} s. "
-            f"After the adversary's faults, both bounds are {RECOVERY:g} s."
+            f"request is answered within {REPLY_TIME:g} s, and moves finish within {MOVE_TIME:g} "
+            f"s. After the adversary's faults, both bounds are {RECOVERY_TIME:g} s."
         ),
         (
             "From then on, an old owner has deleted its copy, and a request needs no server other "
@@ -87,7 +87,7 @@ MODEL = SystemModel(
         ),
         (
             "While a move is stalled, a request for a shard that stays with a running owner is "
-            f"answered within {SOON:g} s."
+            f"answered within {UNAFFECTED_REPLY_TIME:g} s."
         ),
         (
             f"The controller sends and receives at most {TRAFFIC_LIMIT:,} bytes per second, and a "
@@ -118,14 +118,14 @@ class Store(Administrator):
 
     def ask(self, name: str, clerk: str, kind: str, **fields: str) -> bool:
         """Let the user `name` make a request, and return whether it is answered."""
-        return self.s.call(name, clerk, kind, timeout=RECOVERY + 1, **fields).outcome == "ok"
+        return self.s.call(name, clerk, kind, timeout=RECOVERY_TIME + 1, **fields).outcome == "ok"
 
     def other_server(self, shard: int) -> str:
         """Return one of the first two servers of the pool that does not own this shard."""
         first, second = self.pool[:2]
         return second if self.owners[shard] == first else first
 
-    def read_back(self, within: float = PATIENCE) -> bool:
+    def read_back(self, within: float = REPLY_TIME) -> bool:
         """End the faults and the workload, and read every key. Return whether that succeeded."""
         s = self.s
 
@@ -144,7 +144,7 @@ class Store(Administrator):
         return self.complete(s.spawn(*readers), within)
 
     def finish(
-        self, leaves: bool = True, within: float = PATIENCE, settled: float = SETTLED
+        self, leaves: bool = True, within: float = REPLY_TIME, settled: float = MOVE_TIME
     ) -> None:
         """Show that the owners have the data, by taking away all other nodes in turn.
 
@@ -214,7 +214,7 @@ def shares(s: Scenario) -> None:
     admin = Administrator(s)
     admin.join(1)
     for _ in range(5):
-        admin.complete(s.spawn(admin.churn(count=4, seconds=1.0, returns=0.1)), PATIENCE)
+        admin.complete(s.spawn(admin.churn(count=4, seconds=1.0, returns=0.1)), REPLY_TIME)
         # This order changes nothing, like a retry.
         name = s.random.choice(admin.pool)
         admin.order("Join" if name in admin.joined else "Leave", server=name)
@@ -284,9 +284,9 @@ def large_values(s: Scenario) -> None:
     for shard in remaining[1:]:
         store.order("Move", shard=shard, to=second)
         s.wait(0.5)
-    s.wait(SETTLED)
+    s.wait(MOVE_TIME)
     store.order("Leave", server=first)
-    store.settle(SETTLED)
+    store.settle(MOVE_TIME)
     store.finish()
 
 
@@ -401,9 +401,11 @@ def adversary(s: Scenario) -> None:
         returns=s.random.choice([0.2, 0.6, 0.9]),
     )
     if s.random.random() < FULL_FINISH_PROBABILITY:
-        store.finish(leaves=s.random.random() < 0.5, within=RECOVERY, settled=RECOVERY + 0.5)
+        store.finish(
+            leaves=s.random.random() < 0.5, within=RECOVERY_TIME, settled=RECOVERY_TIME + 0.5
+        )
     else:
-        store.read_back(RECOVERY)
+        store.read_back(RECOVERY_TIME)
 
 
 def moves(cluster: Cluster) -> None:
@@ -431,10 +433,10 @@ def store_rules(within: float, settled: float) -> tuple[Rule, ...]:
 CONTROLLER_RULES = (
     rules.configurations,
     clients_served(
-        PATIENCE, kinds=(*rules.ORDERS, "GetConfig"), able=lambda past: CONTROLLER in past.up
+        REPLY_TIME, kinds=(*rules.ORDERS, "GetConfig"), able=lambda past: CONTROLLER in past.up
     ),
 )
-RULES = store_rules(PATIENCE, SETTLED)
+RULES = store_rules(REPLY_TIME, MOVE_TIME)
 CONTROLLER_TRAFFIC = traffic_limit(
     lambda past: round(TRAFFIC_LIMIT * max(past.now, 1.0)),
     lambda node: node == CONTROLLER,
@@ -507,7 +509,7 @@ exercise = Exercise(
             points=3.5,
             model=MODEL,
             drive=adversary,
-            properties=store_rules(RECOVERY, RECOVERY),
+            properties=store_rules(RECOVERY_TIME, RECOVERY_TIME),
             runs=220,
             strict_runs=8,
         ),

@@ -21,7 +21,8 @@ SHARDS = range(10)
 # The key at each position belongs to the shard with that number.
 KEYS = ("pears", "juice", "figs", "apples", "grapes", "carrots", "lemons", "plums", "honey", "nuts")
 NOBODY = Fields(number=0, servers=[], owners=[None] * len(SHARDS))  # the initial configuration
-SOON = 0.9  # seconds in which a request for a shard that does not move is answered
+# Seconds in which a request for a shard that does not move is answered.
+UNAFFECTED_REPLY_TIME = 0.9
 POLL_INTERVAL = 0.1  # seconds between two evaluations of a deferred condition
 # Messages from clerks to the controller for each request. It is below 1, so that a clerk cannot ask
 # every time. A few more are allowed for the clerks' first requests.
@@ -376,19 +377,20 @@ def unaffected_shards(explain: Explain) -> Rule:
     """Make the rule for the client `PROBE`, who asks only for shards that have not moved lately."""
     rule = Rule(
         "Availability during moves",
-        f"A request for a shard that stays with its owner is answered within {SOON:g} s.",
+        "A request for a shard that stays with its owner is answered within "
+        f"{UNAFFECTED_REPLY_TIME:g} s.",
         "liveness",
     )
 
     def overdue(past: Past, call: Call) -> Finding | None:
-        if call.ended is not None or past.stable_for < SOON:
+        if call.ended is not None or past.stable_for < UNAFFECTED_REPLY_TIME:
             return None
         shard = shards_of(call)[0]
         if not is_available(past, owner(past, shard)):
             return None
         diagnosis, hint = explain(past, call)
         text = (
-            f"{PROBE} has waited {SOON:g} s for shard {shard}, "
+            f"{PROBE} has waited {UNAFFECTED_REPLY_TIME:g} s for shard {shard}, "
             f"which stays with {owner(past, shard)} while others move"
         )
         return Finding(text, [PROBE, call.node], hint, diagnosis)
@@ -396,7 +398,7 @@ def unaffected_shards(explain: Explain) -> Rule:
     @rule.on_request()
     def _expect_reply(past: Past, call: Call) -> None:
         if call.client == PROBE:
-            past.after(SOON, partial(overdue, past, call))
+            past.after(UNAFFECTED_REPLY_TIME, partial(overdue, past, call))
 
     return rule
 

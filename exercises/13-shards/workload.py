@@ -25,10 +25,10 @@ from labkit.authoring import (
 
 from .rules import ADMIN, CONTROLLER, NOBODY, POLL_INTERVAL, SHARDS, is_config, owner_name
 
-SETTLED = 2.0  # seconds in which the shards of a configuration reach their owners
-PATIENCE = 3.0  # seconds in which a request is answered
+MOVE_TIME = 2.0  # seconds in which the shards of a configuration reach their owners
+REPLY_TIME = 3.0  # seconds in which a request is answered
 # Replaces both of these after the adversary's faults, when several moves may be outstanding.
-RECOVERY = 8.0
+RECOVERY_TIME = 8.0
 ORDER_TIMEOUT = 0.2  # seconds after which the administrator repeats an order
 CHECK_INTERVAL = 0.5  # seconds between two looks at whether clients still make progress
 SERVER_IDS = "??"  # a pattern for the ids of servers, which have two characters
@@ -85,7 +85,7 @@ class Administrator:
     def order(self, kind: str, **fields: Any) -> None:
         """Run until a request is answered. A controller that has ignored one is not asked again."""
         if not self.busy:
-            self.s.join(self.s.spawn(self._request(kind, **fields)), PATIENCE + 1)
+            self.s.join(self.s.spawn(self._request(kind, **fields)), REPLY_TIME + 1)
 
     def join(self, count: int) -> None:
         """Let the first `count` owners of the pool join."""
@@ -160,7 +160,7 @@ class Administrator:
         """
         first, second, third, *_ = self.pool
         for kind, down in (("Join", third), ("Leave", second)):
-            self.s.wait(SETTLED)
+            self.s.wait(MOVE_TIME)
             before = self.owners
             self.s.crash(*self.servers(down))
             self.order(kind, server=down)

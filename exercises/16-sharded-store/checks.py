@@ -33,8 +33,15 @@ from labkit.authoring import (
     scenario,
 )
 
-from ..shards.rules import CONTROLLER, KEYS, PROBE, SOON, progress, unaffected_shards
-from ..shards.workload import PATIENCE, RECOVERY, SETTLED, Administrator, StaleTransfers
+from ..shards.rules import (
+    CONTROLLER,
+    KEYS,
+    PROBE,
+    UNAFFECTED_REPLY_TIME,
+    progress,
+    unaffected_shards,
+)
+from ..shards.workload import MOVE_TIME, RECOVERY_TIME, REPLY_TIME, Administrator, StaleTransfers
 from . import diagnose, rules
 from .diagnose import group_of
 from .rules import GROUPS
@@ -96,9 +103,9 @@ MODEL = SystemModel(
         ),
         (
             "Without faults or reconfigurations, and with the controller and a majority of each "
-            f"group up, a transaction is answered within {PATIENCE:g} s, and moves finish "
-            f"within {SETTLED:g} s. After the adversary's faults, both bounds are "
-            f"{RECOVERY:g} s."
+            f"group up, a transaction is answered within {REPLY_TIME:g} s, and moves finish "
+            f"within {MOVE_TIME:g} s. After the adversary's faults, both bounds are "
+            f"{RECOVERY_TIME:g} s."
         ),
         (
             "From then on, a transaction on one shard needs only the controller and a majority of "
@@ -106,7 +113,7 @@ MODEL = SystemModel(
         ),
         (
             "While a move is stalled, a request for a shard that stays with a running group is "
-            f"answered within {SOON:g} s."
+            f"answered within {UNAFFECTED_REPLY_TIME:g} s."
         ),
     ),
 )
@@ -211,7 +218,7 @@ class Store(Administrator):
         for letter in "ABCDEFGH"[:guests]:
             self.clients += s.spawn(guest(f"guest{letter}", s.rng(letter)))
 
-    def read_back(self, within: float = PATIENCE) -> bool:
+    def read_back(self, within: float = REPLY_TIME) -> bool:
         """End the faults and the workload, and read every key.
 
         Returns whether all transactions were answered.
@@ -231,7 +238,7 @@ class Store(Administrator):
         return self.complete(self.s.spawn(*readers), within)
 
     def finish(
-        self, leaves: bool = False, within: float = PATIENCE, settled: float = SETTLED
+        self, leaves: bool = False, within: float = REPLY_TIME, settled: float = MOVE_TIME
     ) -> None:
         """Show that the owners have the data: two groups in turn serve a shard alone.
 
@@ -384,7 +391,7 @@ def stalled_moves(s: Scenario) -> None:
     store.start_client("zoe", store.leader(group), store.hot)
     for shard in store.stalls():
         store.start_client(PROBE, store.leader(group), shard)
-        if not store.complete(store.clients, PATIENCE):
+        if not store.complete(store.clients, REPLY_TIME):
             return
         s.restart(store.leader(group))
     store.finish()
@@ -452,7 +459,7 @@ def together(s: Scenario) -> None:
 def replay_commands(s: Scenario) -> Process:
     """Deliver a copy of each Do 0.8 s later, while its client's next transaction is waiting."""
     handled: set[int] = set()  # the ids of the originals and of their copies
-    while (yield Until(s.sends("Do"), RECOVERY)):
+    while (yield Until(s.sends("Do"), RECOVERY_TIME)):
         s.cluster.advance(s.now)  # completes the current step, so that its messages are in flight
         for message in in_flight(s.cluster.network):
             if message.kind == "Do" and message.id not in handled:
@@ -479,11 +486,11 @@ def late_decisions(s: Scenario) -> None:
         store.clients += s.spawn(store.transact("pam", commands, store.leader(store.owner(0))))
         s.wait(0.9 if turn > 0 else 0.0)
         s.repair()
-        if not store.complete(store.clients, RECOVERY):
+        if not store.complete(store.clients, RECOVERY_TIME):
             return
     s.stop(replays)
     store.abandon(0, far_shard)
-    store.read_back(RECOVERY)
+    store.read_back(RECOVERY_TIME)
 
 
 @scenario
@@ -503,7 +510,7 @@ def lossy_moves(s: Scenario) -> None:
         s.wait(0.1, 0.4)
         s.repair()
         s.wait(0.2, 0.4)
-    store.finish(within=RECOVERY, settled=2 * SETTLED)
+    store.finish(within=RECOVERY_TIME, settled=2 * MOVE_TIME)
 
 
 def everything(cluster: Cluster) -> None:
@@ -527,13 +534,13 @@ def adversary(s: Scenario) -> None:
         returns=rng.choice([0.3, 0.9]),
     )
     if rng.random() < 0.1:  # the full ending takes many seconds to simulate
-        store.finish(leaves=rng.random() < 0.5, within=RECOVERY, settled=RECOVERY + 0.5)
+        store.finish(leaves=rng.random() < 0.5, within=RECOVERY_TIME, settled=RECOVERY_TIME + 0.5)
     else:
-        store.read_back(RECOVERY)
+        store.read_back(RECOVERY_TIME)
 
 
 SAFETY = (rules.obeys_controller, rules.outcomes, rules.serializable)
-RULES = (*SAFETY, progress(PATIENCE, SETTLED, diagnose.no_reply))
+RULES = (*SAFETY, progress(REPLY_TIME, MOVE_TIME, diagnose.no_reply))
 FAILOVER = Measure(
     "Time from a crash to the next reply",
     "s",
@@ -587,14 +594,14 @@ exercise = Exercise(
             "All of that at once, on a lossy network",
             3,
             everything,
-            (*SAFETY, progress(RECOVERY, 2 * SETTLED, diagnose.no_reply)),
+            (*SAFETY, progress(RECOVERY_TIME, 2 * MOVE_TIME, diagnose.no_reply)),
             runs=4,
         ),
         Adversary(
             3.5,
             MODEL,
             adversary,
-            (*SAFETY, progress(RECOVERY, RECOVERY, diagnose.no_reply)),
+            (*SAFETY, progress(RECOVERY_TIME, RECOVERY_TIME, diagnose.no_reply)),
             runs=80,
             strict_runs=5,
         ),
