@@ -83,6 +83,8 @@ def describe(row: Row | None) -> str:
     time, kind, node, peer, id, due, data = row
     if kind == "error":
         text = f"{node} fails with {data['error']} ({data['where']})"
+    elif kind == "send" and due is None:  # Under a schedule, a message may have no arrival time.
+        text = f"{node} sends {_abbreviate(data)} to {peer}"
     elif kind in _TEMPLATES:
         text = _TEMPLATES[kind].format(
             node=node, peer=peer, id=id, due=due, data=data, value=_abbreviate(data)
@@ -93,7 +95,7 @@ def describe(row: Row | None) -> str:
     return f"{time:.6g} s: {text}"
 
 
-# The fields are the event's columns. `value` is its data, abbreviated.
+# The placeholders are the event's columns, and `value` is its data in abbreviated form.
 _TEMPLATES = {
     "send": "{node} sends {value} to {peer}, to arrive at {due:.6g} s",
     "duplicate": "the network duplicates {value} from {node} to {peer}, to arrive at {due:.6g} s",

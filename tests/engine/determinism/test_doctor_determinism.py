@@ -5,10 +5,11 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from labkit import Cluster, Node
+from labkit import Cluster, Message, Node
 from labkit.cli import main
 from labkit.determinism.set_iteration import loops_over_sets
 from labkit.engine.difference import first_difference
+from labkit.engine.timetable import Timetable
 
 PROGRAM = """
 import datetime, os, random, time, uuid
@@ -121,6 +122,25 @@ def test_the_first_difference_of_two_runs_is_found():
     one.run(1)
     other.run(1)
     assert str(first_difference(one.trace, other.trace)).splitlines()[1].endswith("the run is over")
+
+
+def test_a_difference_describes_a_message_that_never_arrives():
+    class Hello(Message):
+        pass
+
+    class Greeter(Node):
+        def start(self):
+            self.broadcast(Hello())
+
+    def run(seconds):
+        cluster = Cluster(Greeter, size=2)
+        cluster.follow(Timetable([("n1", "n2", "Hello", 1, seconds)]))
+        cluster.run(1)
+        return cluster.trace
+
+    _, lost, delivered = str(first_difference(run(None), run(0.5))).splitlines()
+    assert lost.endswith("n1 sends Hello() to n2")
+    assert delivered.endswith("n1 sends Hello() to n2, to arrive at 0.5 s")
 
 
 def test_static_analysis_finds_code_that_depends_on_set_order():
