@@ -37,8 +37,8 @@ class Operation:
         request: The message that was sent.
         invoked: When it was sent, in virtual seconds.
         completed: When the reply arrived or the request timed out, or None while it is pending.
-        outcome: "pending", "ok", or "info". "info" means that the request timed out, and may or may
-            not have taken effect.
+        outcome: "pending", "ok", or "info". "ok" means that a reply arrived, even if it is an
+            `Error`. "info" means that the request timed out, and may or may not have taken effect.
         reply: The reply, or None until one arrives.
 
     Example:
@@ -174,7 +174,7 @@ class Client:
             LabkitError: Another request of this client is pending.
         """
         operation = self.invoke(to, msg, timeout=timeout)
-        # The timeout completes the operation. The limit only has to be safely beyond it.
+        # The operation always completes by its timeout, so any limit well beyond that will do.
         self._cluster.run(until=lambda _: operation.outcome != "pending", limit=timeout * 2 + 1)
         if operation.outcome != "ok":
             raise TimeoutError(

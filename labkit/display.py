@@ -154,7 +154,7 @@ def markup(template: str, /, **values: Any) -> Markup:
 
 @cache
 def _compile(template: str) -> Template:
-    import jinja2  # here, so that `import labkit` stays fast
+    import jinja2  # A late import keeps `import labkit` fast.
 
     joined = "".join(line.strip() for line in template.splitlines())
     return jinja2.Template(joined, autoescape=True, undefined=jinja2.StrictUndefined)

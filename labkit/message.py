@@ -18,8 +18,8 @@ from labkit.errors import MessageError
 # The integers that MessagePack can encode.
 MIN_INT = -(2**63)
 MAX_INT = 2**64 - 1
-MAX_MESSAGE_BYTES = 16_000_000  # when encoded
-# A message with a longer string is encoded when it is sent, so that its size is checked.
+MAX_MESSAGE_BYTES = 16_000_000  # the largest size of an encoded message
+# A message with a string or bytes longer than this is encoded on sending, to check its size.
 _MAX_UNCHECKED_LENGTH = 65_535
 
 _SCALARS = (int, float, str, bytes, bool, type(None))
@@ -99,7 +99,9 @@ class Error(Message):
 
 
 def by_value(message: Any) -> Any:
-    """Validate a message and return a copy of it, or the message itself if it is flat.
+    """Validate a message and return a copy of it.
+
+    A flat message, whose fields are all small scalars, is immutable and is returned as it is.
 
     Raises:
         MessageError: A field cannot be encoded or is not of its declared type. The error names it.
@@ -108,7 +110,7 @@ def by_value(message: Any) -> Any:
 
 
 def another(message: Any) -> Any:
-    """Like `by_value`, but faster, for a message that has been validated already."""
+    """Return a copy of a message that `by_value` has validated, without validating it again."""
     kind = type(message)
     return message if is_flat[kind](message) else _decoders[kind](_encode(message))
 
@@ -139,7 +141,8 @@ class _FlatnessTests(dict[type, Callable[[Any], bool]]):
 
 
 is_flat = _FlatnessTests()
-_decoders: dict[type, Callable[[bytes], Any]] = {}  # filled together with `is_flat`
+# Maps a message class to its decoder. `is_flat` adds the decoder when it first sees the class.
+_decoders: dict[type, Callable[[bytes], Any]] = {}
 
 
 def _compile_flatness_test(kind: type[Message], hints: dict[str, Any]) -> Callable[[Any], bool]:

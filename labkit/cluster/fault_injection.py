@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from labkit.engine.latency import Latency
     from labkit.engine.network import Network
 
-# The error about a message that is not in flight lists at most this many that are.
+# When a message is not found, the error lists at most this many of the messages in flight.
 _MAX_LISTED_MESSAGES = 8
 
 

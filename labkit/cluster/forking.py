@@ -135,7 +135,7 @@ def _advance_to(fork: Replayable, entry: Input) -> None:
     if just_before > loop.now:
         loop.advance(just_before, _UNLIMITED_STEPS)
 
-    # The input may have come between two steps at the same instant, so count those.
+    # The input may have come between two steps at the same instant, so go by the number of steps.
     missing_steps = entry.steps - loop.steps_taken
     if missing_steps > 0:
         step_counter = itertools.count()

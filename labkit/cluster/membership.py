@@ -107,7 +107,7 @@ def _numbered_ids(size: int | None) -> list[str]:
 def _from_topology(
     topology: nx.Graph, default_program: type[Node] | None, size: int | None
 ) -> tuple[dict[str, Any], Edges]:
-    """Return the classes and links of a graph. A vertex that is no string gets an id such as n1."""
+    """Return a graph's node classes and links. Vertices other than strings get ids such as n1."""
     ids = {
         vertex: vertex if isinstance(vertex, str) else f"n{number}"
         for number, vertex in enumerate(topology.nodes, start=1)
@@ -145,7 +145,7 @@ def neighbourhoods(
 ) -> Iterator[tuple[str, tuple[str, ...], frozenset[str] | None]]:
     """Yield each node's id, its peers in the order of `ids`, and the nodes that it can send to.
 
-    Without a topology, the last is None: it can send to all nodes, even to those that join later.
+    Without a topology the third item is None: a node can send to all others, even to later members.
     """
     if edges is None:
         for index, id in enumerate(ids):

@@ -273,7 +273,7 @@ class Cluster(FaultInjection, display.Displayable):
                 self._boot(self.network.machines[id])
 
     def _boot(self, machine: Machine) -> None:
-        if machine.boots < 0:  # It was crashed before the start, so it stays down.
+        if machine.boots < 0:  # The machine was crashed before the start, so it stays down.
             machine.boots = 0
             return
         machine.boots += 1
@@ -302,7 +302,7 @@ class Cluster(FaultInjection, display.Displayable):
         self._unreported_errors.append(_NodeError(process.id, self.now, traceback))
         self._down(self.network.machines[process.id], "error")
 
-        # A process in a sandbox reports only the text of its traceback.
+        # Match the traceback's text, because a process in a sandbox reports nothing else.
         stopped_by_watchdog = "\nEndlessLoop" in traceback or "\nFlood" in traceback
         if stopped_by_watchdog and self._step_budget is not None:
             self.endless = traceback
@@ -450,13 +450,13 @@ class Cluster(FaultInjection, display.Displayable):
         machine.process = None
         rng = self.network.stream(f"disk/{machine.id}/{machine.boots}")
         if isinstance(machine.store, FaultyStore):
-            # It records its damage itself, which belongs after the crash in the trace.
+            # A faulty store records its own damage, and those events must follow the crash event.
             self._record("crash", machine.id, data=reason)
             machine.store.crash(rng)
         else:
             survivors = machine.store.crash(rng)
             if survivors and self.network.traced:
-                # This goes directly to the trace, so that it cannot trigger a fault.
+                # Bypass `network.record`, so that this event cannot trigger a fault.
                 self.trace.record(
                     (self.now, "disk", machine.id, None, None, None, plain(survivors))
                 )
@@ -473,7 +473,7 @@ class Cluster(FaultInjection, display.Displayable):
         if self.started:
             self._boot(machine)
         else:
-            machine.boots = 0  # It boots with the others after all.
+            machine.boots = 0  # Undo a crash before the start, so that `start` boots the machine.
 
     def _remove(self, machine: Machine) -> None:
         self._crash(machine, "removed")

@@ -91,7 +91,7 @@ class DistributedSystem:
         if self._cluster is None:
             options = dict(self._options)
             if self._edges:
-                import networkx as nx  # here, so that `import labkit` stays fast
+                import networkx as nx  # A late import keeps `import labkit` fast.
 
                 graph = nx.Graph()
                 graph.add_nodes_from(self._programs)

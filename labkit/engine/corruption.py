@@ -18,8 +18,8 @@ Path = tuple[Any, ...]  # the field names, indices and keys that lead to a value
 def alter(value: Any, rng: random.Random) -> Any:
     """Return a copy of the value in which one random scalar is changed, but keeps its type.
 
-    Enums, keys of dicts and members of sets are never changed. If there is nothing else, the value
-    is returned as it is.
+    Enums, keys of dicts and members of sets are never changed. A value that contains no other
+    scalars is returned as it is.
     """
     candidates = list(_scalars(value))
     if not candidates:
@@ -31,7 +31,7 @@ def alter(value: Any, rng: random.Random) -> Any:
 def mix(old: Any, new: Any, rng: random.Random) -> Any:
     """Return the result of a torn write: a prefix of the new value, and the rest of the old one.
 
-    Return None for values that are written atomically, such as numbers.
+    Return None if the two have different types, or a type that is written atomically, such as int.
     """
     if type(old) is not type(new):
         return None

@@ -77,15 +77,16 @@ def describe(event: Event, trace: Trace | None = None) -> str:
         message = brief(event.data)
         return _MESSAGE_TEMPLATES[kind].format(node=event.node, peer=event.peer, message=message)
     if kind in _SETTINGS_TEMPLATES:
-        return _SETTINGS_TEMPLATES[kind].format(node=event.node, settings=_settings(event.data))
+        settings = _settings_text(event.data)
+        return _SETTINGS_TEMPLATES[kind].format(node=event.node, settings=settings)
     if kind in ("deliver", "drop", "wait", "retime"):
-        return _describe_message_in_transit(event, _message(event, trace))
+        return _describe_message_in_transit(event, _message_text(event, trace))
     if kind == "partition":
         return f"partition: {sides(event.data)}"
     if kind == "link":
         src = event.node or "any node"
         to = event.peer or "any node"
-        return f"link from {src} to {to}: {_settings(event.data)}"
+        return f"link from {src} to {to}: {_settings_text(event.data)}"
     return _describe_node_event(event)
 
 
@@ -115,7 +116,7 @@ def _describe_node_event(event: Event) -> str:
             return f"{node} crashes with an error" if data == "error" else f"{node} crashes"
         case "error":
             return f"{node} fails: {data['error']}"
-        case "add" if event.id:
+        case "add" if event.id:  # The id of an "add" event is 1 for a twin, and otherwise None.
             return f"{node} starts as a twin of {event.peer}"
         case "add":
             return f"{node} joins the cluster, and knows {' '.join(data) or 'nobody'}"
@@ -145,16 +146,16 @@ def id_list(ids: Sequence[str], most: int = 6) -> str:
     return f"{', '.join(listed)} and {len(ids) - len(listed)} more"
 
 
-def _message(event: Event, trace: Trace | None) -> str:
+def _message_text(event: Event, trace: Trace | None) -> str:
     if trace is None:
         return "a message"
     try:
         return brief(trace.message(event))
-    except LabkitError:  # It was sent before this trace began, or by a process with its own trace.
+    except LabkitError:  # The send came before this trace began, or is in another process's trace.
         return "a message"
 
 
-def _settings(data: Any) -> str:
+def _settings_text(data: Any) -> str:
     return ", ".join(f"{name}={brief(value)}" for name, value in data.items())
 
 

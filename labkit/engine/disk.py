@@ -38,7 +38,7 @@ class Store:
         self.pending.append((key, value, deleted))
 
     def boot(self) -> None:
-        """Prepare for a boot of the machine. A faulty store lets its data rot here."""
+        """Prepare for a boot of the machine. A faulty store may corrupt its data here."""
 
     def sync(self) -> dict[Any, Any]:
         """Make the pending writes durable.
@@ -112,8 +112,8 @@ class Disk(MutableMapping[Any, Any]):
 
     def __setitem__(self, key: Any, value: Any) -> None:
         if not self._process.traced:
-            # Tracing fills the cache of messages in `values` as a side effect. Without that cache,
-            # every write of a log would copy all its entries again.
+            # In a traced run, `values.plain` caches each message that it converts. Fill that cache
+            # here too, or else every write of a log would copy all its entries again.
             values.plain(value)
         value = values.copy(value, f"disk[{key!r}]")
         self._write(key, value, deleted=False)

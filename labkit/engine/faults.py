@@ -43,7 +43,8 @@ _OPTIONS: dict[str, tuple[str, ...]] = {
 }
 _BOOLEAN_OPTIONS = ("one_way", "clients", "wipe")
 
-# Shrinking halves a time or a number only while it is further than this from its target.
+# Shrinking moves a fault's time or numeric option halfway to its target, but only while the
+# distance is greater than this.
 _SHRINK_RESOLUTION = 0.001
 # Halving these options would not give a weaker, valid fault.
 _UNSHRINKABLE_OPTIONS = ("queue", "bandwidth", "burst")

@@ -32,7 +32,7 @@ HEALTHY: dict[str, Any] = {
     "rot": 0.0,
     "checksum": True,
 }
-SURVIVE = ("prefix", "subset", "none")
+SURVIVE = ("prefix", "subset", "none")  # the policies for which unsynced writes survive a crash
 
 
 def check_settings(settings: dict[str, Any]) -> None:
@@ -56,8 +56,8 @@ def check_settings(settings: dict[str, Any]) -> None:
 class FaultyStore(Store):
     """A slow or faulty store, which takes over the contents of the machine's healthy one.
 
-    It records its changes in the trace itself, so `sync` and `crash` return none. A running node's
-    reads are unaffected: corruption shows after a restart.
+    It records its changes in the trace itself, so `sync` and `crash` return an empty dict. A
+    running node's reads are unaffected: corruption shows after a restart.
     """
 
     def __init__(self, network: Network, machine: Machine):
@@ -115,9 +115,9 @@ class FaultyStore(Store):
 
     def _finish_sync(self, writes: list[Write]) -> None:
         """Complete a slow sync, unless a crash has interrupted it."""
-        others = [batch for batch in self._syncs_in_progress if batch is not writes]
-        if len(others) < len(self._syncs_in_progress):
-            self._syncs_in_progress = others
+        other_batches = [batch for batch in self._syncs_in_progress if batch is not writes]
+        if len(other_batches) < len(self._syncs_in_progress):
+            self._syncs_in_progress = other_batches
             self._commit(writes)
 
     def _commit(self, writes: list[Write]) -> None:
@@ -175,7 +175,7 @@ class FaultyStore(Store):
                 self._corrupt("rotten", key, alter(value, self._stream("rot")))
 
     def _misdirect(self, key: Any, value: Any) -> None:
-        """Write a value over that of another key, if there is one."""
+        """Write a value over that of a random other key, if the disk has another key."""
         other_keys = [other for other in self.durable if other != key]
         if other_keys:
             victim = self._stream("misdirect").choice(other_keys)
@@ -191,19 +191,19 @@ class FaultyStore(Store):
             if mixture is not None:
                 self._corrupt("torn", key, mixture)
 
-    def _corrupt(self, how: str, key: Any, wrong_value: Any) -> None:
+    def _corrupt(self, damage_kind: str, key: Any, wrong_value: Any) -> None:
         """Store a wrong value. With checksums, the key becomes unreadable instead."""
         if self._settings["checksum"]:
             self.durable.pop(key, None)
-            others = [other for other in self.broken if other != key]
-            self.broken = (*others, key)
+            other_keys = [other for other in self.broken if other != key]
+            self.broken = (*other_keys, key)
         else:
             self.durable[key] = wrong_value
-        self._record_damage(how, key)
+        self._record_damage(damage_kind, key)
 
-    def _record_damage(self, how: str, key: Any) -> None:
+    def _record_damage(self, damage_kind: str, key: Any) -> None:
         contents = "unreadable" if key in self.broken else self.durable.get(key)
-        self._record("damage", {"how": how, "disk": plain({key: contents})})
+        self._record("damage", {"how": damage_kind, "disk": plain({key: contents})})
 
     def _record(self, kind: str, data: Any) -> None:
         self._network.record((self._network.now, kind, self._machine.id, None, None, None, data))

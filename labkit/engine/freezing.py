@@ -15,11 +15,12 @@ from typing import Any
 
 import msgspec
 
-_OWN_KEY_TYPES = frozenset({int, str, bytes, type(None)})  # Their values can serve as keys.
+# A value of one of these types is used as a key without conversion.
+_OWN_KEY_TYPES = frozenset({int, str, bytes, type(None)})
 _COMPARED_BY_IDENTITY = (type, types.ModuleType, types.BuiltinFunctionType, types.CodeType)
 _SUSPENDABLE = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
 _EMPTY_CELL = types.CellType()
-_PICKLE_PROTOCOL = 4  # the one that `copy` uses
+_PICKLE_PROTOCOL = 4  # the protocol that the `copy` module uses
 
 
 class NotComparable(Exception):
@@ -97,7 +98,7 @@ class _Freezer:
         if isinstance(reduced, str):  # the name of a global object
             return (kind, reduced)
 
-        # The last three items are optional.
+        # `__reduce_ex__` may leave out the last three of these items.
         constructor, arguments, state, list_items, dict_items = (*reduced, None, None, None)[:5]
         contents = (arguments, state, list(list_items or ()), dict(dict_items or ()))
         return (kind, constructor, *map(self.freeze, contents))

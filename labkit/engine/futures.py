@@ -47,7 +47,7 @@ class Waiter:
     def __init__(self, loop: VirtualLoop):
         self._loop = loop
         self.finished = False
-        self.result: Callable[[], Any] = bool  # a fast function that does not raise
+        self.result: Callable[[], Any] = bool  # `bool()` serves as a fast no-op.
 
     def __await__(self) -> Generator[Waiter, None, None]:
         self._asyncio_future_blocking = True

@@ -95,9 +95,9 @@ class Gate:
         return "slow"
 
     def show(self, event: Event) -> None:
-        """Record a state change once the preceding writes are durable.
+        """Record a state change once the node's preceding disk writes are durable.
 
-        A crash before then discards it.
+        If the node crashes before then, the change is never recorded.
         """
         if self.blocked_until > self._network.now:
             deferred = (event, self._machine.process)
@@ -148,7 +148,7 @@ class Gate:
 
     def _admit(self, ticket: int) -> None:
         if ticket != self._valid_ticket:
-            return  # The node has crashed since this was scheduled.
+            return  # The node has crashed since this admission was scheduled.
         self._valid_ticket = None
         if not self.paused:
             self._run(self._queue.popleft())

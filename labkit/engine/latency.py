@@ -106,7 +106,7 @@ class LogNormal(Model, frozen=True):
         _check_parameter(self, "median", self.median, minimum=self.floor)
 
     def quantile(self, u: float) -> float:
-        from statistics import NormalDist  # here, so that `import labkit` stays fast
+        from statistics import NormalDist  # A late import keeps `import labkit` fast.
 
         z_score = NormalDist().inv_cdf(max(u, _SMALLEST_PROBABILITY))
         return self.floor + (self.median - self.floor) * math.exp(self.sigma * z_score)
@@ -181,7 +181,7 @@ class Measured(Model, frozen=True):
 
 MODELS = {model.__name__: model for model in (Exponential, LogNormal, Pareto, Measured)}
 Latency = float | tuple[float, float] | Model
-DEFAULT: Latency = (0.005, 0.025)
+DEFAULT: Latency = (0.005, 0.025)  # uniform between 5 and 25 ms
 
 
 def check(value: Any, name: str = "latency") -> None:
@@ -200,7 +200,7 @@ def check(value: Any, name: str = "latency") -> None:
 def decompose(value: Latency, rng: random.Random) -> tuple[float, float, Callable[[], float]]:
     """Return `(low, span, draw)` such that `low + span * draw()` is a sample of the latency.
 
-    `send` evaluates that expression itself, which saves a function call for every message.
+    A node's `send` evaluates that expression inline, which saves a function call for every message.
     """
     if isinstance(value, Model):
         return 0.0, 1.0, value.sampler(rng.random)

@@ -44,11 +44,11 @@ HEALTHY: dict[str, Any] = {
 SETTINGS = tuple(HEALTHY)
 SCOPE = ("one_way", "clients")  # the options of a link fault that select the links
 
-# A reordered message is delayed by between 1 and `1 + this` further latencies, so that later
-# messages can overtake it.
+# A reordered message is held back for an extra 1 to `1 + _REORDER_SPREAD` times its latency, so
+# that later messages can overtake it.
 _REORDER_SPREAD = 4
-# A random change may give a value that the field's declared type does not allow. After this many
-# such attempts, the message is dropped as if its checksum had failed.
+# Corrupting a field at random may give a value that its declared type does not allow. After this
+# many failed attempts, the message is dropped as if its checksum had not matched.
 _CORRUPTION_ATTEMPTS = 8
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -166,7 +166,7 @@ class Link:
 
         end_probability = 1 / self.burst
         start_probability = self.loss * end_probability / (1 - self.loss)
-        if start_probability > 1:  # Such short bursts cannot lose that much, so lengthen them.
+        if start_probability > 1:  # Bursts this short cannot reach the loss rate, so lengthen them.
             start_probability = 1.0
             end_probability = (1 - self.loss) / self.loss
 
@@ -288,7 +288,7 @@ class Links:
         return envelope
 
     def intercept(self, envelope: Envelope) -> bool:
-        """Drop or hold a message that is due, if its link says so. Return whether it did."""
+        """Drop or hold a due message if its link blocks it. Return whether the link does."""
         src = envelope.sender
         to = envelope.receiver
         obstacle = self.obstacle(src, to)

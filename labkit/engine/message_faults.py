@@ -65,9 +65,19 @@ def in_flight(network: Network) -> list[PendingDelivery]:
     counts: Counter[tuple[str, str, str]] = Counter()
     pending = []
     for envelope, entry, link in located:
-        channel = (envelope.sender, envelope.receiver, type(envelope.message).__name__)
+        kind = type(envelope.message).__name__
+        channel = (envelope.sender, envelope.receiver, kind)
         counts[channel] += 1
-        pending.append(PendingDelivery(*channel, counts[channel], envelope, entry, link))
+        delivery = PendingDelivery(
+            sender=envelope.sender,
+            receiver=envelope.receiver,
+            kind=kind,
+            number=counts[channel],
+            envelope=envelope,
+            entry=entry,
+            link=link,
+        )
+        pending.append(delivery)
     return pending
 
 

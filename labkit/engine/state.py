@@ -108,8 +108,8 @@ class ClusterState(Displayable):
             }
         else:
             pairs = [(event.node, event.peer)]
-            if not event.node and not event.peer:  # It also overrides earlier, narrower settings.
-                pairs += self.links
+            if not event.node and not event.peer:
+                pairs += self.links  # A setting for all links overrides those for single links.
             for pair in pairs:
                 self.links[pair] = {**self.links.get(pair, {}), **event.data}
 

@@ -22,7 +22,7 @@ class Tasks:
     """The tasks that the node `id` has started since it booted.
 
     Attributes:
-        failed: The tasks that failed in this step, and whose exceptions may not be retrieved.
+        failed: The tasks that failed in this step. Their exceptions may still be unretrieved.
     """
 
     def __init__(self, id: str, loop: VirtualLoop):
@@ -30,7 +30,7 @@ class Tasks:
         self._loop = loop
         self._tasks: list[Task] = []
         self._prune_at = _PRUNE_MARGIN
-        self._created = 0
+        self._tasks_created = 0
         self.failed: list[asyncio.Task[Any]] = []
 
     def start_handler(self, coroutine: Coroutine[Any, Any, None]) -> None:
@@ -42,11 +42,11 @@ class Tasks:
     ) -> Task:
         """Implement `asyncio.create_task` inside a node.
 
-        A task that fails while nobody waits for it is an error of the node. The exception is an
-        `internal` task, which asyncio has created for itself and whose outcome it handles.
+        A task that fails while nobody waits for it is an error of the node. That does not apply to
+        an `internal` task, which asyncio has created for itself and whose outcome it handles.
         """
-        self._created += 1
-        name = name or f"{self._id}-task-{self._created}"
+        self._tasks_created += 1
+        name = name or f"{self._id}-task-{self._tasks_created}"
         if context is None:
             task = Task(coroutine, loop=self._loop, name=name)
         else:

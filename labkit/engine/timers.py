@@ -79,7 +79,7 @@ class Timer:
         self.args = args
         self.delay = delay
         self.interval = interval
-        self.due: float | None = None  # on the global clock; None unless it is pending
+        self.due: float | None = None  # when it fires, on the global clock; None if not pending
         self.cancelled = False
         self._set(delay)
 

@@ -39,7 +39,7 @@ _NODE = COLUMNS.index("node")
 _ID = COLUMNS.index("id")
 _DATA = COLUMNS.index("data")
 
-CHUNK_EVENTS = 10_000
+CHUNK_EVENTS = 10_000  # the number of events in one chunk
 _CHUNK_VALUES = CHUNK_EVENTS * WIDTH
 # When the tail holds twice this many chunks, the older half is archived.
 TAIL_CHUNKS = 20
@@ -47,7 +47,7 @@ TAIL_CHUNKS = 20
 ARCHIVE_MEMORY_LIMIT = 64 << 20
 # This many archived chunks stay decoded, so that reading nearby events again is fast.
 _CACHED_CHUNKS = 4
-# `after` keeps the cluster's state at every multiple of this many events, and replays from there.
+# `Trace.after` saves the cluster's state at intervals of this many events, and replays from there.
 CHECKPOINT_INTERVAL = 2_000
 
 # The kinds of events that put a message on the network, and all kinds whose data is a message.
@@ -142,7 +142,8 @@ class Trace(Displayable):
         self._checkpoints: list[ClusterState] = []
 
         self._hash = hashlib.sha256(_encode([FORMAT, VERSION, self.nodes]))
-        self._hashed_chunks = 0  # This may include full chunks that are still in the tail.
+        # How many chunks `_hash` covers. This may include full chunks that are still in the tail.
+        self._hashed_chunks = 0
 
     # --- events
 
@@ -224,7 +225,8 @@ class Trace(Displayable):
 
     def count(self, time: float) -> int:
         """Return the number of events up to and including `time`, in virtual seconds."""
-        start_times = [chunk.start_time for chunk in self._chunks] + self._tail[:1]
+        tail_start_time = self._tail[:1]  # This list is empty if the tail is.
+        start_times = [chunk.start_time for chunk in self._chunks] + tail_start_time
         chunk = max(0, bisect_right(start_times, time) - 1)
         values = self._raw_values(chunk)
         offsets = range(0, len(values), WIDTH)
@@ -595,9 +597,10 @@ def _events(first_seq: int, values: list[Any]) -> Iterator[Event]:
 
 
 def _try_encode(values: list[Any]) -> bytes | None:
-    """Encode values losslessly, or return None.
+    """Encode values losslessly, or return None if that is impossible.
 
-    That fails for huge integers, and for dicts whose keys are not strings, which cannot be sorted.
+    It is impossible for huge integers, and for dicts with keys other than strings, which the
+    encoder cannot sort.
     """
     try:
         return _encode(values)
@@ -606,7 +609,7 @@ def _try_encode(values: list[Any]) -> bytes | None:
 
 
 def _encode_for_hash(values: list[Any]) -> bytes:
-    """Encode any values deterministically, even if they cannot be decoded again."""
+    """Encode any values deterministically, even if the encoding loses information."""
     encoded = _try_encode(values)
     if encoded is None:
         return _encode([plain(value) for value in values])

@@ -27,7 +27,9 @@ from labkit.message import MAX_INT, MIN_INT, Message
 SCALARS = frozenset({int, float, str, bool, bytes, type(None)})
 _CONTAINERS = frozenset({list, dict, set, tuple, frozenset})
 _BUILT_IN = SCALARS | _CONTAINERS
-_ALWAYS_JSON = frozenset({str, bool, type(None)})  # Integers can be too large, floats infinite.
+# Every value of these types is valid JSON data, whereas an int may be too large and a float
+# infinite.
+_ALWAYS_JSON = frozenset({str, bool, type(None)})
 _ABSENT = object()
 
 # Up to this length, copying a list item by item is faster than first examining its items' types.
@@ -53,7 +55,7 @@ def plain(value: Any) -> Any:
     bytes their `repr`, and anything that is not data its class name. The result may share parts
     with `value`: do not modify it.
     """
-    kind = type(value)  # The tests are ordered by frequency.
+    kind = type(value)  # The following tests are ordered by frequency, for speed.
     if kind in _ALWAYS_JSON:
         return value
     if kind is int:
@@ -252,9 +254,8 @@ def _copy(value: Any) -> Any:
         if cached_copy is not value and cached_copy == value:
             return cached_copy
     if isinstance(value, Message):
-        if id(value) not in _immutable_messages and _CONTAINERS.isdisjoint(
-            map(type, astuple(value))
-        ):
+        is_cached = id(value) in _immutable_messages
+        if not is_cached and _CONTAINERS.isdisjoint(map(type, astuple(value))):
             plain(value)  # This caches the message if it is immutable.
         return value if id(value) in _immutable_messages else _copy_message(value)
     if isinstance(value, enum.Enum):
@@ -363,7 +364,8 @@ def changes(  # noqa: C901
                 if name[0] != "_":
                     changed[name] = value
         elif name[0] == "_" or id(value) in hidden:
-            snapshots[name] = value  # Not a copy, so the next comparison is by identity.
+            # A hidden value is not copied, so its next comparison is a fast test of identity.
+            snapshots[name] = value
         elif kind in _BUILT_IN:
             if not _equal(old, value):
                 snapshots[name] = _snapshot(value)

@@ -18,13 +18,11 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from labkit.engine.loop import VirtualLoop
 
-# Seconds that one step may take. This is CPU time, so a busy computer causes no false alarms.
-STEP_CPU_LIMIT = 3.0
 # More entries than this on the heap count as a flood of messages or timers.
 PENDING_LIMIT = 1_000_000
 
-_CHECK_INTERVAL = 0.2  # real seconds
-# See `_wait_until_not_warning`. Together they limit the wait to about half a second.
+_CHECK_INTERVAL = 0.2  # real seconds between two checks
+# `_wait_until_not_warning` polls this often and at this interval, so for about half a second.
 _WARNING_POLLS = 1000
 _WARNING_POLL_INTERVAL = 0.0005
 
@@ -61,13 +59,13 @@ class Watchdog:
         self._thread: threading.Thread | None = None
         self._loop: VirtualLoop | None = None
         self._loop_thread_id = 0
-        # The loop and its virtual time at the last check, and the CPU time when they were first
-        # seen.
+        # A position is a loop and its virtual time. These hold the position at the last check, and
+        # the thread's CPU time when the watchdog first saw that position.
         self._last_position: tuple[VirtualLoop, float] | None = None
         self._cpu_time_at_position = 0.0
 
     def watch(self, loop: VirtualLoop | None) -> VirtualLoop | None:
-        """Watch a loop that the calling thread runs, or none. Return the one watched before."""
+        """Watch a loop of the calling thread, or stop with None. Return the previous loop."""
         with self._lock:
             previous = self._loop
             self._loop = loop

@@ -86,7 +86,8 @@ def explore(
         faults: True for every kind that a correct protocol survives, False for none, a list of
             kinds as for `labkit.nemesis`, or a function from a seed to `Faults`.
         runs: The maximum number of runs, or of states in an exhaustive search.
-        seconds: The maximum real time. It is 20 s if neither `runs` nor `seconds` is given.
+        seconds: The maximum real time. By default it is 20 s, except that a randomized search with
+            `runs` has no time limit.
         depth: For "pct", one more than the number of priority changes. For "exhaustive", the
             maximum number of steps.
         seed: The seed of the first run. Later runs count up from it.

@@ -32,7 +32,7 @@ from labkit.explore.script import Clients
 State = tuple[int, ...]
 Inbox = tuple[int, ...]
 
-_IMPOSSIBLE = -1  # in a `TransitionTable`, in place of an id
+_IMPOSSIBLE = -1  # what a `TransitionTable` holds in place of an id if a change is impossible
 
 
 @dataclass(frozen=True)
@@ -271,6 +271,7 @@ class StateSpace:
     def _client_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
         """Let a client receive the reply that it waits for, or else send its next request."""
         id = self._ids[index]
+        # A client's local state counts its requests and replies, so it is odd while it waits.
         completed, is_waiting = divmod(local, 2)
         call = client_call_number(completed + 1)
         if is_waiting:
@@ -322,11 +323,11 @@ class StateSpace:
 
         if self._observer is None:
             return
-        happenings = [] if delivered is None else [("delivered", delivered)]
-        happenings += [("sent", envelope) for envelope in sent]
+        message_events = [] if delivered is None else [("delivered", delivered)]
+        message_events += [("sent", envelope) for envelope in sent]
         observed = tuple(
             (verb, envelope)
-            for verb, envelope in happenings
+            for verb, envelope in message_events
             if self._observer.sees(verb, envelopes[envelope])
         )
         if observed:

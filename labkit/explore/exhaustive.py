@@ -51,12 +51,12 @@ from labkit.explore.schedule import Choice, Schedule, node_specs
 from labkit.explore.script import Script
 from labkit.explore.shrinking import ShrinkResult
 
-# Returns None or True if it holds, and otherwise False or an explanation.
+# An invariant returns None or True if it holds, and otherwise False or an explanation.
 Invariant = Callable[[ClusterState], Any]
 Predicate = Callable[[ClusterState], bool]
 Goal = Predicate | tuple[Predicate, dict[str, int | None]]
 
-DEFAULT_MAX_STATES = 2_000_000
+DEFAULT_MAX_STATES = 2_000_000  # The search keeps every state in memory, so it needs a bound.
 # The bounds on time and states are checked after this many states. With properties of whole traces
 # each state costs a replay, so they are checked more often.
 BOUNDS_CHECK_INTERVAL = 1_000
@@ -308,7 +308,8 @@ class StateSearch:
         self._starts: dict[State, list[Choice]] = {}
         # Maps each known state to the state and the transition by which it was first reached.
         self._parents: dict[State, tuple[State, Transition] | None] = {}
-        # Many states differ only in the messages in flight. These avoid judging them all.
+        # Many states differ only in their messages in flight, so the verdicts on the observer's
+        # value and on the nodes' local states are cached.
         self._judged_observer_values: set[int] = set()
         self._is_within: dict[tuple[int, ...], bool] = {}  # by the local states of the nodes
 
@@ -333,7 +334,7 @@ class StateSearch:
         )
 
         gc_was_enabled = gc.isenabled()
-        gc.disable()  # It would scan the many states again and again, and they form no cycles.
+        gc.disable()  # The collector would scan all states again and again, but find no cycles.
         try:
             for goal, limits in stages:
                 self._run_stage(goal, limits)
@@ -461,11 +462,11 @@ class StateSearch:
 
     def _path_to(self, state: State) -> list[Choice]:
         """Return the choices that lead to a state, including those of earlier stages."""
-        backwards = []
+        reversed_path = []
         while (parent := self._parents[state]) is not None:
             state, transition = parent
-            backwards.append(self._space.choice(state, transition))
-        return self._starts[state] + backwards[::-1]
+            reversed_path.append(self._space.choice(state, transition))
+        return self._starts[state] + reversed_path[::-1]
 
 
 def _trace_properties(experiment: Experiment) -> list[Property]:

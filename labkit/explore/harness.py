@@ -107,7 +107,7 @@ class Harness:
         run_time: The time of the whole run, which the caller sets.
         last_call: The number of the node's latest call, or 0.
         alarms: Its pending wake-ups, in the order in which they were set.
-        error: The exception that ended the process in the last step, if any.
+        error: A description of the exception that ended the process in the last step, if any.
         sent: The messages of the last step.
         crash_points: The points of the last step at which the node could have crashed.
     """
@@ -187,7 +187,7 @@ class Harness:
         self._end_step()
 
     def crash(self, surviving_writes: int = 0) -> None:
-        """Crash the node between two steps. The first few of its unsynced writes survive."""
+        """Crash the node between steps. Its first `surviving_writes` unsynced writes survive."""
         assert self.process is not None
         self.sent = []
         self.error = None
@@ -227,7 +227,7 @@ class Harness:
         self.record((self.now, "crash", self.spec.id, None, None, None, reason))
 
     def _pass_crash_point(self, kind: str) -> None:
-        """Note that the step has sent or synced, and crash the node if that was asked for."""
+        """Record that the node has just sent or synced, and crash it if this is its crash point."""
         earlier = [point for point in self.crash_points if point[0] == kind]
         point = (kind, len(earlier) + 1)
         self.crash_points.append(point)

@@ -80,7 +80,7 @@ class NodeState:
         last_call: The number of its latest call, or 0.
         timers: The name and the delay of each timer, in the order in which they were set.
         attributes: Its public attributes, as JSON data.
-        error: The exception that ended it, if any.
+        error: A description of the exception that ended it, if any.
         sent: The ids of the envelopes that it sent during the last event.
     """
 
@@ -287,7 +287,8 @@ class NodeStates:
         if not process.idle or any(type(timer) is not Timer for timer in timers):
             return None
 
-        # The attributes may refer to these objects, which are represented by their roles.
+        # A node's attributes may refer to these objects. The key names each one by its position,
+        # instead of freezing its contents.
         machinery = (process, process.node, process.disk, self._random)
         known: dict[int, Any] = {id(item): index for index, item in enumerate(machinery)}
         known |= {id(timer): ("timer", index) for index, timer in enumerate(timers)}

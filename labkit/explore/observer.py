@@ -113,7 +113,8 @@ class CheckedHistory(ClientHistory):
         super().__init__(requests)
         self._requests = requests
         self._is_violated = is_violated
-        self._replies: dict[Any, Any] = {}  # The value holds keys, as a message may be unhashable.
+        # A reply may be unhashable, so the observer's value holds its key. This maps keys back.
+        self._replies: dict[Any, Any] = {}
 
     def answer(self, envelope: Envelope) -> Any:
         key = freeze(envelope.message)

@@ -91,6 +91,7 @@ def _reduce_message_class(cls: type[msgspec.Struct]) -> tuple[Any, ...]:
         if name not in _GENERATED_ATTRIBUTES and not isinstance(value, _SLOT_TYPES)
     }
     arguments = (cls.__name__, cls.__bases__, namespace)
+    # The two Nones are the list items and dict items, which a class does not have.
     return _create_class, arguments, other_attributes, None, None, _set_attributes
 
 

@@ -190,7 +190,8 @@ class _Replay:
         )
         self._trace.drawn = cluster.trace.drawn
         self._loop = VirtualLoop()  # type: ignore[abstract]
-        self._remaining_draws: list[int] = []  # of the current choice; the generators share it
+        # The unused draws of the current choice. All nodes' random generators share this list.
+        self._remaining_draws: list[int] = []
         self._in_flight: list[Envelope] = []
         self._last_message_id = 0
         self._requests_sent = dict.fromkeys(requests, 0)

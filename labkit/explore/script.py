@@ -18,8 +18,8 @@ Clients = Mapping[str, Sequence[tuple[str, Message]]]
 
 DEFAULT_TIMEOUT = 1.0  # virtual seconds, as for `Client.invoke`
 
-# A timeout that did not expire is unknown. `Script.of` assumes at least this multiple of the time
-# that the client waited, so that a somewhat slower replay does not time out.
+# A trace shows a request's timeout only if it expired. Otherwise `Script.of` assumes at least this
+# multiple of the time that the client waited, so that a somewhat slower replay does not time out.
 _TIMEOUT_MARGIN = 2
 
 

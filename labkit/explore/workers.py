@@ -56,10 +56,7 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
     else:
         pool = _start_pool(job, count)
         try:
-            yield (
-                count,
-                lambda start, stop, seconds: pool.submit(_work_in_pool, start, stop, seconds),
-            )
+            yield count, partial(pool.submit, _work_in_pool)
         except BaseException:
             _kill(pool)  # After an interrupt or an endless run, do not wait for the workers.
             raise
@@ -93,8 +90,8 @@ def _start_pool(job: Job, count: int) -> Executor:
         job_or_bytes = pack(job)
 
     with warnings.catch_warnings():
-        # Python warns about forking a process with threads. A kernel has some, but workers use
-        # none.
+        # Python warns about forking a process that has threads, as a Jupyter kernel does. The
+        # workers use none of those threads.
         warnings.simplefilter("ignore", DeprecationWarning)
         pool = ProcessPoolExecutor(
             count,

@@ -270,9 +270,6 @@ def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
 
 @pytest.mark.slow
 def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
-
-    monkeypatch.setattr(watchdog, "STEP_CPU_LIMIT", 0.3)
-
     class Stuck(Node):
         def start(self):
             while True:
@@ -280,6 +277,7 @@ def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
                     self.n = 1
 
     cluster = Cluster(nodes={"n1": Stuck, "n2": Doubler})
+    monkeypatch.setattr(cluster.loop, "step_cpu_limit", 0.3)
     cluster.run(1.0)
     assert not cluster.up("n1")
     assert cluster.up("n2")
