@@ -54,7 +54,7 @@ def test_a_counterexample_is_the_shortest_schedule_with_a_table_a_picture_and_a_
 
 
 def test_a_program_cannot_hide_a_bug_by_making_all_its_states_look_equal(monkeypatch):
-    monkeypatch.setattr(process, "digest", lambda key: "always the same")
+    monkeypatch.setattr(process, "_digest", lambda key: "always the same")
     result = judged("", {"two"})
     assert result.score == 0
     assert "is not deterministic" in result.parts[0].message
