@@ -223,10 +223,10 @@ class QuorumServer(Register, Server):
             return self.query(msg.key, "read", None)
         return self.query(msg.key, "write", msg.value)
 
-    def go_on(self, number):
+    def advance(self, number):
         writing = self.pending[number]["phase"] == "update"
         self._quorum = self.choice.write_quorum if writing else self.choice.read_quorum
-        super().go_on(number)
+        super().advance(number)
 
     def majority(self):
         return self._quorum
