@@ -86,6 +86,9 @@ class Memory(Node):
         If the step has several outcomes, the schedule's `action` selects one. Without a schedule,
         the outcome is random, and timers end the operation and flush its write.
         """
+        if action is None and sender not in self._requested_steps:
+            return  # A timer was set for this step, but `_flush` has already executed it.
+
         process = int(sender.removeprefix("p"))
         outcomes = self._model.outcomes(self._memory, process, self._requested_steps[sender])
         if not outcomes:
@@ -112,7 +115,11 @@ class Memory(Node):
                 self.after(self.random.uniform(0, MAX_FLUSH_DELAY), self._flush, process)
 
     def _flush(self, process: int) -> None:
-        """Move a process's oldest buffered write to the memory, and retry its requested step."""
+        """Move a process's oldest buffered write to the memory, and retry its requested step.
+
+        The retry is meant for a step that waits for the buffer to drain, but it also executes a
+        step that waits for a timer. That is harmless, because a step may take any amount of time.
+        """
         self._memory = self._model.flush(self._memory, process) or self._memory
         self._publish()
         node_id = f"p{process}"

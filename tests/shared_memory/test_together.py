@@ -19,6 +19,15 @@ def test_peterson_keeps_mutual_exclusion_in_a_cluster():
     assert entered > 10
 
 
+@pytest.mark.parametrize("seed", range(5))
+def test_memory_node_keeps_serving_when_a_flush_overtakes_the_timer_of_a_step(seed):
+    cluster = run_together(Peterson, 2, seed=seed, buffered=True)
+    cluster.run(3.0)
+    assert not list(cluster.trace.select("error"))
+    late_senders = {event.node for event in cluster.trace.select("send") if event.time > 2.5}
+    assert late_senders == {"p0", "p1", "memory"}
+
+
 def test_memory_node_exposes_the_objects_as_attributes():
     cluster = run_together(Peterson, 2, seed=1)
     cluster.run(1.0)
