@@ -8,9 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-# The anomalies that have a common name, the most informative first. Each has a further name, which
-# may be empty, and a description.
-TEXTBOOK = {
+# The anomalies that have a common name, the most informative first. Each name maps to a pair: an
+# alternative name (or ""), and a description.
+_COMMON_ANOMALIES = {
     "garbage read": (
         "",
         (
@@ -118,21 +118,22 @@ class Anomaly:
 
     @property
     def kind(self) -> str:
-        """Its common name if it has one, and otherwise its formal name."""
+        """The anomaly's common name if it has one, and otherwise its formal name."""
         return self.known_as or self.name
 
     @property
     def rank(self) -> int:
-        """Its position in `TEXTBOOK`. Anomalies that are not listed there come last."""
-        return list(TEXTBOOK).index(self.kind) if self.kind in TEXTBOOK else len(TEXTBOOK)
+        """A sort key that puts the most informative kinds first, and unlisted kinds last."""
+        kinds = list(_COMMON_ANOMALIES)
+        return kinds.index(self.kind) if self.kind in kinds else len(kinds)
 
     @property
     def title(self) -> str:
         """A heading with all its names, such as "Lost update (P4, G-single)"."""
         other_names = []
-        further_name, _ = TEXTBOOK.get(self.kind, ("", ""))
-        if further_name:
-            other_names.append(further_name)
+        alternative_name, _ = _COMMON_ANOMALIES.get(self.kind, ("", ""))
+        if alternative_name:
+            other_names.append(alternative_name)
         if self.known_as and self.name.startswith("G"):
             other_names.append(self.name)
 
@@ -142,8 +143,8 @@ class Anomaly:
     @property
     def meaning(self) -> str:
         """A sentence, starting in lower case, that describes anomalies of this kind."""
-        if self.kind in TEXTBOOK:
-            _, description = TEXTBOOK[self.kind]
+        if self.kind in _COMMON_ANOMALIES:
+            _, description = _COMMON_ANOMALIES[self.kind]
             return description
         if self.steps:
             return "each transaction must come before the next, in a cycle."

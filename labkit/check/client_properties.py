@@ -22,7 +22,7 @@ from labkit.errors import Undecided
 # by having the attribute `of_clients`.
 Property = Callable[[Trace], Violation | None]
 
-# An event of a history, after the sequence number of the trace event that it comes from.
+# A pair: the sequence number of a trace event, and the history event that was made from it.
 _SequencedEvent = tuple[int, dict[str, Any]]
 
 

@@ -35,8 +35,8 @@ DATA_KINDS = ("ww", "wr", "rw")
 # If two transactions are linked in several ways, a cycle is shown with the first of these.
 _KINDS_BY_PREFERENCE = (*DATA_KINDS, "process", "realtime")
 
-# A graph can have very many cycles. For each name, the search tries a limited number of paths, and
-# chooses the shortest among the first cycles that they yield.
+# A graph can have very many cycles. For each type of cycle, such as G-single, the search tries a
+# limited number of paths, and chooses the shortest among the first cycles that they yield.
 _MAX_PATHS_TRIED = 1_000
 _MAX_CYCLES_COMPARED = 300
 
@@ -113,9 +113,9 @@ def edges_of_kinds(graph: nx.DiGraph, *kinds: str) -> nx.DiGraph:
     subgraph.add_nodes_from(graph)
     for source, target, attributes in graph.edges(data=True):
         reasons = attributes["reasons"]
-        kept = {kind: reasons[kind] for kind in kinds if kind in reasons}
-        if kept:
-            subgraph.add_edge(source, target, reasons=kept)
+        selected_reasons = {kind: reasons[kind] for kind in kinds if kind in reasons}
+        if selected_reasons:
+            subgraph.add_edge(source, target, reasons=selected_reasons)
     return subgraph
 
 
@@ -149,7 +149,7 @@ def _realtime_edges(transactions: list[Txn]) -> Iterator[tuple[Txn, Txn, str]]:
 
 
 def find_cycle_anomalies(versions: VersionHistory, graph: nx.DiGraph) -> list[Anomaly]:
-    """Return, for each name, some short cycles that share no transaction.
+    """Return, for each type of cycle, some short examples that share no transaction.
 
     If the graph has any cycle, the result is not empty. Process edges, and then realtime edges, are
     considered only if there is no cycle without them, because whatever a weaker level forbids, the
@@ -194,7 +194,8 @@ def _cycles_by_name(
     }
 
     if not any(cycles.values()):
-        # The limited searches have missed every cycle. Report any, under the mildest name.
+        # The limited searches have missed every cycle. Report an arbitrary one as G2-item, the type
+        # that the fewest isolation levels forbid.
         nodes = [source for source, _ in nx.find_cycle(graph)]
         cycles["G2-item"] = [_edges_along(graph, [*nodes, nodes[0]], {})]
     return cycles
@@ -214,7 +215,7 @@ def _shortest_disjoint(attempts: Iterable[_Cycle | None]) -> list[_Cycle]:
 
 
 def _edges_along(graph: nx.DiGraph, nodes: list[int], forced_kinds: Mapping[int, str]) -> _Cycle:
-    """Return the edges of a path. `forced_kinds` fixes the kinds of some, by their position."""
+    """Return the edges of a path. `forced_kinds` maps an edge's position to the kind to use."""
     edges = []
     for position, (source, target) in enumerate(pairwise(nodes)):
         reasons = graph.edges[source, target]["reasons"]
@@ -350,6 +351,7 @@ def _common_name(versions: VersionHistory, cycle: _Cycle, name: str) -> str:
 def _name_single_rw_cycle(
     versions: VersionHistory, cycle: _Cycle, kinds: list[str], key_count: int
 ) -> str:
+    """Return the textbook name of a G-single cycle, or "" if it has none."""
     if kinds != ["rw", "wr"]:
         return "read skew" if key_count > 1 else ""
     if key_count == 1:

@@ -37,7 +37,8 @@ _POINT_SPACING = 0.8 * _EVENT_SPACING
 # Estimates of the average width of a character.
 _CHARACTER_WIDTH = 7.0
 _BOLD_CHARACTER_WIDTH = 7.6
-# A point lies this far after an event index or another point. Only the resulting order matters.
+# A linearization point is placed this far after an event index or the previous point. Any small
+# value will do, because only the resulting order matters.
 _POINT_OFFSET = 0.001
 
 _DASHED = ' stroke-dasharray="5 4"'
@@ -102,18 +103,18 @@ def _svg_tooltip(text: str) -> str:
     return str(markup(_TOOLTIP, text=text))
 
 
-def image(svg: str, words: str) -> str:
+def image(svg: str, description: str) -> str:
     """Return a picture as an HTML image, which even an untrusted notebook shows."""
-    return str(_image_markup(svg, words))
+    return str(_image_markup(svg, description))
 
 
 def _image_markup(svg: str, description: str) -> Markup:
     return markup(_IMAGE, description=description, data=base64.b64encode(svg.encode()).decode())
 
 
-def figure(svg: str, words: str, outcome: str = "") -> str:
+def figure(svg: str, caption: str, outcome: str = "") -> str:
     """Return HTML for a picture below a caption, which is marked with the outcome if given."""
-    return html_card(html_summary(words, outcome), _image_markup(svg, words))
+    return html_card(html_summary(caption, outcome), _image_markup(svg, caption))
 
 
 def verdict_table(verdicts: dict[str, Verdict]) -> str:
@@ -133,7 +134,8 @@ def picture(operations: Iterable[Op], order: Iterable[Op] = (), culprit: Op | No
     """Draw a history as SVG.
 
     Args:
-        operations: The operations. Failed ones are left out, and so are those beyond the limit.
+        operations: The operations. Failed ones are left out, and only the first
+            `MAX_DRAWN_OPERATIONS` are drawn.
         order: A linearization. Each of its operations gets a numbered point where it takes effect.
         culprit: An operation to mark as the one that cannot take effect.
     """
@@ -270,7 +272,7 @@ def cycle_picture(anomaly: Anomaly, transactions: dict[str, Op]) -> str:
         height = 120.0
         first_angle = math.pi
     else:
-        # More go clockwise from the top.
+        # Three or more are placed clockwise from the top.
         y_radius = 40.0 + 22 * len(names)
         height = 2 * y_radius + 70
         first_angle = -math.pi / 2
@@ -300,6 +302,7 @@ def _arrow(start: _Position, end: _Position, dependency: Dependency) -> str:
     x1, y1 = start
     x2, y2 = end
     length = math.dist(start, end) or 1.0
+    # The curve's control point is offset sideways from the middle of the straight line.
     control_x = (x1 + x2) / 2 + (y2 - y1) / length * 34
     control_y = (y1 + y2) / 2 - (x2 - x1) / length * 58
     y1 = _box_edge_facing(y1, control_y, distance=15)

@@ -40,22 +40,22 @@ def _why_read_is_wrong(read: Op, operations: Sequence[Op]) -> str:
     """Return the end of the sentence for an invented or stale value of a register, or else ""."""
     if any(op.f not in REGISTER_READS + REGISTER_WRITES for op in operations):
         return ""
-    there = "" if read.key is None else " there"
+    at_key = "" if read.key is None else " there"
 
     was_written = any(
         op.f in REGISTER_WRITES and op.value == read.result and op.invoked < completion_index(read)
         for op in operations
     )
     if not was_written and _describe_value(read.result) != "nothing":
-        return f", which no client had written{there}"
+        return f", which no client had written{at_key}"
 
     witness = _staleness_witness(read, operations)
     if witness is None:
         return ""
     client = "it" if witness.process == read.process else witness.process
     if witness.f in REGISTER_READS:
-        return f" after {client} had read {_describe_value(witness.result)}{there}"
-    return f" after {client} had finished writing {_describe_value(witness.value)}{there}"
+        return f" after {client} had read {_describe_value(witness.result)}{at_key}"
+    return f" after {client} had finished writing {_describe_value(witness.value)}{at_key}"
 
 
 def _staleness_witness(read: Op, operations: Sequence[Op]) -> Op | None:

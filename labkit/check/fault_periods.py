@@ -23,7 +23,7 @@ _BEGINS = {
 _ENDS = {"heal": "partition", "restart": "crash", "resume": "pause", "stop": "fault"}
 # How a label describes the nodes that a kind of fault affects.
 _NODE_CONDITIONS = {"partition": "cut off", "crash": "down", "pause": "paused"}
-# Values with which Jepsen selects nodes without naming them.
+# Jepsen uses these values to select the targets of a fault without naming the nodes.
 _NODE_SELECTORS = ("all", "one", "primaries")
 _MAX_TARGET_LENGTH = 40
 

@@ -65,10 +65,12 @@ class _SetStrategy:
     def __init__(self, plan: SearchPlan):
         self._operations = plan.operations
 
-        # These describe only the reads that have not taken effect yet.
-        self._results: dict[int, frozenset[Any]] = {}  # of the reads of the whole set, by number
-        self._times_included: Counter[Any] = Counter()  # in how many of those each element is
-        self._times_denied: Counter[Any] = Counter()  # how often "contains" is False for an element
+        # The result of each read of the whole set that has not taken effect yet, by its number.
+        self._results: dict[int, frozenset[Any]] = {}
+        # For each element, how many of those results include it.
+        self._times_included: Counter[Any] = Counter()
+        # For each element, how many of the remaining "contains" operations returned False.
+        self._times_denied: Counter[Any] = Counter()
         for number in plan.reads:
             op = plan.operations[number]
             if op.f != "contains":
@@ -122,7 +124,7 @@ class _QueueStrategy:
 
     @staticmethod
     def applies_to(plan: SearchPlan, initial: tuple[Any, ...]) -> bool:
-        """Return whether all values are unique, and nobody peeks."""
+        """Return whether all values are unique, and there is no "peek" operation."""
         values = [*initial, *(op.value for op in plan.operations if op.f == "enqueue")]
         return len(set(values)) == len(values) and all(op.f != "peek" for op in plan.operations)
 
@@ -156,7 +158,8 @@ class _QueueStrategy:
             matching = [number for number in enqueues if operations[number].value == op.result]
             return matching[0] if matching and not state else None
 
-        # An enqueue returns. A value that must be gone before this one can be dequeued goes first.
+        # The returning operation is an enqueue. If another value must have left the queue before
+        # this one's dequeue begins, then that value must be enqueued first.
         def deadline(enqueue: int) -> float:
             return self._deadlines.get(operations[enqueue].value, inf)
 

@@ -40,7 +40,8 @@ _EDN_SIMPLE_MAP = re.compile(r"\{([\w\s,:\[\]./-]*)\}")
 
 # A line of history.txt, or of jepsen.log after the logger's prefix: process, type, f, and the rest.
 _LOG_LINE = re.compile(r"(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+(\S+)\s*(.*)")
-# The type of an operation on its own. In a line that is no `_LOG_LINE`, it indicates damage.
+# An event type such as ":invoke". A line that contains one but does not match `_LOG_LINE` is a
+# malformed event, and not unrelated output.
 _LOG_EVENT_TYPE = re.compile(r"(?<!:type)(?:^|\s):(invoke|ok|fail)(\s+:|\s*$)")
 
 
@@ -182,7 +183,7 @@ def _parse_simple_map(body: str) -> dict[Any, Any]:
 
 @cache
 def _edn_parser_and_lexer() -> tuple[Any, Any]:
-    """Build these once. `edn_format.loads` builds them for each call, which takes milliseconds."""
+    """Build the parser and lexer once, which `edn_format.loads` would do slowly for each call."""
     import ply.yacc
     from edn_format import edn_lex, edn_parse
 

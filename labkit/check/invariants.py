@@ -63,7 +63,7 @@ class Violation:
 def no_errors(trace: Trace) -> Violation | None:
     """Check the property that no node raised an exception.
 
-    A node with a twin is Byzantine, so it is exempt, and so is the twin.
+    A node that has a twin (see `Cluster.twin`) is Byzantine, so it is exempt, and so is the twin.
     """
     byzantine: set[str | None] = set()
     for event in trace.select("error", "add"):

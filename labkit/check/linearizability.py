@@ -30,7 +30,8 @@ if TYPE_CHECKING:
 
 # The searches give up when together they hold about this many bytes.
 MAX_MEMORY = 600_000_000
-# The budget for searching again without pruning, which only improves the explanation.
+# After a violation, the search is repeated without pruning. That only improves the explanation, so
+# it gets a small budget.
 _EXPLANATION_STEPS_PER_OPERATION = 200
 
 # How many of the operations before a violation are printed.
@@ -234,7 +235,7 @@ def _run_searches(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _Ob
 def _search_in_turns(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _ObjectCheck | None:
     """Give each search a slice of work in turn, so that a hard object cannot hide a violation."""
     searches = deque((check, search(check.plan, model, check.progress, budget)) for check in checks)
-    total_memory = 0  # of the searches that are still running
+    total_memory = 0  # the bytes held by the searches that are still running
     while searches:
         check, slices = searches.popleft()
         total_memory -= check.progress.memory

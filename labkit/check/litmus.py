@@ -23,7 +23,7 @@ MODELS = (
     "writes-follow-reads",
     "eventual",
 )
-# The checks may have to try every order of the operations.
+# A history must be short, because the checks may have to try every order of its operations.
 MAX_OPERATIONS = 40
 
 

@@ -490,7 +490,8 @@ def _infer_key_value_model(operations: list[Op], initial: Any) -> KeyValueModel:
     values_read = [op.result for op in operations if op.f in REGISTER_READS and op.type == "ok"]
     values_written = {op.value for op in operations if op.f in REGISTER_WRITES}
 
-    # Some stores return "" for a missing key. Then "" is read but not written, and None never is.
+    # Some stores return "" for a missing key. The sign is that "" is read but never written, and
+    # that None is never read.
     missing_is_empty = "" in values_read and "" not in values_written and None not in values_read
     if initial is None and missing_is_empty:
         initial = ""

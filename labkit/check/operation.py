@@ -25,7 +25,7 @@ _MAX_SHOWN_CHARACTERS = 120
 _HEAD_CHARACTERS = 20
 _TAIL_CHARACTERS = 60
 
-# What follows an operation that did not succeed, by its type.
+# The text that `Op.call` appends to an operation that did not succeed, by the operation's type.
 _OUTCOME_SUFFIXES = {"fail": " failed", "info": " -> ?"}
 
 

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from labkit.check.runner import Budget
 
-# To bound its memory, the search gives up after this many configurations.
+# To bound its memory, the search gives up after this many pairs of placed items and state.
 _MAX_EXPLORED = 500_000
 
 # Returns the state after an item, or None if the item's result is impossible in the given state.
@@ -54,7 +54,7 @@ def find_order(
         is_read: Whether each item leaves every state unchanged. A read is placed as soon as it
             fits, because that can never prevent another item from fitting.
         is_optional: Whether each item may be left out, provided that nothing placed must follow it.
-        budget: Is charged for the work.
+        budget: The steps that the search may spend.
     """
     return _OrderSearch(predecessors, step, is_read, is_optional).run(start, budget)
 

@@ -14,7 +14,8 @@ NEMESIS = ("nemesis", ":nemesis")  # the names of the process that injects fault
 _EVENT_TYPES = ("invoke", "ok", "fail", "info")
 # The operations whose `result` says whether they succeeded.
 _CONDITIONAL_OPERATIONS = ("cas", "acquire", "release")
-# With fewer times than this, even a small step back may span half of the history.
+# `_check_time_order` skips a history with fewer timestamps than this, because there even a small
+# step back in time may span half of the history.
 _MIN_TIMES_FOR_ORDER_CHECK = 12
 
 # The valid types of an event's entries. Building these unions for each event would be slow.

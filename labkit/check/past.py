@@ -48,7 +48,7 @@ class Past:
         crashed: For each node that has crashed, the time of its last crash.
         calls: All requests of clients, oldest first.
         faults: The events of faults and repairs, oldest first.
-        byzantine: The nodes that have a twin, and those twins.
+        byzantine: The nodes that have a twin (see `Cluster.twin`), and those twins.
         period: Whether the network is stable, and since when.
         memory: The scratch space of the rule that is being checked.
         shared: Values that one rule has derived for the rules after it, by name.

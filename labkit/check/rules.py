@@ -33,7 +33,7 @@ _AnyHandler = Callable[..., "Finding | None"]
 Handler = TypeVar("Handler", bound=_AnyHandler)
 # The index of a rule in the pass, and one of its handlers.
 _RuleHandler = tuple[int, _AnyHandler]
-# The same, followed by the step, envelope, call or event to pass to the handler.
+# A rule's index, one of its handlers, and the step, envelope, call or event to pass to the handler.
 _Invocation = tuple[int, _AnyHandler, Any]
 
 _by_rule_index = itemgetter(0)
@@ -255,7 +255,7 @@ class _Pass:
         self._rules = rules
         self._memories = [rule.memory() for rule in rules]
 
-        # By trigger, then by key.
+        # Maps a trigger and then a key to the handlers that are registered for them.
         self._handlers: dict[str, dict[Any, list[_RuleHandler]]] = defaultdict(dict)
         for rule_index, rule in enumerate(rules):
             for trigger, key, handler in rule.handlers:
@@ -265,7 +265,7 @@ class _Pass:
         self._handlers_by_sent_kind: dict[str, list[_RuleHandler]] = {}
 
         self._scheduled: list[_ScheduledCheck] = []  # a heap
-        self._serials = count()
+        self._serials = count()  # keeps a rule's checks in order when they are due together
         # The deadlines that start counting once the network is stable, with their rule's index.
         self._awaiting_stability: list[tuple[int, Deadline]] = []
 

@@ -53,8 +53,8 @@ _CONFIGURATION_SIZE = 120
 # The operations that have taken effect, as a linked list whose branches can share their beginning:
 # (the number of the last operation, the path before it), or None.
 Path = Any
-# (position, mask, state, path, state before). The last item is None unless the path ends in an
-# indeterminate operation, in which case it is the state before that operation.
+# A point of the search: (position, mask, state, path, state before). The last item is None unless
+# the path ends in an indeterminate operation, in which case it is the state before that operation.
 Configuration = tuple[int, int, Any, Path, Any]
 # A read that returns soon: (its bit, or 0 if it is not open yet; its result; the bits of the
 # operations that may overwrite the value with a prefix of that result).
@@ -232,8 +232,8 @@ def search(  # noqa: C901
     Args:
         plan: The operations on one object.
         model: The sequential specification.
-        progress: Receives the outcome.
-        budget: Is charged for the steps. The caller decides when to give up.
+        progress: The record in which the search stores its outcome.
+        budget: The search deducts its steps from this, but the caller decides when to give up.
         stop_at: The position of a return that is known to be impassable, if there is one.
     """
     step: Callable[..., Any] = model.step
@@ -305,7 +305,7 @@ def search(  # noqa: C901
         successors = _successors(plan, step, (position, mask, state, path, state_before))
         candidate_count = len(plan.open_updates[position]) + plan.indeterminate_counts[position]
         if returns[position] in plan.reads and candidate_count <= _MAX_SORTED_SUCCESSORS:
-            # First try the updates after which the returning read has taken effect.
+            # First try the successors whose mask shows that the returning read has taken effect.
             successors = iter(sorted(successors, key=lambda after: not after[1] & returning_bit))
         stack.append(successors)
         budget.left -= candidate_count
@@ -411,6 +411,7 @@ def _record_usage(
 
 def _estimate_size(value: Any) -> int:
     """Estimate the bytes that a state takes. Unlike a measurement, this is the same everywhere."""
+    # The constants roughly match the overhead of an object in CPython.
     if isinstance(value, tuple | frozenset):
         return 60 + sum(map(_estimate_size, value))
     if isinstance(value, str):

@@ -75,7 +75,7 @@ def first_stale_read(
         operations: Reads and writes, in order of invocation.
         source_of: For each read, the write that it saw. A read of the initial value has no entry.
         guarantee: One of `GUARANTEES`.
-        budget: Is charged for the work.
+        budget: The steps that the check may spend.
 
     Raises:
         BudgetExceeded: The budget ran out.

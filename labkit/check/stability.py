@@ -35,7 +35,8 @@ FAULTS = frozenset(
 
 # The settings of a link that do not make the network unstable.
 _HARMLESS_LINK_SETTINGS = ("duplicate", "burst", "checksum", "queue", "one_way", "clients")
-# The settings in "slow" and "faulty" events that do, unless they are zero, false or None.
+# The settings in "slow" and "faulty" events that make the network unstable, unless they are zero,
+# false or None.
 _HARMFUL_NODE_SETTINGS = {"seconds", "latency", "full", "lost", "misdirect", "rot"}
 _ANY_CLIENT = "*"  # stands for all clients as the endpoint of a link
 
@@ -106,7 +107,8 @@ class StablePeriod:
             self._apply_link_settings(event.node, event.peer, event.data)
         elif kind in ("partition", "heal"):
             self.groups = event.data or []
-            self._set_fault(None, "one-way", active=bool(event.id))
+            is_one_way = bool(event.id)
+            self._set_fault(None, "one-way", active=is_one_way)
             if kind == "heal":
                 self._faulty_links.pop("cut", None)
                 self._faulty_links.pop("clog", None)

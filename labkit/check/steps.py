@@ -243,7 +243,7 @@ def read_steps(trace: Trace) -> Iterator[Step | Event]:  # noqa: C901
 
     step: Step | None = None  # the step being read
     has_state = False  # whether its "state" event has been read, after which only timers are set
-    side_effects: list[Event] = []  # They occurred during the step, and are yielded after it.
+    side_effects: list[Event] = []  # the network and disk events to yield after the current step
 
     for first_seq, values in trace.raw():
         # `values` is flat. This cuts it into one tuple for each event.
@@ -349,7 +349,7 @@ def _new_envelope(event: Event) -> Envelope:
 
 
 def _unknown_envelope(event: Event) -> Envelope:
-    """Return an empty envelope for a message sent before the trace began, or by another process."""
+    """Return an empty envelope for a message sent before the trace, or by another OS process."""
     return Envelope(
         kind="",
         sender=str(event.peer),

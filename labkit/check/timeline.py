@@ -26,7 +26,7 @@ from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, html_card
 from labkit.display import Displayable, markup
 from labkit.errors import LabkitError
 
-_MAX_NAMED_FAULTS = 2  # in one sentence
+_MAX_NAMED_FAULTS = 2  # A sentence names this many faults, and only counts the rest.
 
 _TIMELINE = """
 <p class="said {{ outcome }}">{% if title %}<b>{{ title }}</b><br>{% endif %}{{ sentence }}</p>
@@ -348,6 +348,7 @@ def _plural(count: int, noun: str) -> str:
 
 
 def _verb_forms(count: int) -> tuple[str, str]:
+    """Return the forms of "are" and "They were" that agree with a count."""
     return ("is", "It was") if count == 1 else ("are", "They were")
 
 

@@ -1,7 +1,7 @@
 """Draws a whole history along a time axis, as SVG.
 
 From top to bottom, the picture has the labels of the faults, a row of bars for each process, the
-axis and a legend. Bars that touch are merged, so that a history of any length stays readable. All
+axis and a legend. Bars that overlap are merged, so that a history of any length stays readable. All
 lengths are in pixels.
 """
 
@@ -18,7 +18,7 @@ from labkit.display import ink
 from labkit.engine.descriptions import brief
 
 _WIDTH = 860
-_RIGHT_EDGE = _WIDTH - 24  # of the rows and the axis
+_RIGHT_EDGE = _WIDTH - 24  # the x at which the rows and the axis end
 _ROW_HEIGHT = 30
 _FOOTER_HEIGHT = 58  # for the axis and the legend
 # With more processes than this, each kind of operation gets a row instead.
@@ -35,7 +35,7 @@ _SMALL_CHARACTER_WIDTH = 5.8
 
 _MIN_BAR_WIDTH = 1.5  # so that an instantaneous operation or fault is still visible
 _MIN_LABELLED_BAR_WIDTH = 40
-_MIN_OVERLAP_TO_MERGE = 0.8
+_MIN_OVERLAP_TO_MERGE = 0.8  # so that bars which merely touch stay separate
 _MIN_SYMBOL_DISTANCE = 7
 _BADGE_SIZE = 14  # the diameter of the disc with the number of an example
 _MAX_TICKS = 10
@@ -68,7 +68,7 @@ class StatusStyle(NamedTuple):
 _DOT = "m-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0 -5 0"
 _CROSS = "m-3 -3l6 6m0 -6l-6 6"
 _TRIANGLE = "m-3 -2.5h6l-3 5z"
-# In drawing order, so that the faulty operations are on top.
+# The statuses are listed in drawing order, so that the faulty operations end up on top.
 STATUS_STYLES = {
     "ok": StatusStyle("blue", 6, 12, "ok"),
     "failed": StatusStyle("muted", 20, 3, "failed: did not happen"),
@@ -348,7 +348,7 @@ class _Bar(NamedTuple):
 
 
 def _draw_operations(canvas: _Canvas, statuses: dict[Op, str], top: int) -> None:
-    # By status, then by row.
+    # Group the bars by status and then by row, because each group is drawn as one path.
     bars: dict[str, dict[int, list[_Bar]]] = {status: {} for status in STATUS_STYLES}
     for op, status in statuses.items():
         start_time, end_time = canvas.clock.span(op)

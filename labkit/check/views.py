@@ -29,7 +29,7 @@ _Edge = tuple[Op, Op]  # The first operation must precede the second.
 
 
 class View(NamedTuple):
-    """Some operations to order, and the process whose results must be explained (None for all)."""
+    """The process whose results must be explained (None for all), and the operations to order."""
 
     process: Any
     operations: list[Op]
@@ -198,7 +198,8 @@ class Views:
     def _causal_order(self, view: set[Op]) -> list[_Edge]:
         """Order each update before the operation that saw it, and so before all that follow.
 
-        If that operation is not in the view, the next one of its process that is takes its place.
+        If that operation is not in the view, the edge leads instead to the same process's next
+        operation in the view.
         """
         edges: list[_Edge] = []
         for operations in self._operations_by_process.values():

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from labkit.shared_memory.execution import Execution
     from labkit.shared_memory.model_checker import Counterexample, SearchResult
 
-MAX_SHOWN_STEPS = 60
+MAX_SHOWN_STEPS = 60  # The table of a longer execution is cut off after this many steps.
 
 _STYLE = """
 .labkit-shared { font: 14px/1.5 system-ui, sans-serif; }
@@ -87,7 +87,7 @@ class _Status(NamedTuple):
     css_class: str
 
 
-# By the values of `SearchResult.holds`.
+# The status to display for each value that `SearchResult.holds` can contain.
 _STATUSES = {
     True: _Status("✓", "holds", "good"),
     False: _Status("✗", "is violated", "bad"),
@@ -111,6 +111,7 @@ def abbreviate(value: Any) -> str:
 
 
 def _frame(parts: list[Markup]) -> str:
+    """Wrap pieces of HTML in the element that carries the style sheet."""
     return str(markup(_FRAME, style=_STYLE, parts=parts))
 
 

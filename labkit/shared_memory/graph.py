@@ -29,14 +29,15 @@ CRASH = "crash"
 # The name of the implicit property that no process raises an exception.
 NO_ERRORS = "No errors"
 
-# The id of the memory, followed by the local id of each process.
+# A state of the graph: the id of the memory, followed by the id of each process's local state.
 State = tuple[int, ...]
 # An `Outcome` in terms of ids: (action id, memory id, completed, result).
 _InternedOutcome = tuple[int, int, bool, Any]
-# Local transitions that have not been computed yet, each as (local id, result), by a unique key.
+# The local transitions that have not been computed yet, each as (local id, result of its step).
+# The keys only serve to remove duplicates.
 _MissingTransitions = dict[Any, tuple[int, Any]]
 
-_NO_PARENT = -1
+_NO_PARENT = -1  # replaces the ids of the parent and of the action for an initial state
 
 
 class Action(NamedTuple):
@@ -108,7 +109,7 @@ class Graph:
         self._memory_ids: dict[Any, int] = {}
         self._actions: list[Action] = []
         self._action_ids: dict[Any, int] = {}
-        # By (memory id, process, step id).
+        # Maps (memory id, process, step id) to the possible outcomes of that step.
         self._outcome_cache: dict[tuple[int, int, int], list[_InternedOutcome]] = {}
         # Maps (memory id, process) to (action id, memory id), or to None for an empty buffer.
         self._flush_cache: dict[tuple[int, int], tuple[int, int] | None] = {}
@@ -155,7 +156,7 @@ class Graph:
             self.table.compute_successors(missing.values())
 
     def _expand_level(self, level: Sequence[int], limit: int) -> None:
-        """Expand some states, computing the local transitions that they need in batches."""
+        """Expand the states of one level, computing the local transitions they need in batches."""
         unexpanded = level
         while unexpanded and self.violation is None:
             missing: _MissingTransitions = {}

@@ -70,11 +70,11 @@ def _line_budget() -> Iterator[None]:
 def local_replayer(program: type[Process], n: int, rounds: int | None) -> Replayer:
     """Return a function that replays `program` in this interpreter."""
 
-    def ask(me: int, input: Any, sequences: Sequence[tuple[Any, ...]]) -> list[LocalState]:
+    def replay_each(me: int, input: Any, sequences: Sequence[tuple[Any, ...]]) -> list[LocalState]:
         identity = Identity(me, n, input)
         return [replay(program, identity, rounds, results, _line_budget) for results in sequences]
 
-    return ask
+    return replay_each
 
 
 class ProcessPath(NamedTuple):
@@ -99,9 +99,9 @@ class LocalStates:
         incomparable: A description of the first variable that could not be compared, or "".
     """
 
-    def __init__(self, program_name: str, ask: Replayer):
+    def __init__(self, program_name: str, replayer: Replayer):
         self._program_name = program_name
-        self._ask = ask
+        self._replayer = replayer
 
         # The first entry of each of these lists belongs to `CRASHED_ID`.
         self.records: list[LocalState] = [LocalState(None, CRASHED, key=(CRASHED,))]
@@ -118,7 +118,7 @@ class LocalStates:
 
     def initial(self, me: int, input: Any) -> int:
         """Return the id of the local state in which a process starts."""
-        (state,) = self._ask(me, input, [()])
+        (state,) = self._replayer(me, input, [()])
         return self._intern(me, input, state, results=(), critical_sections=0)
 
     def successor(self, local_id: int, result: Any) -> int | None:
@@ -147,7 +147,7 @@ class LocalStates:
             first_id, _ = batch[0]
             me, input = self.owners[first_id]
             sequences = [(*self._results_to_reach[local_id], result) for local_id, result in batch]
-            successors = self._ask(me, input, sequences)
+            successors = self._replayer(me, input, sequences)
             for (local_id, result), successor in zip(batch, successors, strict=True):
                 self._add_transition(local_id, result, successor)
 
@@ -161,7 +161,7 @@ class LocalStates:
             ProgramError: A replay reached a different state.
         """
         for path in paths:
-            (state,) = self._ask(path.me, path.input, [path.results])
+            (state,) = self._replayer(path.me, path.input, [path.results])
             if self._find(path.me, path.input, state) != path.local_id:
                 expected = self.records[path.local_id]
                 raise ProgramError(
@@ -190,6 +190,7 @@ class LocalStates:
             me, input, successor, results=results, critical_sections=critical_sections
         )
 
+        # This must be the key that `successor` looks up.
         result_key = result if type(result) is int else typed_key(result)
         self._successors[local_id, result_key] = successor_id
 
@@ -240,6 +241,7 @@ class LocalStates:
         return local_id
 
     def _intern_step(self, step: MemoryStep | None) -> int:
+        """Return the position of a step in `steps`, adding the step if it is new."""
         if step is None:
             return NO_STEP
         key = (step.op, typed_key(step.place), typed_key(step.args))

@@ -145,7 +145,7 @@ class MemoryModel:
             buffers = _replaced(memory.buffers, process, (*buffer, (address, step.args[0])))
             return [Outcome(memory._replace(buffers=buffers), completed=True)]
         if self.buffered and step.op == "read":
-            own_writes = [value for written, value in buffer if written == address]
+            own_writes = [value for target, value in buffer if target == address]
             value = own_writes[-1] if own_writes else memory.values[address]
             return [Outcome(memory, completed=True, result=value)]
         if buffer:

@@ -29,9 +29,10 @@ from labkit.shared_memory.memory import MemoryModel, typed_key
 from labkit.shared_memory.process import Process
 from labkit.shared_memory.properties import NO_DEADLOCK, Property
 
-# Some programs have infinitely many states, such as the bakery lock with its growing numbers.
+# A search needs a limit, because some programs have infinitely many states, such as the bakery lock
+# with its growing numbers.
 DEFAULT_STATE_LIMIT = 300_000
-# The maximum steps of a random walk, which samples states that lie deeper than the search got.
+# The maximum length of a random walk. Walks sample the states that an incomplete search missed.
 RANDOM_WALK_STEPS = 400
 # Determinism is checked on a sample of paths, because replaying all of them would take too long.
 DETERMINISM_CHECK_WALKS = 12
@@ -321,6 +322,7 @@ def _sample_paths(graph: Graph) -> Iterator[ProcessPath]:
 
 
 def _sample_walk(graph: Graph, state_id: int, rng: random.Random) -> list[ProcessPath]:
+    """Take one random walk from an initial state, and return each process's part of it."""
     paths = []
     for process in range(graph.n):
         local_id = graph.local_id(state_id, process)

@@ -44,10 +44,11 @@ DONE = "done"
 FAILED = "failed"
 CRASHED = "crashed"
 
-# Bounds the work of one replay.
+# A replay stops after this many steps, even if it was given more results.
 MAX_REPLAYED_STEPS = 10_000
 
-# Makes a context manager that is active while the program runs from one step to the next.
+# A guard returns a context manager that is active while the program runs from one step to the next.
+# The model checker uses one to interrupt a program that loops without taking a step.
 Guard = Callable[[], AbstractContextManager[None]]
 
 
@@ -91,7 +92,7 @@ class Done(Response):
     """The reply to a step that returned None."""
 
 
-# Other operations are sent as a plain `Access`.
+# The message class for each operation. Other operations are sent as a plain `Access`.
 ACCESS_TYPES: dict[str, type[Access]] = {"read": Read, "write": Write}
 
 
@@ -178,6 +179,7 @@ class Process(Node):
         {'x': 1}
     """
 
+    # This tells the views which attributes to show as a node's label and as its role.
     drawn: ClassVar[dict[str, str]] = {"label": "next", "role": "phase"}
     begins: ClassVar[str] = RUNNING
     inputs: ClassVar[tuple[Any, ...]] = (None,)

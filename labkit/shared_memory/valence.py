@@ -23,7 +23,7 @@ MAX_DRAWN_STATES = 200
 # The size of the figure, in inches.
 _FIGURE_WIDTH = 7.5
 _LEVEL_HEIGHT = 0.95
-# Horizontal distances, in units of the sideways shift of one step.
+# Horizontal distances. The unit is how far a state is shifted left or right of its predecessor.
 _MIN_STATE_GAP = 0.9
 _EDGE_LABEL_OFFSET = 0.06
 # The marker and the colour of the univalent states, for each decision value.
