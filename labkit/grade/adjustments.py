@@ -1,6 +1,4 @@
-"""`adjustments.csv`: the marks that teaching staff set or change by hand. labkit only ever reads
-it.
-"""
+"""Reads `adjustments.csv`, in which teaching staff set or change marks by hand."""
 
 import re
 from collections.abc import Sequence
@@ -16,10 +14,12 @@ POINTS = re.compile(r"(?P<sign>[+-]|add)? *(?P<amount>\d+(?:[.,]\d+)?) *(?P<perc
 
 
 class Adjustment(msgspec.Struct):
-    """A row. points: "7.5" replaces the score; "-2", "-10%" and "+1" (or "add 1", which Excel
-    leaves alone) change it.
+    """A row of `adjustments.csv`.
 
-    line: its number in the file.
+    Attributes:
+        points: "7.5" replaces the score. "-2", "-10%" and "+1" change it, and so does "add 1",
+            which Excel does not turn into a number.
+        line: The row's line number in the file.
     """
 
     student: str
@@ -42,48 +42,62 @@ def read_adjustments(file: Path, labs: Sequence[str]) -> list[Adjustment]:
     """
     rows = read_sheet(file.read_bytes(), str(file))[0] if file.exists() else []
     header = [title.strip().lower() for title in rows[0]] if rows else list(COLUMNS)
-    if not {*COLUMNS} <= {*header}:
+    if not set(COLUMNS) <= set(header):
         raise LabkitError(f"{file} must start with the line: {','.join(COLUMNS)}")
-    found = []
+
+    adjustments = []
     for line, row in enumerate(rows[1:], 2):
-        student, lab, points, reason, who = (
-            row[header.index(column)].strip().removeprefix("'") for column in COLUMNS
-        )
-        points = points.lower().replace("−", "-").replace("–", "-")
         if not any(cell.strip() for cell in row):
             continue
-        problem = ""
-        if any(row[len(header) :]):
-            problem = (
-                "it has too many fields. Put quotation marks around a text that contains a comma"
-            )
-        elif lab not in labs:
-            problem = f"the course has no lab {lab!r}. Use one of: {', '.join(labs)}"
-        elif not (valid := POINTS.fullmatch(points)) or (valid["percent"] and not valid["sign"]):
-            problem = (
-                f"{points!r} is not valid as points. Write 7.5 to set the score, or -2, -10% or "
-                "add 1 to change it"
-            )
-        if problem:
+        # In a spreadsheet, a leading apostrophe marks a cell as text.
+        fields = {name: row[header.index(name)].strip().removeprefix("'") for name in COLUMNS}
+        fields["points"] = fields["points"].lower().replace("−", "-").replace("–", "-")
+        adjustment = Adjustment(**fields, line=line)
+        if problem := _problem(adjustment, labs, extra_cells=row[len(header) :]):
             raise LabkitError(f"{file}, line {line}: {problem}.")
-        found.append(Adjustment(student, lab, points, reason, who, line))
-    return found
+        adjustments.append(adjustment)
+    return adjustments
+
+
+def _problem(adjustment: Adjustment, labs: Sequence[str], extra_cells: list[str]) -> str | None:
+    """Say why a row is not valid, or return None if it is."""
+    if any(extra_cells):
+        return "it has too many fields. Put quotation marks around a text that contains a comma"
+    if adjustment.lab not in labs:
+        return f"the course has no lab {adjustment.lab!r}. Use one of: {', '.join(labs)}"
+    match = POINTS.fullmatch(adjustment.points)
+    if not match or (match["percent"] and not match["sign"]):
+        return (
+            f"{adjustment.points!r} is not valid as points. Write 7.5 to set the score, or -2, "
+            "-10% or add 1 to change it"
+        )
+    return None
 
 
 def adjusted(score: float | None, adjustments: Sequence[Adjustment]) -> float | None:
-    """The score after the last override, and then all changes; never below 0.
+    """Apply the last override and then all changes to a score. The result is never below 0.
 
-    A percentage is of the score before the changes. Without a score or an override there is none.
+    A percentage refers to the score before the changes. Without a score or an override, the result
+    is None.
     """
+    for adjustment in adjustments:
+        if adjustment.is_override:
+            score = _value(adjustment.points, percent_of=0)
+    if score is None:
+        return None
+
     change = 0.0
-    for one in sorted(adjustments, key=lambda one: not one.is_override):
-        found = POINTS.fullmatch(one.points)
-        assert found is not None
-        amount = float(found["amount"].replace(",", "."))
-        if one.is_override:
-            score = amount
-        elif score is not None:
-            change += (-1 if found["sign"] == "-" else 1) * (
-                amount * score / 100 if found["percent"] else amount
-            )
-    return None if score is None else round(max(0.0, score + change), 2)
+    for adjustment in adjustments:
+        if not adjustment.is_override:
+            change += _value(adjustment.points, percent_of=score)
+    return round(max(0.0, score + change), 2)
+
+
+def _value(points: str, percent_of: float) -> float:
+    """Convert the text of valid points to a signed number."""
+    match = POINTS.fullmatch(points)
+    assert match is not None
+    amount = float(match["amount"].replace(",", "."))
+    if match["percent"]:
+        amount = amount * percent_of / 100
+    return -amount if match["sign"] == "-" else amount

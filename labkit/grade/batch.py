@@ -18,7 +18,7 @@ from labkit.grade.workers import Pool
 
 @dataclass(frozen=True)
 class Task:
-    """An attempt to grade. key: what its result will be recorded under."""
+    """An attempt to grade. Its result will be recorded under `key`."""
 
     attempt: Attempt
     key: str
@@ -27,25 +27,27 @@ class Task:
 
 
 def stale(attempts: Collection[Attempt], seeds: Seeds, runs: int | None) -> list[Task]:
-    """The attempts that have no result for the present lab, labkit and seeds.
+    """Return a task for each attempt that has no result for the present lab, labkit and seeds.
 
-    A full result is never replaced by one with fewer `runs` for the same ones.
+    A full result is never replaced by one with fewer `runs`.
     """
 
     @cache
-    def keys(lab: str) -> tuple[str, str]:
-        full = (
-            f"{lab_version(lab)}, seeds "
-            f"{hashlib.sha256(seeds.secret(lab).encode()).hexdigest()[:8]}"
-        )
-        limits = filter(None, (runs, os.environ.get(RUNS_VARIABLE)))
-        return full, ", runs ".join(map(str, (full, *limits)))
+    def full_key(lab: str) -> str:
+        secret_digest = hashlib.sha256(seeds.secret(lab).encode()).hexdigest()
+        return f"{lab_version(lab)}, seeds {secret_digest[:8]}"
 
-    return [
-        Task(attempt, keys(lab)[1], seeds.secret(lab), runs)
-        for attempt in attempts
-        if attempt.key not in keys(lab := attempt.submission.lab) and not attempt.submission.error
-    ]
+    run_limits = [limit for limit in (runs, os.environ.get(RUNS_VARIABLE)) if limit]
+    limits_suffix = "".join(f", runs {limit}" for limit in run_limits)
+
+    tasks = []
+    for attempt in attempts:
+        lab = attempt.submission.lab
+        key = full_key(lab) + limits_suffix
+        is_up_to_date = attempt.key in (full_key(lab), key)
+        if not is_up_to_date and not attempt.submission.error:
+            tasks.append(Task(attempt, key, seeds.secret(lab), runs))
+    return tasks
 
 
 def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Task]:
@@ -53,7 +55,8 @@ def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Ta
 
     Yields each when it is done, here or by another grader.
     """
-    waiting = random.sample(tasks, len(tasks))  # so that two graders rarely take the same one
+    # In a random order, two graders that share a gradebook rarely take the same task.
+    waiting = random.sample(tasks, len(tasks))
     running: dict[Future[Result], Task] = {}
     while waiting or running:
         while waiting and len(running) < pool.size:
@@ -62,10 +65,10 @@ def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Ta
                 yield task
             else:
                 job = Job(
-                    task.attempt.submission.lab,
-                    book.notebook(task.attempt.id),
-                    task.secret,
-                    task.runs,
+                    lab=task.attempt.submission.lab,
+                    notebook=book.notebook(task.attempt.id),
+                    secret=task.secret,
+                    runs=task.runs,
                 )
                 running[pool.submit(job)] = task
         for future in wait(running, return_when=FIRST_COMPLETED).done:
@@ -74,6 +77,6 @@ def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Ta
             if result.verdict.status != INFRASTRUCTURE:
                 book.record(task.attempt.id, task.key, result)
             elif book.latest_key(task.attempt.id) != task.key:
-                # without a key, it is graded again next time
+                # A result without a key is stale, so the attempt is graded again next time.
                 book.record(task.attempt.id, "", result)
             yield task

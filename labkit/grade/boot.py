@@ -1,7 +1,7 @@
-"""The first program in a sandbox: `python boot.py SETTINGS STATEMENT` confines itself, then
-executes the statement.
+"""The first program in a sandbox, which confines itself and then executes a statement.
 
-SETTINGS is a JSON object from `labkit.grade.sandbox.launch`.
+Usage: `python boot.py SETTINGS STATEMENT`. SETTINGS is a JSON object from
+`labkit.grade.sandbox.launch`.
 """
 
 import importlib.util
@@ -12,8 +12,9 @@ from typing import Any
 
 
 def import_labkit() -> None:
-    """Import labkit by its file, because the folder around it may hold the course and must stay off
-    `sys.path`.
+    """Import labkit from its file, without adding its parent folder to `sys.path`.
+
+    That folder may hold the course, which a submission must not be able to import.
     """
     folder = os.path.dirname(os.path.dirname(__file__))
     spec = importlib.util.spec_from_file_location("labkit", os.path.join(folder, "__init__.py"))
@@ -27,11 +28,14 @@ def enter(settings: dict[str, Any]) -> None:
     from labkit.grade import broker, confine
 
     files = settings["files"]
-    broker.client = broker.Client() if files else None
+    if files:
+        broker.client = broker.Client()  # It reads /proc, so it must precede the confinement.
+
     confine.drop_root(keep_reading=settings["keep_reading"])
     confine.no_new_privileges()
-    confine.die_with_parent()  # after the change of user, which clears it
+    confine.die_with_parent()  # A change of user clears this setting, so it comes afterwards.
     confine.hide_memory()
+
     if settings["landlock"]:
         confine.landlock(**files)
     if broker.client is not None:
@@ -39,7 +43,7 @@ def enter(settings: dict[str, Any]) -> None:
 
 
 def main() -> None:
-    """Run the command line."""
+    """Confine this process, then execute the statement on the command line."""
     settings = json.loads(sys.argv[1])
     sys.path += settings["site"]
     import_labkit()

@@ -1,6 +1,4 @@
-"""One budget for a whole submission: processor time, real time and memory, the referee's own work
-included.
-"""
+"""Limits a submission's processor time, real time and memory, including the referee's work."""
 
 import contextlib
 import mmap
@@ -10,21 +8,31 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from types import FrameType
 
-LOOK_EVERY = 0.5  # seconds
+CHECK_INTERVAL = 0.5  # seconds between two checks of the budget
+# After `BudgetSpent` is raised, the interrupted code has this many seconds to clean up before it is
+# raised again.
+CLEANUP_TIME = 2.0
 
 
 @dataclass(frozen=True)
 class SubmissionLimits:
-    """What a submission may use. Times are in seconds, memory is in bytes."""
+    """What a submission may use. Times are in seconds, memory is in bytes.
 
-    # processor time in all: of its processes, and of the referee that judges them
+    Attributes:
+        cpu: The total processor time of its processes and of the referee that judges them.
+        wall: The total real time. It is long, because a busy machine must not cost anybody marks.
+        memory: The memory of all nodes of a run together. The referee gets as much again.
+        event_cpu: The processor time for one event of one node.
+        event_wall: How long a node may sleep, in real time, without answering an event.
+        run_bytes: How much all nodes together may send to the referee in one run.
+    """
+
     cpu: float = 60.0
-    # real time in all: long, because a busy machine must not cost anybody marks
     wall: float = 600.0
-    memory: int = 640 << 20  # for all nodes of a run together, and as much again for the referee
-    event_cpu: float = 4.0  # processor time for one event of one node
-    event_wall: float = 20.0  # and real time, for one that sleeps
-    run_bytes: int = 128 << 20  # what the nodes of one run may say, all together
+    memory: int = 640 << 20
+    event_cpu: float = 4.0
+    event_wall: float = 20.0
+    run_bytes: int = 128 << 20
 
 
 class BudgetSpent(BaseException):
@@ -42,76 +50,76 @@ class BudgetSpent(BaseException):
 class Budget:
     """Tracks a submission's resource use against its limits.
 
-    spent: the CPU seconds of its sandboxed processes. uncharged: those that were used under
-    `separate`.
+    Attributes:
+        spent: The processor time of its sandboxed processes, in seconds.
+        uncharged: The processor time that was used inside `separate`, in seconds.
     """
 
     def __init__(self, limits: SubmissionLimits):
         self.limits = limits
         self.spent = 0.0
-        self._began = time.monotonic()
-        self._own = time.process_time()
-        self._memory = _resident()
-        self._stopped = 0.0
         self.uncharged = 0.0
+        self._wall_at_start = time.monotonic()
+        self._cpu_at_start = time.process_time()
+        self._memory_at_start = _resident_bytes()
+        self._last_raised = 0.0
 
     @property
     def cpu(self) -> float:
         """Processor time used so far, in seconds."""
-        return time.process_time() - self._own + self.spent
+        return time.process_time() - self._cpu_at_start + self.spent
 
     @contextlib.contextmanager
     def enforced(self) -> Iterator[None]:
-        """Raise `BudgetSpent` in the block, wherever it is, as soon as the budget is used up."""
-        before = signal.signal(signal.SIGALRM, self._look)
-        timer = signal.setitimer(signal.ITIMER_REAL, LOOK_EVERY, LOOK_EVERY)
+        """Interrupt the block with `BudgetSpent` as soon as the budget is used up."""
+        previous_handler = signal.signal(signal.SIGALRM, self._check)
+        previous_timer = signal.setitimer(signal.ITIMER_REAL, CHECK_INTERVAL, CHECK_INTERVAL)
         try:
             yield
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0.0)
-            signal.signal(signal.SIGALRM, before)
-            signal.setitimer(signal.ITIMER_REAL, *timer)
+            signal.signal(signal.SIGALRM, previous_handler)
+            signal.setitimer(signal.ITIMER_REAL, *previous_timer)
 
     @contextlib.contextmanager
     def separate(self) -> Iterator["Budget"]:
-        """Enforce a new budget with the same limits in the block, whose time is not charged to this
-        one.
-        """
-        other = Budget(self.limits)
+        """Enforce a new budget with the same limits in the block, and do not charge this one."""
+        inner = Budget(self.limits)
         try:
-            with other.enforced():
-                yield other
+            with inner.enforced():
+                yield inner
         finally:
-            self._began += time.monotonic() - other._began
-            self._own += time.process_time() - other._own
-            self.uncharged += other.cpu
+            self._wall_at_start += time.monotonic() - inner._wall_at_start
+            self._cpu_at_start += time.process_time() - inner._cpu_at_start
+            self.uncharged += inner.cpu
 
-    def _look(self, number: int, frame: FrameType | None) -> None:
+    def _check(self, signal_number: int, frame: FrameType | None) -> None:
+        """Handle SIGALRM: raise `BudgetSpent` if a limit is exceeded."""
         limits = self.limits
         now = time.monotonic()
-        if now < self._stopped + 2.0:  # let the block clean up
+        if now < self._last_raised + CLEANUP_TIME:
             return
+
         if self.cpu > limits.cpu:
-            spent = BudgetSpent(
-                "timeout", f"judging it took more than {limits.cpu:g} s of processor time"
-            )
-        elif now - self._began > limits.wall:
-            spent = BudgetSpent(
-                "infrastructure error", f"judging it took more than {limits.wall:g} s of real time"
-            )
-        elif _resident() - self._memory > limits.memory:
+            status = "timeout"
+            detail = f"judging it took more than {limits.cpu:g} s of processor time"
+        elif now - self._wall_at_start > limits.wall:
+            status = "infrastructure error"
+            detail = f"judging it took more than {limits.wall:g} s of real time"
+        elif _resident_bytes() - self._memory_at_start > limits.memory:
+            status = "out of memory"
             detail = (
                 f"the messages and the states of its nodes took more than {limits.memory >> 20} "
                 "MB to judge"
             )
-            spent = BudgetSpent("out of memory", detail)
         else:
             return
-        self._stopped = now
-        raise spent
+        self._last_raised = now
+        raise BudgetSpent(status, detail)
 
 
-def _resident() -> int:
-    """Bytes of memory that this process holds."""
+def _resident_bytes() -> int:
+    """Return how much physical memory this process holds."""
     with open("/proc/self/statm") as file:
-        return int(file.read().split()[1]) * mmap.PAGESIZE
+        resident_pages = int(file.read().split()[1])
+    return resident_pages * mmap.PAGESIZE

@@ -43,6 +43,7 @@ from labkit.grade.program import (
 from labkit.message import Message, by_value
 from labkit.node import Node
 
+# Packages that a submission may not import. Some of them hold answers or checks.
 ABSENT = tuple(
     f"labkit.{name}"
     for name in (
@@ -58,14 +59,18 @@ ABSENT = tuple(
         "view",
     )
 )
-COLLECT_EVERY = 5_000  # events
+# Automatic garbage collection is off while a node runs. It collects after this many events.
+COLLECT_EVERY = 5_000
 
 
 # -- the submission's environment
 
 
 class _Absent:
-    """Says why the rest of labkit cannot be imported here."""
+    """An import hook that refuses the packages in `ABSENT`, with an explanation.
+
+    It is not a protection: a submission that removes it finds that the sandbox lacks their files.
+    """
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> None:
         for absent in ABSENT:
@@ -77,17 +82,19 @@ class _Absent:
 
 
 def prepare() -> None:
-    """Hide the modules that a submission may not use, and replace `check` and its like with no-ops."""
-    importlib.import_module("labkit.shared_memory")  # once for all nodes
-    for name in [name for name in sys.modules if name.startswith(ABSENT)]:
-        del sys.modules[name]
-    for absent in ABSENT:
-        vars(labkit).pop(absent.partition(".")[2], None)
+    """Hide the modules that a submission may not use, and make `check` and its like do nothing."""
+    importlib.import_module("labkit.shared_memory")  # Import it here, so that no fork has to.
+
+    for name in list(sys.modules):
+        if name.startswith(ABSENT):
+            del sys.modules[name]
+    for package in ABSENT:
+        vars(labkit).pop(package.removeprefix("labkit."), None)
     sys.meta_path.insert(0, _Absent())  # type: ignore[arg-type]
+
     course = types.ModuleType("labkit.course")
-    vars(course).update(
-        dict.fromkeys(["check", "defend", "submit", "system_model"], lambda *_, **__: None)
-    )
+    for name in ("check", "defend", "submit", "system_model"):
+        setattr(course, name, lambda *_, **__: None)
     sys.modules["labkit.course"] = labkit.course = course  # type: ignore[attr-defined]
 
 
@@ -98,52 +105,68 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     """Load the program, then answer events until the referee closes the connection."""
     lines = _lines(link)
     boot = wire.decode_boot(next(lines))
-    sys.stdout = sys.stderr = printed = Printed()
-    # whoever uses this module instead of self.random has at least the same run again
+    is_load_test = not boot.id
+    printed = Printed()
+    sys.stdout = sys.stderr = printed
+    # This keeps a run repeatable even if a node uses `random` instead of `self.random`.
     random.seed(boot.seed)
+
     try:
-        names = [boot.program] if boot.id else program.nodes
-        nodes = load(program, names, compiled(program) if code is None else code)
+        names = program.nodes if is_load_test else [boot.program]
+        if code is None:
+            code = compiled(program)
+        nodes = load(program, names, code)
     except MemoryError:
         raise
     except BaseException as error:
-        if not boot.id:
-            link.sendall(wire.encode(load_failure(error, program)) + b"\n")
+        if is_load_test:
+            _send_line(link, load_failure(error, program))
         return
-    if not boot.id:
-        link.sendall(
-            wire.encode(wire.Loaded(True, "", printed.take(), declared_messages())) + b"\n"
+
+    if is_load_test:
+        loaded = wire.Loaded(
+            ok=True, reason="", traceback=printed.take(), messages=declared_messages()
         )
-        return
+        _send_line(link, loaded)
+    else:
+        _answer_events(link, lines, boot, nodes[0], printed)
+
+
+def _answer_events(
+    link: socket.socket,
+    lines: Iterator[bytes],
+    boot: wire.Boot,
+    node_class: type[Node],
+    printed: Printed,
+) -> None:
+    """Run the node, and reply to each event with its effects."""
     seq = -1
 
     @functools.lru_cache(maxsize=4096)
-    def ask(digest: str, claim: tuple[str, str] | None) -> Any:
-        link.sendall(
-            wire.encode(wire.Answer(seq, [], question=wire.Question(digest, claim))) + b"\n"
-        )
+    def ask_referee(digest: str, claim: tuple[str, str] | None) -> Any:
+        _send_line(link, wire.Answer(seq, [], question=wire.Question(digest, claim)))
         return msgspec.json.decode(next(lines))
 
-    outbox = Outbox(boot, nodes[0], ask)
+    outbox = Outbox(boot, node_class, ask_referee)
     stop_endless_loops(lambda: seq if outbox.busy else None, boot.hurry)
     with _running(outbox.loop):
         for line in lines:
             event = wire.decode_event(line)
             seq = event.seq
             outbox.step(event)
-            answer = wire.Answer(
-                seq=event.seq,
-                effects=outbox.effects,
-                printed=printed.take() if printed.text else "",
-            )
-            link.sendall(wire.encode(answer) + b"\n")
-            if (event.seq + 1) % COLLECT_EVERY == 0:
+            text = printed.take() if printed.text else ""
+            _send_line(link, wire.Answer(seq=seq, effects=outbox.effects, printed=text))
+            if (seq + 1) % COLLECT_EVERY == 0:
                 gc.collect()
+
+
+def _send_line(link: socket.socket, reply: msgspec.Struct) -> None:
+    link.sendall(wire.encode(reply) + b"\n")
 
 
 @contextlib.contextmanager
 def _running(loop: VirtualLoop) -> Iterator[None]:
-    """As `loop.running()`, without its watchdog: here the referee is the one who loses patience."""
+    """Like `loop.running()`, but without the watchdog, whose thread cannot be started here."""
     gc.disable()
     sys.set_asyncgen_hooks(finalizer=loop.finalize)
     events._set_running_loop(loop)
@@ -155,67 +178,80 @@ def _running(loop: VirtualLoop) -> Iterator[None]:
 
 
 def _lines(link: socket.socket) -> Iterator[bytes]:
-    """The referee's lines. It sends no event before the last one is answered."""
-    rest = b""
+    """Yield the lines that the referee sends.
+
+    The referee waits for an answer after each event, so no partial line follows a complete event.
+    """
+    buffer = b""
     while True:
         data = link.recv(1 << 16)
         if not data:
             return
-        rest += data
+        buffer += data
         if data.endswith(b"\n"):
-            yield from rest.split(b"\n")[:-1]
-            rest = b""
+            yield from buffer.split(b"\n")[:-1]
+            buffer = b""
 
 
-class _Classes(wire.Makers):
-    """Finds the classes that the program defines, by name and fields: a lab and an earlier one may
-    both have a Vote.
-
-    If even their fields are the same, a part of the node gets the one that was written with it.
-    """
+class _ProgramClasses(wire.Makers):
+    """Unpacks values as instances of the classes that the program defines."""
 
     def __init__(self) -> None:
         self.parts: Mapping[str, PartProcess] = {}
-        self._messages: dict[tuple[str, ...], Any] = {}
+        self._message_classes: dict[tuple[str, ...], Any] = {}
 
     def message(self, name: str, fields: dict[str, Any]) -> Any:
-        kind = self._kind(name, fields)
-        if SCALARS.issuperset(map(type, fields.values())):
-            return kind(**fields)
-        return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), kind)
+        key = (name, *fields)
+        if key not in self._message_classes:
+            self._message_classes[key] = self._find_message_class(name, fields)
+        message_class = self._message_classes[key]
 
-    def _kind(self, name: str, fields: dict[str, Any]) -> Any:
-        key = name, *fields
-        if key not in self._messages:
-            part, _, plain = name.rpartition(".")
-            named = [found for found in _below(Message) if found.__name__ == plain]
-            fitting = [found for found in named if {*found.__struct_fields__} == {*fields}] or named
-            if part in self.parts:
-                module = type(self.parts[part].node).__module__
-                fitting = [found for found in fitting if found.__module__ == module] or fitting
-            if not fitting:  # a node of another class sent it: it is no less a message for that
-                fitting = [msgspec.defstruct(plain, [*fields], bases=(Message,), frozen=True)]
-            self._messages[key] = kind_for(fitting[-1], part) if part else fitting[-1]
-        return self._messages[key]
+        if SCALARS.issuperset(map(type, fields.values())):
+            return message_class(**fields)
+        # The conversion gives nested values their declared types.
+        return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), message_class)
+
+    def _find_message_class(self, name: str, fields: dict[str, Any]) -> Any:
+        """Find the class of a message such as "Vote", or "log.Vote" for the node's part "log".
+
+        A lab and an earlier one may both define a `Vote`. Prefer the class with the same fields,
+        and then the one from the module that defines the receiving part.
+        """
+        part, _, class_name = name.rpartition(".")
+        candidates = [cls for cls in _subclasses(Message) if cls.__name__ == class_name]
+        same_fields = [cls for cls in candidates if set(cls.__struct_fields__) == set(fields)]
+        candidates = same_fields or candidates
+        if part in self.parts:
+            module = type(self.parts[part].node).__module__
+            same_module = [cls for cls in candidates if cls.__module__ == module]
+            candidates = same_module or candidates
+
+        if candidates:
+            message_class = candidates[-1]
+        else:  # Only the sender's program defines this message.
+            message_class = msgspec.defstruct(class_name, [*fields], bases=(Message,), frozen=True)
+        return kind_for(message_class, part) if part else message_class
 
     def enum(self, name: str, member: str, value: Any) -> Any:
-        found = vars(sys.modules["__main__"]).get(name)
-        return found[member] if found is not None else value
+        enum_class = vars(sys.modules["__main__"]).get(name)
+        return value if enum_class is None else enum_class[member]
 
     def data(self, name: str, fields: dict[str, Any]) -> Any:
         return fields
 
 
-def _below(kind: type[msgspec.Struct]) -> Iterator[type[msgspec.Struct]]:
-    for child in kind.__subclasses__():
-        yield child
-        yield from _below(child)
+def _subclasses(cls: type[msgspec.Struct]) -> Iterator[Any]:
+    """Yield all direct and indirect subclasses."""
+    for subclass in cls.__subclasses__():
+        yield subclass
+        yield from _subclasses(subclass)
 
 
 class Outbox(Network):
     """A network for one process that records its effects, in order, instead of applying them.
 
-    `ask` puts a `wire.Question` to the referee.
+    `ask` sends a `wire.Question` to the referee and returns the reply. The checks in this class
+    only give a node the same errors as in a notebook; the referee does not rely on them.
     """
 
     def __init__(
@@ -225,18 +261,20 @@ class Outbox(Network):
         ask: Callable[[str, tuple[str, str] | None], Any],
     ):
         super().__init__(0, 0.0, VirtualLoop(), None)  # type: ignore[abstract]
-        self.record = self._list
-        self._ask = ask
+        self.record = self._record_as_effect
         self.effects: list[wire.Effect] = []
-        self._classes = _Classes()
+        self.busy = False  # whether the node's code is running
+        self._ask = ask
+        self._classes = _ProgramClasses()
         self._clock = Clock()
-        self._full = False
-        self.busy = False  # whether the node's code runs
-        self._lists: dict[str, list[Any]] = {}  # as they were written last
-        self._woken = 0
-        self._waking: dict[int, tuple[Callable[[Any], Any], Any]] = {}
-        # timer id -> the number and due time of its last wake
-        self._timers: dict[int, tuple[int, float]] = {}
+        self._disk_is_full = False
+        self._stored_lists: dict[str, list[Any]] = {}  # the last list written to each disk key
+        self._wake_count = 0
+        # The callback and the argument of each pending wake-up, by its number.
+        self._pending_wakes: dict[int, tuple[Callable[[Any], Any], Any]] = {}
+        # The number and the due time of each timer's latest wake-up, by the timer's id.
+        self._timer_wakes: dict[int, tuple[int, float]] = {}
+
         reach = None if boot.reach is None else frozenset(boot.reach)
         for id in boot.nodes:
             self.add(id, tuple(boot.peers), reach)
@@ -247,7 +285,8 @@ class Outbox(Network):
             loop=self.loop,
             world=self,
             seed=boot.seed,
-            # only numbers its calls; how often it has booted is for its disk to know
+            # The process needs this number only to keep its call ids unique. The true count would
+            # let a node know how often it has crashed without using its disk.
             boot=int(boot.seed[:7], 16),
             clock=self._clock,
             stored=wire.unpack(boot.stored, self._classes),
@@ -266,16 +305,10 @@ class Outbox(Network):
         for id, is_client in event.machines or ():
             self.add(id, (), None, is_client)
         if event.full is not None:
-            self._full = event.full
+            self._disk_is_full = event.full
+
         if event.wake is not None:
-            callback, argument = self._waking.pop(event.wake, (_nothing, None))
-            if (
-                isinstance(argument, Timer)
-                and argument.due is not None
-                and argument.due < event.now
-            ):
-                argument.due = event.now  # the node was paused, or slow
-            callback(argument)
+            self._run_wake(event.wake, event.now)
         elif event.message is not None:
             assert event.sender is not None
             message = wire.unpack(event.message, self._classes)
@@ -283,6 +316,14 @@ class Outbox(Network):
         else:
             self.process.boot()
         self.busy = False
+
+    def _run_wake(self, number: int, now: float) -> None:
+        if number not in self._pending_wakes:  # Its timer was reset.
+            return
+        callback, argument = self._pending_wakes.pop(number)
+        if isinstance(argument, Timer) and argument.due is not None and argument.due < now:
+            argument.due = now  # The timer fires late, because the node was paused or slow.
+        callback(argument)
 
     def sender(self, process: Any, copies: bool = True) -> Send:
         machines = self.machines
@@ -298,24 +339,26 @@ class Outbox(Network):
         return send
 
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
-        self._woken = number = self._woken + 1
-        timer = call = None
+        self._wake_count += 1
+        number = self._wake_count
+        timer_id = None
+        call_id = None
         function = getattr(callback, "__func__", None)
         if function is Process.fire:
             assert isinstance(argument, Timer)
-            timer = argument.id
-            last, when = self._timers.get(timer, (0, due))
-            if when != due:
-                self._waking.pop(last, None)  # it would find its timer set anew, and do nothing
-            self._timers[timer] = number, due
+            timer_id = argument.id
+            previous_number, previous_due = self._timer_wakes.get(timer_id, (0, due))
+            if previous_due != due:  # The timer was reset, so its previous wake-up is obsolete.
+                self._pending_wakes.pop(previous_number, None)
+            self._timer_wakes[timer_id] = (number, due)
         elif function is Process.expire:
-            call = argument
-        self._waking[number] = callback, argument
-        self.effects.append(wire.Wake(due, number, timer, call))
+            call_id = argument
+        self._pending_wakes[number] = (callback, argument)
+        self.effects.append(wire.Wake(due, number, timer_id, call_id))
 
-    def _list(self, event: tuple[Any, ...]) -> None:
+    def _record_as_effect(self, event: tuple[Any, ...]) -> None:
         _, kind, _, _, id, due, data = event
-        self.effects.append(_RECORDS[kind](id, due, data))
+        self.effects.append(_EFFECT_OF_TRACE_EVENT[kind](id, due, data))
 
     def sign(self, process: Any, digest: str) -> str:
         return str(self._ask(digest, None))
@@ -324,13 +367,15 @@ class Outbox(Network):
         return bool(self._ask(digest, (signer, signature)))
 
     def store(self, process: Any, key: Any, value: Any, deleted: bool) -> None:
-        if self._full and not deleted:
+        if self._disk_is_full and not deleted:
             raise disk_full()
         kept = 0
-        # a log is written as a whole each time that it grows
+        # A node rewrites its whole log whenever it grows, so send only what follows the unchanged
+        # prefix. The prefix is counted with iterators, because a Python loop would be slow.
         if type(key) is str and type(value) is list:
-            kept = sum(takewhile(bool, map(is_, self._lists.get(key, ()), value)))
-            self._lists[key] = value
+            is_unchanged = map(is_, self._stored_lists.get(key, ()), value)
+            kept = sum(takewhile(bool, is_unchanged))
+            self._stored_lists[key] = value
             value = value[kept:]
         self.effects.append(wire.Store(wire.pack(key), wire.pack(value), deleted, kept))
 
@@ -340,14 +385,10 @@ class Outbox(Network):
     def failed(self, process: Any, error: BaseException) -> None:
         if isinstance(error, MemoryError):
             raise error
-        self.effects.append(wire.Failed(process.traceback[-10_000:]))
+        self.effects.append(wire.Failed(process.traceback[-wire.TRACEBACK_LIMIT :]))
 
 
-def _nothing(argument: Any) -> None:
-    """What became of a wake that no longer matters."""
-
-
-_RECORDS: dict[str, Callable[[Any, Any, Any], wire.Effect]] = {
+_EFFECT_OF_TRACE_EVENT: dict[str, Callable[[Any, Any, Any], wire.Effect]] = {
     "state": lambda id, due, data: wire.State(data),
     "set": lambda id, due, data: wire.Set(id, due, data),
     "cancel": lambda id, due, data: wire.Cancel(id),

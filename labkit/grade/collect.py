@@ -1,5 +1,4 @@
-"""Finds each student's submission in a download from Canvas, Moodle or nbgrader, or in a plain
-folder.
+"""Finds each student's submission in a download from Canvas, Moodle or nbgrader, or in a folder.
 
 | layout | path of a file |
 |---|---|
@@ -36,7 +35,7 @@ CANVAS = re.compile(
 MOODLE = re.compile(
     r"(?P<prefix>(?P<name>.*)_(?P<id>\d+)_assignsubmission_)[a-z]+(?P<end>_?)(?P<original>.*)"
 )
-# as browsers, Jupyter and desktops add
+# The suffix that browsers, Jupyter and file managers add to the name of a copy.
 COPY = re.compile(r"(?: ?\((\d+)\)|-Copy(\d+)| - Copy| copy(?: (\d+))?)$")
 NOT_NOTEBOOKS = (
     ".pdf",
@@ -52,7 +51,9 @@ NOT_NOTEBOOKS = (
     ".toml",
     ".csv",
 )
-STAMP = "timestamp.txt"
+TIMESTAMP_FILE = "timestamp.txt"  # nbgrader puts it beside each submission
+MAX_DEFENCE_CODES = 20  # how many of a cell's last defence codes are kept
+MAX_OTHER_FILES = 10  # how many of a student's ungraded files are named
 
 Notebook = dict[str, Any]
 
@@ -61,8 +62,10 @@ Notebook = dict[str, Any]
 class _Candidate:
     """A file that may be a student's submission.
 
-    assignment: files with the same one were handed in for the same lab; None if each notebook
-    speaks for itself. lab: the one that the notebook is for.
+    Attributes:
+        assignment: Groups the files that were handed in for the same lab. It is nbgrader's folder,
+            "" in a download from an LMS, or None in a plain folder, which may mix labs.
+        lab: The lab that the notebook says it is for, if any.
     """
 
     submission: Submission
@@ -74,53 +77,62 @@ class _Candidate:
 def collect(
     source: Path, course: Course, lab: str | None = None
 ) -> list[tuple[Submission, Notebook]]:
-    """The newest submission of each student for each lab in `source`, with its notebook without
-    outputs.
+    """Return each student's newest submission for each lab, and its notebook without outputs.
 
-    lab: the lab that they were handed in for; by default the notebooks say. Raises `LabkitError` if
-    there is nothing to grade, the archive is refused, or no notebook names a lab of the course.
+    Args:
+        source: A zip, a folder or a single notebook.
+        course: The course whose labs they are for.
+        lab: The lab that they were handed in for. By default, the notebooks say.
+
+    Raises:
+        LabkitError: There is nothing to grade, the archive is refused, or no notebook names a lab
+            of the course.
     """
     if not source.exists():
         raise LabkitError(
             f"{source} does not exist: give the downloaded zip, a folder of submissions, or a "
             "notebook"
         )
-    labs = [one.name for one in course.labs]
-    files = (
-        files_in(source)
-        if source.is_dir() or _is_download(source)
-        else _single(source.resolve(), labs)
-    )
-    candidates = [
-        opened for file, one in _identified(files, labs) for opened in _opened(file, one, labs)
-    ]
+    labs = [course_lab.name for course_lab in course.labs]
+    if source.is_dir() or _is_download(source):
+        files = files_in(source)
+    else:
+        files = _single_submission(source.resolve(), labs)
+
+    candidates: list[_Candidate] = []
+    for file, candidate in _identify_students(files, labs):
+        candidates += _read_notebooks(file, candidate, labs)
     if not candidates:
         raise LabkitError(
             f"{source} holds no submissions: give the downloaded zip, or the folder of the "
             "notebooks"
         )
+
     groups: dict[tuple[str, str, str], list[_Candidate]] = defaultdict(list)
-    for one in _with_labs(candidates, labs, lab):
-        groups[one.submission.student, one.submission.lms_id, one.submission.lab].append(one)
+    for candidate in _assign_labs(candidates, labs, lab):
+        submission = candidate.submission
+        groups[submission.student, submission.lms_id, submission.lab].append(candidate)
     return [_best(group) for _, group in sorted(groups.items())]
 
 
 def _is_download(file: Path) -> bool:
-    return file.suffix.lower() == ".zip" and not (
-        CANVAS.fullmatch(file.name) or MOODLE.fullmatch(file.name)
-    )
+    """Whether a file is the zip of a whole class, rather than one student's upload."""
+    is_upload = CANVAS.fullmatch(file.name) or MOODLE.fullmatch(file.name)
+    return file.suffix.lower() == ".zip" and not is_upload
 
 
-def _single(file: Path, labs: Sequence[str]) -> list[File]:
-    """One file, with as much of its path as identifies the student."""
-    if (file.parent / STAMP).is_file():
-        return [on_disk(path, "/".join(path.parts[-3:])) for path in (file, file.parent / STAMP)]
-    in_folder = MOODLE.fullmatch(file.parent.name) or _stem(file.name) in labs
-    return [on_disk(file, "/".join(file.parts[-2:]) if in_folder else file.name)]
+def _single_submission(file: Path, labs: Sequence[str]) -> list[File]:
+    """List one file, with as much of its path as identifies the student."""
+    timestamp_file = file.parent / TIMESTAMP_FILE
+    if timestamp_file.is_file():
+        return [on_disk(path, "/".join(path.parts[-3:])) for path in (file, timestamp_file)]
+    if MOODLE.fullmatch(file.parent.name) or _stem(file.name) in labs:
+        return [on_disk(file, "/".join(file.parts[-2:]))]  # The folder names the student.
+    return [on_disk(file, file.name)]
 
 
 def _stem(name: str) -> str:
-    """A file's name without its suffixes and without the mark of a copy."""
+    """Return a file's name without its extensions and without the suffix of a copy."""
     stem = re.sub(r"(\.ipynb)+(\.\w+)?$|\.\w{1,5}$", "", name, flags=re.IGNORECASE)
     return COPY.sub("", stem).strip() or name
 
@@ -128,107 +140,128 @@ def _stem(name: str) -> str:
 # -- whose is it?
 
 
-def _identified(files: list[File], labs: Sequence[str]) -> Iterator[tuple[File, _Candidate]]:
-    stamps = {
-        file.path.parent: _stamp(file)
+def _identify_students(files: list[File], labs: Sequence[str]) -> Iterator[tuple[File, _Candidate]]:
+    """Recognize the layout of each file's path, and derive the student from it."""
+    timestamps = {
+        file.path.parent: _read_timestamp(file)
         for file in files
-        if file.path.name == STAMP and len(file.path.parts) > 2
+        if file.path.name == TIMESTAMP_FILE and len(file.path.parts) > 2
     }
-    files = [file for file in files if file.path.name != STAMP]
-    skipped = _wrappers([file.path for file in files], labs)
-    tops = {file.path.parts[skipped] for file in files}
-    is_canvas = 2 * sum(bool(CANVAS.fullmatch(top)) for top in tops) > len(tops)
+    files = [file for file in files if file.path.name != TIMESTAMP_FILE]
+    depth = _count_wrapper_folders([file.path for file in files], labs)
+
+    # A plain name can match Canvas's pattern by chance, so most of the names must match.
+    top_names = {file.path.parts[depth] for file in files}
+    canvas_names = [name for name in top_names if CANVAS.fullmatch(name)]
+    is_canvas = len(canvas_names) > len(top_names) / 2
+
     for file in files:
         plain = Submission(student="", lab="", file=str(file.path), order=file.time, time=file.time)
-        top, *below = file.path.parts[skipped:]
-        folder = next((parent for parent in file.path.parents if parent in stamps), None)
-        if moodle := next(filter(None, map(MOODLE.fullmatch, file.path.parts)), None):
-            yield file, _Candidate(_from_moodle(plain, moodle), "")
-        elif is_canvas and (canvas := CANVAS.fullmatch(top)):
-            yield file, _Candidate(_from_canvas(plain, canvas), "")
-        elif folder is not None:
-            student = folder.parent.name
-            when = stamps[folder]
-            feedback = f"{student}/{folder.name}/{file.path.stem}.html"
-            found = replace(
-                plain,
-                student=student,
-                layout="nbgrader",
-                feedback=feedback,
-                order=when or 0,
-                time=when,
-            )
-            yield file, _Candidate(found, folder.name)
+        top_name, *below = file.path.parts[depth:]
+        stamped_folders = [folder for folder in file.path.parents if folder in timestamps]
+        if moodle := _match_moodle(file.path):
+            yield file, _Candidate(_from_moodle(plain, moodle), assignment="")
+        elif is_canvas and (canvas := CANVAS.fullmatch(top_name)):
+            yield file, _Candidate(_from_canvas(plain, canvas), assignment="")
+        elif stamped_folders:
+            folder = stamped_folders[0]
+            submission = _from_nbgrader(plain, folder, timestamps[folder])
+            yield file, _Candidate(submission, assignment=folder.name)
         else:
-            yield file, _Candidate(replace(plain, student=top if below else _stem(top)), None)
+            student = top_name if below else _stem(top_name)
+            yield file, _Candidate(replace(plain, student=student), assignment=None)
 
 
-def _wrappers(paths: Sequence[PurePosixPath], labs: Sequence[str]) -> int:
-    """The number of outer folders that hold the whole class, as when a folder was zipped."""
+def _count_wrapper_folders(paths: Sequence[PurePosixPath], labs: Sequence[str]) -> int:
+    """Count the outer folders that hold the whole class, as when a folder was zipped."""
     depth = 0
-    while (
-        paths
-        and all(len(path.parts) > depth + 1 for path in paths)
-        and len({p.parts[depth] for p in paths}) == 1
-    ):
-        inside = {_stem(path.parts[depth + 1]) for path in paths}
-        is_class = len(inside) > 2 or all(CANVAS.fullmatch(path.parts[depth + 1]) for path in paths)
-        if not inside.isdisjoint([*labs, "exercises"]) or not (
-            is_class or "submi" in paths[0].parts[depth].lower()
-        ):
-            break
+    while _is_wrapper_folder(paths, depth, labs):
         depth += 1
     return depth
 
 
-def _from_canvas(plain: Submission, found: re.Match[str]) -> Submission:
-    id = found["id"] or found["anonymous"]
-    late = bool(found["late"] or found["anonymous_late"])
-    feedback = f"{found['prefix']}feedback.html" if found["file"] else ""
+def _is_wrapper_folder(paths: Sequence[PurePosixPath], depth: int, labs: Sequence[str]) -> bool:
+    """Whether all paths share one folder at this depth, and it is not a single student's."""
+    if not paths or any(len(path.parts) <= depth + 1 for path in paths):
+        return False
+    folders = {path.parts[depth] for path in paths}
+    if len(folders) > 1:
+        return False
+
+    entries = [path.parts[depth + 1] for path in paths]
+    stems = {_stem(entry) for entry in entries}
+    if not stems.isdisjoint([*labs, "exercises"]):  # These are the names inside a student's folder.
+        return False
+    looks_like_class = len(stems) > 2 or all(CANVAS.fullmatch(entry) for entry in entries)
+    return looks_like_class or "submi" in folders.pop().lower()  # "submissions" or "submitted"
+
+
+def _match_moodle(path: PurePosixPath) -> re.Match[str] | None:
+    for part in path.parts:
+        if match := MOODLE.fullmatch(part):
+            return match
+    return None
+
+
+def _from_canvas(plain: Submission, match: re.Match[str]) -> Submission:
+    id = match["id"] or match["anonymous"]
     return replace(
         plain,
         student=id,
-        name=found["name"] or "",
+        name=match["name"] or "",
         layout="canvas",
         lms_id=id,
-        feedback=feedback,
-        late=late,
-        order=float(found["file"] or 0),
+        feedback=f"{match['prefix']}feedback.html" if match["file"] else "",
+        late=bool(match["late"] or match["anonymous_late"]),
+        order=float(match["file"] or 0),  # A later upload has a higher file id.
         time=None,
     )
 
 
-def _from_moodle(plain: Submission, found: re.Match[str]) -> Submission:
-    feedback = f"{found['prefix']}file{found['end']}/feedback.html"
+def _from_moodle(plain: Submission, match: re.Match[str]) -> Submission:
     return replace(
         plain,
-        student=found["name"],
-        name=found["name"],
+        student=match["name"],
+        name=match["name"],
         layout="moodle",
-        lms_id=found["id"],
-        feedback=feedback,
+        lms_id=match["id"],
+        feedback=f"{match['prefix']}file{match['end']}/feedback.html",
     )
 
 
-def _stamp(file: File) -> float | None:
-    """Nbgrader's time of submission, such as `2030-01-30 10:30:47.524219 UTC`."""
+def _from_nbgrader(plain: Submission, folder: PurePosixPath, time: float | None) -> Submission:
+    student = folder.parent.name
+    return replace(
+        plain,
+        student=student,
+        layout="nbgrader",
+        feedback=f"{student}/{folder.name}/{PurePosixPath(plain.file).stem}.html",
+        order=time or 0,
+        time=time,
+    )
+
+
+def _read_timestamp(file: File) -> float | None:
+    """Parse nbgrader's time of submission, such as `2030-01-30 10:30:47.524219 UTC`."""
     with suppress(LabkitError, ValueError):
-        when = datetime.fromisoformat(
-            re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", file.read().decode().strip())
-        )
-        return (when if when.tzinfo else when.replace(tzinfo=UTC)).timestamp()
+        text = file.read().decode().strip()
+        # ISO 8601 allows neither a zone's name nor a space before an offset.
+        when = datetime.fromisoformat(re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", text))
+        if when.tzinfo is None:
+            when = when.replace(tzinfo=UTC)
+        return when.timestamp()
     return None
 
 
 # -- what is in it?
 
 
-def _opened(
-    file: File, one: _Candidate, labs: Sequence[str], nested: bool = False
+def _read_notebooks(
+    file: File, candidate: _Candidate, labs: Sequence[str], nested: bool = False
 ) -> Iterator[_Candidate]:
-    """The candidate with its notebook or its error.
+    """Yield the candidate with its notebook, or with the reason why it cannot be read.
 
-    A student's zip yields one for each of its notebooks.
+    A student's zip yields one candidate for each of its notebooks.
     """
     suffix = file.path.suffix.lower()
     try:
@@ -236,53 +269,64 @@ def _opened(
             raise UnreadableFile("it is not a notebook (.ipynb)")
         data = file.read()
         if suffix == ".zip" and not nested:
-            inside = [
-                member
-                for member in members(io.BytesIO(data), len(data))
-                if member.path.suffix == ".ipynb"
-            ]
-            if not inside:
-                raise UnreadableFile("the zip holds no notebook")
-            for member in inside:
-                inner = _Candidate(
-                    replace(one.submission, file=f"{file.path}/{member.path}"), one.assignment
-                )
-                yield from _opened(member, inner, labs, nested=True)
+            for member in _notebooks_in_zip(data):
+                submission = replace(candidate.submission, file=f"{file.path}/{member.path}")
+                inner = _Candidate(submission, candidate.assignment)
+                yield from _read_notebooks(member, inner, labs, nested=True)
             return
         notebook = read_notebook(data)
-        one.notebook = _without_outputs(notebook)
-        one.lab = lab_of(notebook)
+        candidate.notebook = _without_outputs(notebook)
+        candidate.lab = lab_of(notebook)
     except (UnreadableFile, CourseError) as error:
-        one.submission.error = str(error)
-    one.lab = one.lab or next((lab for lab in labs if _stem(file.path.name) == lab), "")
-    yield one
+        candidate.submission.error = str(error)
+
+    stem = _stem(file.path.name)
+    if not candidate.lab and stem in labs:
+        candidate.lab = stem
+    yield candidate
+
+
+def _notebooks_in_zip(data: bytes) -> list[File]:
+    files = members(io.BytesIO(data), len(data))
+    notebooks = [file for file in files if file.path.suffix == ".ipynb"]
+    if not notebooks:
+        raise UnreadableFile("the zip holds no notebook")
+    return notebooks
 
 
 def _without_outputs(notebook: Notebook) -> Notebook:
-    """The cells' types, roles and sources, and the outputs that hold the code of a defence."""
-    kept: list[dict[str, Any]] = []
+    """Keep only the cells' types, roles and sources, and the outputs with the code of a defence."""
+    kept_cells = []
     for cell in notebook["cells"]:
         role = cells.role(cell)
-        kind = "code" if cell.get("cell_type") == "code" else "markdown"
-        source = (
-            cells.source_of(cell).encode(errors="replace").decode()
-            if kind == "code" or role
-            else ""
-        )
-        kept.append({"cell_type": kind, "metadata": {"labkit": {"role": role}}, "source": source})
+        is_code = cell.get("cell_type") == "code"
+        kept: dict[str, Any] = {
+            "cell_type": "code" if is_code else "markdown",
+            "metadata": {"labkit": {"role": role}},
+            "source": _valid_unicode(cells.source_of(cell)) if is_code or role else "",
+        }
         with suppress(RecursionError):
-            codes = re.findall(
-                r'Defence of [^"<]{1,200}', json.dumps(cell.get("outputs"), ensure_ascii=False)
-            )
-            texts = [code.encode(errors="replace").decode() for code in codes[-20:]]
-            kept[-1]["outputs"] = [
-                {"output_type": "display_data", "data": {"text/plain": text}} for text in texts
-            ]
-    return {"cells": kept}
+            kept["outputs"] = _defence_outputs(cell)
+        kept_cells.append(kept)
+    return {"cells": kept_cells}
+
+
+def _defence_outputs(cell: dict[str, Any]) -> list[dict[str, Any]]:
+    all_outputs = json.dumps(cell.get("outputs"), ensure_ascii=False)
+    codes = re.findall(r'Defence of [^"<]{1,200}', all_outputs)
+    return [
+        {"output_type": "display_data", "data": {"text/plain": _valid_unicode(code)}}
+        for code in codes[-MAX_DEFENCE_CODES:]
+    ]
+
+
+def _valid_unicode(text: str) -> str:
+    """Replace lone surrogates, which JSON can hold but UTF-8 cannot."""
+    return text.encode(errors="replace").decode()
 
 
 def code_digest(notebook: Notebook) -> str:
-    """A digest of all in a collected notebook that its grade depends on."""
+    """Return a digest of everything in a collected notebook that its grade depends on."""
     content = [(cell["cell_type"], cell["metadata"], cell["source"]) for cell in notebook["cells"]]
     return hashlib.sha256(json.dumps(content).encode()).hexdigest()
 
@@ -290,73 +334,92 @@ def code_digest(notebook: Notebook) -> str:
 # -- which lab is it for, and which file counts?
 
 
-def _with_labs(
+def _assign_labs(
     candidates: list[_Candidate], labs: Sequence[str], wanted: str | None
 ) -> Iterator[_Candidate]:
-    """The candidates that belong to a lab, with that lab.
+    """Set the lab of each candidate's submission, and skip those that are not to be graded.
 
     A notebook for another lab becomes an error, so that a student who uploads last week's file does
     not replace last week's grade.
     """
-    votes: dict[str | None, Counter[str]] = defaultdict(Counter)
-    for one in candidates:
-        votes[one.assignment].update([one.lab] if one.lab in labs else [])
-    usual = {
-        assignment: "".join(lab for lab, _ in count.most_common(1))
-        for assignment, count in votes.items()
+    majority_lab = _majority_labs(candidates, labs)
+    students_with_notebook = {
+        candidate.submission.student for candidate in candidates if candidate.lab in labs
     }
-    is_shared = wanted in usual.values()  # nbgrader's folder holds all assignments
-    with_notebook = {one.submission.student for one in candidates if one.lab in labs}
-    for one in candidates:
-        lab = wanted or usual[one.assignment]
-        if one.assignment and is_shared and usual[one.assignment] != wanted:
+    for candidate in candidates:
+        submission = candidate.submission
+        assignment = candidate.assignment
+        # nbgrader's folder holds all assignments. If one is for the wanted lab, skip the others.
+        if assignment and wanted in majority_lab.values() and majority_lab[assignment] != wanted:
             continue
-        if one.assignment is None and not wanted:
-            if one.lab not in labs and one.submission.student in with_notebook:
+
+        lab = wanted or majority_lab[assignment]
+        if assignment is None and not wanted:  # In a plain folder, each notebook names its lab.
+            if candidate.lab in labs:
+                lab = candidate.lab
+            elif submission.student in students_with_notebook:
                 continue
-            lab = one.lab if one.lab in labs else lab
         if not lab:
             raise LabkitError(
-                f"{one.submission.file} does not say which lab it is for: name the lab with "
-                "--exercise"
+                f"{submission.file} does not say which lab it is for: name the lab with --exercise"
             )
-        if one.lab not in ("", lab):
-            one.submission.error = (
-                one.submission.error or f"it is for the lab {one.lab!r}, not for {lab!r}"
-            )
-        one.submission.lab = lab
-        yield one
+
+        if candidate.lab not in ("", lab) and not submission.error:
+            submission.error = f"it is for the lab {candidate.lab!r}, not for {lab!r}"
+        submission.lab = lab
+        yield candidate
+
+
+def _majority_labs(candidates: list[_Candidate], labs: Sequence[str]) -> dict[str | None, str]:
+    """Return, for each assignment, the lab that most of its notebooks name, or ""."""
+    votes: dict[str | None, Counter[str]] = defaultdict(Counter)
+    for candidate in candidates:
+        counts = votes[candidate.assignment]
+        if candidate.lab in labs:
+            counts[candidate.lab] += 1
+    return {
+        assignment: max(counts, key=counts.__getitem__, default="")
+        for assignment, counts in votes.items()
+    }
 
 
 def _best(group: list[_Candidate]) -> tuple[Submission, Notebook]:
-    """Of one student's files, the newest readable one that names the lab and is not a stub."""
-
-    def rank(one: _Candidate) -> tuple[Any, ...]:
-        found = one.submission
-        name = PurePosixPath(one.submission.file).name
-        text = "\n".join(cell["source"] for cell in one.notebook["cells"])
-        is_answer = bool(one.lab) and not PLACEHOLDER.search(text)
-        copy = COPY.search(name.partition(".ipynb")[0])
-        number = 0 if copy is None else int(next(filter(None, copy.groups()), "1"))
-        return (
-            not found.error,
-            bool(one.lab),
-            is_answer,
-            ".ipynb" in name,
-            found.order // 1,
-            number,
-            len(text),
-        )
-
-    best = max(group, key=rank)
-    rivals = [
-        one
-        for one in group
-        if one is not best and ".ipynb" in one.submission.file and one.lab in ("", best.lab)
+    """Choose which of one student's files counts, and note the others that hold different code."""
+    best = max(group, key=_rank)
+    other_files = [
+        candidate.submission.file
+        for candidate in group
+        if candidate is not best
+        and ".ipynb" in candidate.submission.file
+        and candidate.lab in ("", best.lab)
+        and code_digest(candidate.notebook) != code_digest(best.notebook)
     ]
-    others = [
-        one.submission.file
-        for one in rivals
-        if code_digest(one.notebook) != code_digest(best.notebook)
-    ]
-    return replace(best.submission, others=others[:10]), best.notebook
+    return replace(best.submission, others=other_files[:MAX_OTHER_FILES]), best.notebook
+
+
+def _rank(candidate: _Candidate) -> tuple[Any, ...]:
+    """Return a key that is highest for the newest readable notebook that answers the lab."""
+    submission = candidate.submission
+    name = PurePosixPath(submission.file).name
+    text = "\n".join(cell["source"] for cell in candidate.notebook["cells"])
+    is_readable = not submission.error
+    names_lab = bool(candidate.lab)
+    is_answer = names_lab and not PLACEHOLDER.search(text)
+    return (
+        is_readable,
+        names_lab,
+        is_answer,
+        ".ipynb" in name,
+        submission.order // 1,  # Files from the same second count as equally new.
+        _copy_number(name),
+        len(text),
+    )
+
+
+def _copy_number(name: str) -> int:
+    """Return 2 for "lab (2).ipynb", 1 for "lab - Copy.ipynb", and 0 for "lab.ipynb"."""
+    match = COPY.search(name.partition(".ipynb")[0])
+    if match is None:
+        return 0
+    numbers = [group for group in match.groups() if group]
+    return int(numbers[0]) if numbers else 1

@@ -1,10 +1,8 @@
-"""What a process does to itself before it runs a stranger's code: limits, an unprivileged user,
-Landlock, seccomp.
+"""Confines a process before it runs untrusted code: resource limits, user, Landlock and seccomp.
 
-This runs inside the sandboxed child, in trusted code, so that the limits hold whatever stands
-around the child. Every step only ever takes something away, and none of it can be undone
-afterwards: hard resource limits, a changed uid, `PR_SET_NO_NEW_PRIVS`, a Landlock ruleset and a
-seccomp filter are all kept until the process ends.
+Trusted code calls this inside the sandbox, so that the limits hold in every kind of sandbox. Each
+step only removes rights, and cannot be undone: hard resource limits, a changed uid,
+`PR_SET_NO_NEW_PRIVS`, a Landlock ruleset and a seccomp filter all last until the process ends.
 
 The module can be imported anywhere, but works only on Linux. It uses ctypes, because the C library
 has no wrappers for Landlock and seccomp; the kernel's headers (linux/landlock.h, linux/seccomp.h,
@@ -13,11 +11,13 @@ linux/filter.h) define the interface.
 
 import contextlib
 import ctypes
+import errno
 import functools
 import os
 import platform
 import struct
 from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 NOBODY = 65534  # the user that owns nothing
 
@@ -29,6 +29,8 @@ PR_SET_SECCOMP = 22
 SECCOMP_MODE_FILTER = 2
 CAP_DAC_OVERRIDE = 1
 CAP_DAC_READ_SEARCH = 2
+LINUX_CAPABILITY_VERSION_3 = 0x20080522
+SIGKILL = 9  # The module `signal` lacks this name on Windows.
 
 
 @functools.cache
@@ -37,10 +39,11 @@ def libc() -> ctypes.CDLL:
     return ctypes.CDLL(None, use_errno=True)
 
 
-def _check(result: int, what: str) -> int:
+def _check(result: int, operation: str) -> int:
+    """Return the result of a C function, or raise its `OSError` if the result is negative."""
     if result < 0:
         number = ctypes.get_errno()
-        raise OSError(number, f"{what}: {os.strerror(number)}")
+        raise OSError(number, f"{operation}: {os.strerror(number)}")
     return result
 
 
@@ -52,11 +55,13 @@ def _prctl(option: int, value: int, pointer: object = None) -> None:
 
 
 def set_limits(memory: int, cpu: int, *, processes: bool) -> None:
-    """Hold this process to `memory` bytes of address space and `cpu` seconds; it writes no file and
-    dumps no core.
+    """Limit this process's resources, and forbid it to write files or dump core.
 
-    Without `processes` it can start neither a process nor a thread (`RLIMIT_NPROC`, which the
-    kernel ignores for root).
+    Args:
+        memory: The limit of address space, in bytes.
+        cpu: The limit of processor time, in seconds.
+        processes: Whether it may start processes and threads. False stops a fork bomb with
+            `RLIMIT_NPROC`, which the kernel ignores for root.
     """
     import resource
 
@@ -69,8 +74,9 @@ def set_limits(memory: int, cpu: int, *, processes: bool) -> None:
         (resource.RLIMIT_MEMLOCK, 0),
         (resource.RLIMIT_MSGQUEUE, 0),
     ):
-        hard = resource.getrlimit(name)[1]
-        value = value if hard == resource.RLIM_INFINITY else min(value, hard)
+        _, hard_limit = resource.getrlimit(name)
+        if hard_limit != resource.RLIM_INFINITY:
+            value = min(value, hard_limit)
         resource.setrlimit(name, (value, value))
     if not processes:
         resource.setrlimit(resource.RLIMIT_NPROC, (0, 0))
@@ -87,7 +93,7 @@ def close_all_except(*kept: int) -> None:
 
 def die_with_parent() -> None:
     """Have the kernel kill this process when the one that started it ends."""
-    _prctl(PR_SET_PDEATHSIG, 9)
+    _prctl(PR_SET_PDEATHSIG, SIGKILL)
 
 
 def hide_memory() -> None:
@@ -99,30 +105,37 @@ def hide_memory() -> None:
 
 
 def drop_root(*, keep_reading: bool = False) -> None:
-    """Switch to the user `nobody` if this process is root and may do so, which some containers
-    forbid.
+    """Switch to the user `nobody` and drop all capabilities, if this process is root.
 
-    `keep_reading` retains root's access to files, because Python may be installed in a private
-    folder. Files are then protected only by the file broker.
+    Some containers forbid the switch; the capabilities are dropped anyway.
+
+    Args:
+        keep_reading: Whether to retain root's access to files, because Python may be installed in
+            a private folder. Files are then protected only by the file broker.
     """
     if os.getuid() != 0:
         return
-    # version 3, this process
-    header = ctypes.create_string_buffer(struct.pack("=Ii", 0x20080522, 0))
-    held = (ctypes.c_uint32 * 6)()
-    _check(libc().capget(header, held), "capget")
-    kept = (
-        (held[0] & 1 << CAP_DAC_READ_SEARCH or held[0] & 1 << CAP_DAC_OVERRIDE)
-        if keep_reading
-        else 0
-    )
+
+    # The pid 0 in the header means this process. The data are the effective, permitted and
+    # inheritable sets of capabilities 0 to 31, followed by those of 32 to 63.
+    header = ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, 0))
+    capabilities = (ctypes.c_uint32 * 6)()
+    _check(libc().capget(header, capabilities), "capget")
+    effective = capabilities[0]
+
+    kept = 0
+    if keep_reading:  # Prefer the capability that allows only reading.
+        kept = effective & (1 << CAP_DAC_READ_SEARCH) or effective & (1 << CAP_DAC_OVERRIDE)
+
     _prctl(PR_SET_KEEPCAPS, 1)
+    # Without either capability, the process can keep reading root's files only by staying root.
     if kept or not keep_reading:
         with contextlib.suppress(OSError):
             os.setgroups([])
             os.setresgid(NOBODY, NOBODY, NOBODY)
             os.setresuid(NOBODY, NOBODY, NOBODY)
-    _check(libc().capset(header, struct.pack("=6I", kept, kept, 0, 0, 0, 0)), "capset")
+    new_capabilities = struct.pack("=6I", *(kept, kept, 0), *(0, 0, 0))
+    _check(libc().capset(header, new_capabilities), "capset")
 
 
 def no_new_privileges() -> None:
@@ -130,14 +143,24 @@ def no_new_privileges() -> None:
     _prctl(PR_SET_NO_NEW_PRIVS, 1)
 
 
-# -- Landlock: which files exist for this process
+# -- Landlock: which files this process can open
 
-# the same on every architecture
+# The numbers of Landlock's system calls, which are the same on every architecture.
 _CREATE_RULESET = 444
 _ADD_RULE = 445
 _RESTRICT_SELF = 446
+
+_RULE_PATH_BENEATH = 1
+
+# Access rights, named as in linux/landlock.h.
 _READ_FILE = 1 << 2
 _READ_DIR = 1 << 3
+_REFER = 1 << 13
+_TRUNCATE = 1 << 14
+_IOCTL_DEV = 1 << 15
+_FILE_RIGHTS_OF_ABI_1 = (1 << 13) - 1
+_BIND_AND_CONNECT_TCP = 0b11
+_SCOPE_ABSTRACT_SOCKETS_AND_SIGNALS = 0b11
 
 
 def landlock_version() -> int:
@@ -146,85 +169,123 @@ def landlock_version() -> int:
 
 
 def landlock(readable: Iterable[str], hidden: Sequence[str], listable: Iterable[str]) -> None:
-    """From now on this process reads only `readable`: files, and folders with all below them except
-    `hidden`.
+    """Restrict this process to reading the given files.
 
-    It also sees which names stand in and below the folders of `listable`, so that imports find
-    their way.
+    It can write, create, remove and execute nothing. From ABI 4 on it can open no TCP connection,
+    and from ABI 6 on it can reach no outside process by a signal or an abstract socket.
 
-    It writes, creates, removes and executes nothing; from ABI 4 on it opens no TCP connection, and
-    from 6 on it reaches no process outside by signal or abstract socket.
+    Args:
+        readable: Files, and folders with everything below them.
+        hidden: Exceptions within those folders.
+        listable: Folders that may be listed, with those below them, so that imports work.
     """
-    version = landlock_version()
-    files = (1 << 13) - 1  # the thirteen rights of the first ABI
-    for since, right in ((2, 13), (3, 14), (5, 15)):  # refer, truncate, ioctl on devices
-        files |= (version >= since) << right
-    attributes = struct.pack(
-        "=QQQ", files, 0b11 if version >= 4 else 0, 0b11 if version >= 6 else 0
-    )
-    size = 24 if version >= 6 else 16 if version >= 4 else 8
-    ruleset = _check(
-        libc().syscall(_CREATE_RULESET, attributes, ctypes.c_size_t(size), ctypes.c_uint(0)),
-        "landlock",
-    )
-    rules = [rule for path in readable for rule in _rules(os.path.realpath(path), hidden)]
-    for path, rights in [*rules, *((path, _READ_DIR) for path in listable)]:
+    attributes = _ruleset_attributes(landlock_version())
+    size = ctypes.c_size_t(len(attributes))
+    no_flags = ctypes.c_uint(0)
+    ruleset = _check(libc().syscall(_CREATE_RULESET, attributes, size, no_flags), "landlock")
+
+    rules = [rule for path in readable for rule in _read_rules(os.path.realpath(path), hidden)]
+    rules += [(path, _READ_DIR) for path in listable]
+    for path, rights in rules:
         handle = os.open(path, os.O_PATH | os.O_CLOEXEC)
         rule = struct.pack("=Qi", rights, handle)
-        _check(libc().syscall(_ADD_RULE, ruleset, 1, rule, ctypes.c_uint(0)), f"landlock {path}")
+        result = libc().syscall(_ADD_RULE, ruleset, _RULE_PATH_BENEATH, rule, no_flags)
+        _check(result, f"landlock {path}")
         os.close(handle)
-    _check(libc().syscall(_RESTRICT_SELF, ruleset, ctypes.c_uint(0)), "landlock")
+
+    _check(libc().syscall(_RESTRICT_SELF, ruleset, no_flags), "landlock")
     os.close(ruleset)
 
 
-def _rules(path: str, hidden: Sequence[str]) -> Iterator[tuple[str, int]]:
-    """The rules that make a path readable.
+def _ruleset_attributes(version: int) -> bytes:
+    """Return a `struct landlock_ruleset_attr` that denies every right of this ABI by default."""
+    file_rights = _FILE_RIGHTS_OF_ABI_1
+    if version >= 2:
+        file_rights |= _REFER
+    if version >= 3:
+        file_rights |= _TRUNCATE
+    if version >= 5:
+        file_rights |= _IOCTL_DEV
 
-    A rule has no exceptions, so a folder with some gets one for each entry.
+    attributes = struct.pack("=Q", file_rights)
+    if version >= 4:
+        attributes += struct.pack("=Q", _BIND_AND_CONNECT_TCP)
+    if version >= 6:
+        attributes += struct.pack("=Q", _SCOPE_ABSTRACT_SOCKETS_AND_SIGNALS)
+    return attributes
+
+
+def _read_rules(path: str, hidden: Sequence[str]) -> Iterator[tuple[str, int]]:
+    """Yield the rules, as (path, rights), that make `path` readable except for `hidden`.
+
+    A Landlock rule cannot have exceptions, so a folder that contains a hidden one gets a rule for
+    each of its other entries.
     """
     if any(folder.startswith(path + "/") for folder in hidden):
         yield path, _READ_DIR
         for entry in os.scandir(path):
             if entry.path not in hidden and not entry.is_symlink():
-                yield from _rules(entry.path, hidden)
+                yield from _read_rules(entry.path, hidden)
+    elif os.path.isdir(path):
+        yield path, _READ_FILE | _READ_DIR
     else:
-        yield path, _READ_FILE | _READ_DIR if os.path.isdir(path) else _READ_FILE
+        yield path, _READ_FILE
 
 
-# -- seccomp: which system calls exist for this process
+# -- seccomp: which system calls this process can make
 
-# AUDIT_ARCH_*, column below
-_ARCHITECTURES = {"x86_64": (0xC000003E, 0), "aarch64": (0xC00000B7, 1)}
-# SECCOMP_RET_ALLOW, _ERRNO | EPERM, _KILL_PROCESS
+_AUDIT_ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
+# The tables below give two numbers for each system call. This says which of them applies.
+_COLUMNS = {"x86_64": 0, "aarch64": 1}
+
+# The verdicts of a filter (SECCOMP_RET_*).
 _ALLOW = 0x7FFF0000
-_REFUSE = 0x00050001
 _KILL = 0x80000000
-_REFUSE_ENOSYS = 0x00050000 | 38
-_REFUSE_ENOENT = 0x00050000 | 2
 _TRAP = 0x00030000
-# BPF_LD|W|ABS, BPF_JMP|JEQ|K, BPF_JMP|JGE|K, BPF_RET|K
-_LOAD = 0x20
-_EQUAL = 0x15
-_ABOVE = 0x35
-_RETURN = 0x06
+_ERRNO = 0x00050000
+_REFUSE = _ERRNO | errno.EPERM
+_REFUSE_ENOSYS = _ERRNO | errno.ENOSYS
+_REFUSE_ENOENT = _ERRNO | errno.ENOENT
+_RETURN_ZERO = _ERRNO  # With the error number 0, the call does nothing and returns 0.
 
-Step = tuple[int, int, int, int]  # an instruction: code, jump if true, jump if false, operand
+# The operation codes of classic BPF, the language of filters.
+_LOAD = 0x20  # BPF_LD | BPF_W | BPF_ABS
+_JUMP_IF_EQUAL = 0x15  # BPF_JMP | BPF_JEQ | BPF_K
+_JUMP_IF_AT_LEAST = 0x35  # BPF_JMP | BPF_JGE | BPF_K
+_RETURN = 0x06  # BPF_RET | BPF_K
+_INSTRUCTION_FORMAT = "=HBBI"
 
-# What a Python process needs that computes, reads files it is shown and talks over a socket it
-# already holds, with the numbers on x86_64 and aarch64. Not here, and so refused: to start a
-# process or a program, to signal or trace another, to open a socket, to mount, to change a user,
-# shared memory, message queues, io_uring, bpf, keys, ... So is whatever tells of other processes
-# (their groups, sessions and priorities, how many there are, how much memory is free): a node that
-# is down has none, and what one node does another could see there.
-_SYSCALLS = """
+# Offsets in `struct seccomp_data`, which is a filter's input.
+_NUMBER_OFFSET = 0
+_ARCHITECTURE_OFFSET = 4
+_ARGUMENTS_OFFSET = 16
+
+# The operation, how many instructions to skip if true and if false, and the operand.
+Instruction = tuple[int, int, int, int]
+# A verdict, or the name of a call in `_RESTRICTED`, whose verdict depends on an argument.
+Action = int | str
+
+# The calls that Python needs to compute, read permitted files and use a socket that it already
+# holds. Each has its number on x86_64 and on aarch64, or "-" where it does not exist.
+#
+# All others are refused: starting a process or a program, signalling or tracing another, opening a
+# socket, mounting, changing the user, shared memory, message queues, io_uring, bpf, keys and so on.
+# So are calls that describe other processes (their groups, sessions, priorities and number, or the
+# free memory). With those, a node could tell whether another has crashed, or signal to it.
+_ALLOWED_TABLE = """
 read 0 63,write 1 64,recvfrom 45 207,sendto 44 206,recvmsg 47 212,close 3 57,close_range 436 436
-fstat 5 80,newfstatat 262 79,stat 4 -,lstat 6 -,statx 332 291,fstatfs 138 44,statfs 137 43,openat 257 56,open 2 -
-lseek 8 62,pread64 17 67,readv 19 65,writev 20 66,access 21 -,faccessat 269 48,faccessat2 439 439,readlink 89 -
-readlinkat 267 78,getcwd 79 17,chdir 80 49,getdents64 217 61,dup 32 23,dup2 33 -,dup3 292 24,pipe2 293 59
-poll 7 -,ppoll 271 73,select 23 -,pselect6 270 72,epoll_create1 291 20,epoll_ctl 233 21,epoll_wait 232 -
+fstat 5 80,newfstatat 262 79,stat 4 -,lstat 6 -,statx 332 291,fstatfs 138 44,statfs 137 43
+openat 257 56,open 2 -
+lseek 8 62,pread64 17 67,readv 19 65,writev 20 66
+access 21 -,faccessat 269 48,faccessat2 439 439,readlink 89 -
+readlinkat 267 78,getcwd 79 17,chdir 80 49,getdents64 217 61
+dup 32 23,dup2 33 -,dup3 292 24,pipe2 293 59
+poll 7 -,ppoll 271 73,select 23 -,pselect6 270 72
+epoll_create1 291 20,epoll_ctl 233 21,epoll_wait 232 -
 epoll_pwait 281 22,eventfd2 290 19,shutdown 48 210
 mmap 9 222,munmap 11 215,mprotect 10 226,mremap 25 216,madvise 28 233,brk 12 214,membarrier 324 283
-rt_sigaction 13 134,rt_sigprocmask 14 135,rt_sigreturn 15 139,sigaltstack 131 132,setitimer 38 103,getitimer 36 102
+rt_sigaction 13 134,rt_sigprocmask 14 135,rt_sigreturn 15 139,sigaltstack 131 132
+setitimer 38 103,getitimer 36 102
 alarm 37 -,pause 34 -,getuid 102 174,geteuid 107 175,getgid 104 176
 getegid 108 177,getgroups 115 158
 uname 63 160,times 100 153,getrusage 98 165,getrlimit 97 163,setrlimit 160 164,umask 95 166
@@ -233,11 +294,11 @@ set_robust_list 273 99,rseq 334 293,set_tid_address 218 96,sched_yield 24 124
 getrandom 318 278,arch_prctl 158 -,restart_syscall 219 128
 exit 60 93,exit_group 231 94
 """
-_NUMBERS_BY_NAME = {
-    name: row for name, *row in map(str.split, _SYSCALLS.strip().replace("\n", ",").split(","))
-}
-# Those of them that take a path or describe a file. With a file broker, the first group is emulated
-# and the rest fail.
+_ALLOWED_ENTRIES = _ALLOWED_TABLE.strip().replace("\n", ",").split(",")
+_ALLOWED = {name: numbers for name, *numbers in map(str.split, _ALLOWED_ENTRIES)}
+
+# The allowed calls that take a path or describe a file. With a file broker, those in `BROKERED` are
+# emulated and those in `_NOT_BROKERED` fail.
 BROKERED = ("open", "openat", "stat", "lstat", "fstat", "newfstatat")
 _NOT_BROKERED = (
     "statx",
@@ -250,125 +311,152 @@ _NOT_BROKERED = (
     "readlinkat",
     "chdir",
 )
-# Allowed with some arguments only, each by its place among them and the values that are fine.
-_ONLY: dict[str, tuple[tuple[int, int], int, tuple[int, ...]]] = {
-    # copies and flags; locks are a memory that processes share
-    "fcntl": ((72, 25), 1, (0, 1, 2, 3, 4, 1030)),
-    # what a file is, and its flags
-    "ioctl": ((16, 29), 1, (0x5401, 0x5413, 0x541B, 0x5421, 0x5450, 0x5451)),
-    # private ones; through a mapped file, others would be shared
-    "futex": ((202, 98), 1, (128, 129, 137, 393)),
-    "prlimit": ((302, 261), 0, (0,)),  # this process's own limits,
-    "sched_getaffinity": ((204, 123), 0, (0,)),  # and its own processors
-    **{  # the machine's clocks and its own; by its number, any process has one
-        name: (numbers, 0, tuple(range(12)))
-        for name, numbers in (
-            ("clock_gettime", (228, 113)),
-            ("clock_getres", (229, 114)),
-            ("clock_nanosleep", (230, 115)),
-        )
-    },
+
+
+class _Restriction(NamedTuple):
+    """Allows a system call only if the argument with the index `argument` is one of `values`."""
+
+    numbers: tuple[int, int]
+    argument: int
+    values: tuple[int, ...]
+
+
+# The ids of the machine's clocks and of the caller's own. Other ids name the processor-time clocks
+# of other processes, which would reveal their activity.
+_OWN_CLOCKS = tuple(range(12))
+
+_RESTRICTED = {
+    # F_DUPFD, F_GETFD, F_SETFD, F_GETFL, F_SETFL and F_DUPFD_CLOEXEC. File locks are refused,
+    # because other processes can see them, and nodes could communicate through them.
+    "fcntl": _Restriction((72, 25), argument=1, values=(0, 1, 2, 3, 4, 1030)),
+    # TCGETS, TIOCGWINSZ, FIONREAD, FIONBIO, FIONCLEX and FIOCLEX, which only describe a descriptor
+    # or set its flags.
+    "ioctl": _Restriction(
+        (16, 29), argument=1, values=(0x5401, 0x5413, 0x541B, 0x5421, 0x5450, 0x5451)
+    ),
+    # Waiting on and waking private futexes. Nodes could share the other kind through a mapped file.
+    "futex": _Restriction((202, 98), argument=1, values=(128, 129, 137, 393)),
+    # These two take a pid, where 0 means the calling process.
+    "prlimit": _Restriction((302, 261), argument=0, values=(0,)),
+    "sched_getaffinity": _Restriction((204, 123), argument=0, values=(0,)),
+    "clock_gettime": _Restriction((228, 113), argument=0, values=_OWN_CLOCKS),
+    "clock_getres": _Restriction((229, 114), argument=0, values=_OWN_CLOCKS),
+    "clock_nanosleep": _Restriction((230, 115), argument=0, values=_OWN_CLOCKS),
 }
-# Process numbers count up, so they would tell how much has happened before. Here each of them is 0.
-_NUMBERS = {"getpid": (39, 172), "getppid": (110, 173), "gettid": (186, 178)}
+
+# Process ids count up, so they would reveal how many processes were started before. The filter
+# makes these calls return 0.
+_PID_CALLS = {"getpid": (39, 172), "getppid": (110, 173), "gettid": (186, 178)}
 _CLONE3 = (435, 435)
-_ZERO = 0x00050000  # SECCOMP_RET_ERRNO without an error: the call does nothing and returns 0
 
 
 def seccomp_works() -> bool:
     """Whether there is a filter for this architecture and the kernel supports seccomp filters."""
-    if platform.machine() not in _ARCHITECTURES:
+    if platform.machine() not in _AUDIT_ARCHITECTURES:
         return False
-    _filter()  # made now, so that no fork has to
+    _node_filter()  # Fill the cache now, so that no fork has to build the filter.
     # A null filter is refused with EFAULT where filters are known, with EINVAL where they are not.
     libc().prctl(PR_SET_SECCOMP, ctypes.c_ulong(SECCOMP_MODE_FILTER), None, None, None)
-    return ctypes.get_errno() == 14
+    return ctypes.get_errno() == errno.EFAULT
 
 
 def call_number(name: str) -> int | None:
     """The number of an allowed system call, or None if this architecture lacks it."""
-    number = _NUMBERS_BY_NAME[name][_ARCHITECTURES[platform.machine()][1]]
+    number = _ALLOWED[name][_COLUMNS[platform.machine()]]
     return None if number == "-" else int(number)
 
 
-def _verdicts(column: int) -> list[tuple[int, int | str]]:
-    """Every system call number falls to the last of these (first number, verdict) that is not above
-    it.
+def _actions_by_number() -> dict[int, Action]:
+    """Return the action for each system call that is not simply refused with EPERM."""
+    column = _COLUMNS[platform.machine()]
+    # ENOSYS makes the C library fall back to `clone`, which is then refused.
+    actions: dict[int, Action] = {_CLONE3[column]: _REFUSE_ENOSYS}
+    for name in _ALLOWED:
+        number = call_number(name)
+        if number is not None:
+            actions[number] = _ALLOW
+    for name, restriction in _RESTRICTED.items():
+        actions[restriction.numbers[column]] = name
+    for numbers in _PID_CALLS.values():
+        actions[numbers[column]] = _RETURN_ZERO
+    return actions
+
+
+def _action_ranges(actions: dict[int, Action]) -> list[tuple[int, Action]]:
+    """Divide all system call numbers into ranges with the same action. Unlisted calls are refused.
+
+    Returns a sorted list of (first number, action). Each range ends where the next one begins.
     """
-    # libc then tries clone, which is refused
-    verdict: dict[int, int | str] = {_CLONE3[column]: _REFUSE_ENOSYS}
-    verdict |= {
-        number: _ALLOW for number in map(call_number, _NUMBERS_BY_NAME) if number is not None
-    }
-    verdict |= {numbers[column]: name for name, (numbers, _, _) in _ONLY.items()}
-    verdict |= {numbers[column]: _ZERO for numbers in _NUMBERS.values()}
-    steps: list[tuple[int, int | str]] = [(0, _REFUSE)]
-    for known in sorted(verdict):
-        for at, what in ((known, verdict[known]), (known + 1, _REFUSE)):
-            if steps[-1][0] == at:
-                steps.pop()
-            if not steps or steps[-1][1] != what:
-                steps.append((at, what))
-    return steps
+    ranges: list[tuple[int, Action]] = [(0, _REFUSE)]
+    for number in sorted(actions):
+        for start, action in ((number, actions[number]), (number + 1, _REFUSE)):
+            if ranges[-1][0] == start:  # The previous range would be empty.
+                ranges.pop()
+            if not ranges or ranges[-1][1] != action:
+                ranges.append((start, action))
+    return ranges
 
 
 @functools.cache
-def _filter() -> bytes:
-    """The filter for a node's process.
+def _node_filter() -> bytes:
+    """Return the filter for a node's process.
 
-    It is a binary search, because the kernel tries every number when a filter is set, and one is
-    set for each process.
+    It is a binary search, because the kernel runs a new filter once for every system call number,
+    and each process installs one.
     """
-
-    def only(argument: int, values: Sequence[int]) -> list[Step]:
-        made = [(_LOAD, 0, 0, 16 + 8 * argument)]  # the low half, on a little-endian machine
-        for value in values:
-            made += [(_EQUAL, 0, 1, value), (_RETURN, 0, 0, _ALLOW)]
-        return [*made, (_RETURN, 0, 0, _REFUSE)]
-
-    special = {name: only(argument, values) for name, (_, argument, values) in _ONLY.items()}
-
-    def search(steps: list[tuple[int, int | str]]) -> list[Step]:
-        if len(steps) == 1:
-            verdict = steps[0][1]
-            return special[verdict] if isinstance(verdict, str) else [(_RETURN, 0, 0, verdict)]
-        middle = len(steps) // 2
-        low = search(steps[:middle])
-        high = search(steps[middle:])
-        return [(_ABOVE, len(low), 0, steps[middle][0]), *low, *high]
-
-    return _assemble(search(_verdicts(_ARCHITECTURES[platform.machine()][1])))
+    return _assemble(_binary_search(_action_ranges(_actions_by_number())))
 
 
-def _assemble(steps: list[Step]) -> bytes:
-    """A filter in the kernel's format that checks the architecture, loads the call's number and
-    runs `steps`.
+def _binary_search(ranges: list[tuple[int, Action]]) -> list[Instruction]:
+    """Return code that finds the range of the loaded call number and performs its action."""
+    if len(ranges) == 1:
+        _, action = ranges[0]
+        if isinstance(action, str):
+            return _check_argument(_RESTRICTED[action])
+        return [(_RETURN, 0, 0, action)]
+
+    middle = len(ranges) // 2
+    pivot, _ = ranges[middle]
+    lower = _binary_search(ranges[:middle])
+    upper = _binary_search(ranges[middle:])
+    return [(_JUMP_IF_AT_LEAST, len(lower), 0, pivot), *lower, *upper]
+
+
+def _check_argument(restriction: _Restriction) -> list[Instruction]:
+    """Return code that allows the call if it meets the restriction, and otherwise refuses it."""
+    # An argument has 8 bytes. On a little-endian machine, this loads the low 4.
+    code = [(_LOAD, 0, 0, _ARGUMENTS_OFFSET + 8 * restriction.argument)]
+    for value in restriction.values:
+        code += [(_JUMP_IF_EQUAL, 0, 1, value), (_RETURN, 0, 0, _ALLOW)]
+    return [*code, (_RETURN, 0, 0, _REFUSE)]
+
+
+def _assemble(body: list[Instruction]) -> bytes:
+    """Return a filter, in the kernel's format, that loads the call's number and runs `body`.
+
+    It first kills a process that uses another architecture's calling convention, such as that of
+    32-bit x86, in which the same numbers mean different calls.
     """
-    audit = _ARCHITECTURES[platform.machine()][0]
     program = [
-        (_LOAD, 0, 0, 4),
-        (_EQUAL, 1, 0, audit),
+        (_LOAD, 0, 0, _ARCHITECTURE_OFFSET),
+        (_JUMP_IF_EQUAL, 1, 0, _AUDIT_ARCHITECTURES[platform.machine()]),
         (_RETURN, 0, 0, _KILL),
-        (_LOAD, 0, 0, 0),
-        *steps,
+        (_LOAD, 0, 0, _NUMBER_OFFSET),
+        *body,
     ]
-    return b"".join(struct.pack("=HBBI", *step) for step in program)
+    return b"".join(struct.pack(_INSTRUCTION_FORMAT, *instruction) for instruction in program)
 
 
 def _install(code: bytes) -> None:
-    program = ctypes.create_string_buffer(code)
-    _prctl(
-        PR_SET_SECCOMP,
-        SECCOMP_MODE_FILTER,
-        struct.pack("@HP", len(code) // 8, ctypes.addressof(program)),
-    )
+    buffer = ctypes.create_string_buffer(code)
+    length = len(code) // struct.calcsize(_INSTRUCTION_FORMAT)
+    sock_fprog = struct.pack("@HP", length, ctypes.addressof(buffer))
+    _prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, sock_fprog)
 
 
 def seccomp() -> None:
-    """Install the filter for a node's process: system calls that are not listed above fail with
-    EPERM.
-    """
-    _install(_filter())
+    """Install the filter for a node's process. Calls that are not listed above fail with EPERM."""
+    _install(_node_filter())
 
 
 def trap_file_access() -> None:
@@ -376,11 +464,16 @@ def trap_file_access() -> None:
 
     Together with `seccomp`, it leaves no call that takes a path.
     """
-    steps: list[Step] = []
+    body: list[Instruction] = []
     for name in (*BROKERED, *_NOT_BROKERED):
-        if (number := call_number(name)) is not None:
-            verdict = (
-                _TRAP if name in BROKERED else _REFUSE_ENOSYS if name == "statx" else _REFUSE_ENOENT
-            )
-            steps += [(_EQUAL, 0, 1, number), (_RETURN, 0, 0, verdict)]
-    _install(_assemble([*steps, (_RETURN, 0, 0, _ALLOW)]))
+        number = call_number(name)
+        if number is None:
+            continue
+        if name in BROKERED:
+            verdict = _TRAP
+        elif name == "statx":
+            verdict = _REFUSE_ENOSYS  # The C library then falls back to a call that is brokered.
+        else:
+            verdict = _REFUSE_ENOENT
+        body += [(_JUMP_IF_EQUAL, 0, 1, number), (_RETURN, 0, 0, verdict)]
+    _install(_assemble([*body, (_RETURN, 0, 0, _ALLOW)]))

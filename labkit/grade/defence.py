@@ -20,18 +20,17 @@ from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox
 
+# The code that a defence shows: one letter for each answer, and a checksum.
 CODE = rf"[{LETTERS}]{{1,{NUMBER}}}-[0-9a-f]{{4}}"
 
 
 def find_code(notebook: dict[str, Any], lab: str, word: str) -> str | None:
-    """The last code that the notebook's outputs show for the defence of `lab` with `word`; None if
-    there is none.
-    """
+    """Return the last code in the notebook's outputs for the defence of `lab` with `word`."""
     pattern = re.compile(
         rf"Defence of {re.escape(lab)}, {re.escape(normalize_word(word))}: ({CODE})\b"
     )
-    found = [code for text in _output_texts(notebook) for code in pattern.findall(text)]
-    return found[-1] if found else None
+    codes = [code for text in _output_texts(notebook) for code in pattern.findall(text)]
+    return codes[-1] if codes else None
 
 
 def _output_texts(notebook: dict[str, Any]) -> Iterator[str]:
@@ -48,32 +47,46 @@ def _output_texts(notebook: dict[str, Any]) -> Iterator[str]:
 def mark(
     exercise: Exercise, program: Program, where: Sandbox, word: str, code: str
 ) -> tuple[int, int]:
-    """Return the number of right answers in `code`, and the number of questions, which is at most
-    five.
+    """Mark the answers in a defence's code.
 
-    word: the instructor's word. code: from `find_code`. The program runs in the sandbox `where`,
-    within the exercise's budget, which is enforced with a signal: call this in the main thread.
-    Raises `LabkitError` if the code is malformed or answers other questions, or if the program
-    fails to load, crashes its process or exceeds the budget. Its subclass `SandboxError` is a fault
-    of the machine, not of the submission.
+    Call this in the main thread, because the exercise's budget is enforced with a signal.
+
+    Args:
+        exercise: The exercise that was defended.
+        program: The student's program.
+        where: The sandbox in which it runs.
+        word: The instructor's word.
+        code: The code from `find_code`.
+
+    Returns:
+        The number of right answers, and the number of questions, which is at most five.
+
+    Raises:
+        LabkitError: The code is malformed or answers other questions, or the program fails to
+            load, crashes its process or exceeds the budget.
+        SandboxError: The machine is at fault, not the submission.
     """
     if not re.fullmatch(CODE, code):
         raise LabkitError(f"{code!r:.40} is not the code of a defence, such as 'ABCDA-12ef'")
     asked = _questions(exercise, program, where, normalize_word(word))
+
     letters = code.partition("-")[0]
-    options = [dict(zip(LETTERS, one.options, strict=False)) for one in asked]
-    answers = [
-        offered[letter]
-        for offered, letter in zip(options, letters, strict=False)
-        if letter in offered
-    ]
+    answers = []
+    for question, letter in zip(asked, letters, strict=False):
+        options = dict(zip(LETTERS, question.options, strict=False))
+        if letter in options:
+            answers.append(options[letter])
     if len(answers) != len(asked) or answer_code(asked, answers) != code:
         raise LabkitError(
             f"the code {code} answers other questions than this program gets for this word: the "
             "program was changed after the defence, it is not deterministic, or the code is from "
             "another notebook"
         )
-    return sum(one.answer == answer for one, answer in zip(asked, answers, strict=True)), len(asked)
+
+    correct = sum(
+        question.answer == answer for question, answer in zip(asked, answers, strict=True)
+    )
+    return correct, len(asked)
 
 
 def _questions(
@@ -87,7 +100,7 @@ def _questions(
         ):
             child.load()
             asked = list(islice(questions(exercise, builder(child), word), NUMBER))
-            if child.error is not None:  # the run may have continued after a process failed
+            if child.error is not None:  # The run may have continued after a process failed.
                 raise child.error
             return asked
     except LoadError as error:

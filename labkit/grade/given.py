@@ -20,43 +20,45 @@ from labkit.engine.process import Process
 from labkit.message import Message, another, is_flat
 from labkit.node import Node
 
-Cells = tuple[tuple[str, str], ...]  # names and sources
+Cells = tuple[tuple[str, str], ...]  # the name and the source of each cell
 
 
 @functools.lru_cache(maxsize=16)
 def defined(cells: Cells) -> dict[str, Any]:
-    """What the given cells of an exercise define, by name."""
+    """Run the given cells of an exercise, and return their namespace."""
     module = types.ModuleType("given")
-    vars(module)["display"] = lambda *_, **__: None
-    sys.modules["given"] = module  # where the declared types of messages are looked up
+    namespace = vars(module)
+    namespace["display"] = lambda *_, **__: None
+    sys.modules["given"] = module  # The annotations of messages are resolved in this module.
     try:
         for name, source in cells:
-            exec(compile(source, name, "exec", dont_inherit=True), vars(module))
-        for kind in vars(module).values():
-            if isinstance(kind, type) and kind.__module__ == "given":
-                if issubclass(kind, Message):
-                    is_flat[kind]  # looks them up
-                # as in the notebook: a test for learners says where its names are from
-                kind.__module__ = "__main__"
+            exec(compile(source, name, "exec", dont_inherit=True), namespace)
+        for value in namespace.values():
+            if isinstance(value, type) and value.__module__ == "given":
+                if issubclass(value, Message):
+                    is_flat[value]  # This resolves the annotations while the module is there.
+                # Exported tests mention the module, and must read as they do in the notebook.
+                value.__module__ = "__main__"
     finally:
         del sys.modules["given"]
-    return vars(module)
+    return namespace
 
 
 def programs(cells: Sequence[tuple[str, str]], names: Sequence[str]) -> dict[str, type[Node]]:
-    """The classes of nodes among these names that the given cells define."""
-    found = {name: defined(tuple(cells)).get(name) for name in names} if names else {}
-    return {
-        name: kind
-        for name, kind in found.items()
-        if isinstance(kind, type) and issubclass(kind, Node)
-    }
+    """Return the node classes among `names` that the given cells define."""
+    node_classes = {}
+    for name in names:
+        value = defined(tuple(cells)).get(name)
+        if isinstance(value, type) and issubclass(value, Node):
+            node_classes[name] = value
+    return node_classes
 
 
 class GivenProcess(Process):
     """One boot of a given node.
 
-    Whatever a student's node sends it becomes a message of the course's own classes.
+    It runs outside the sandbox, so every incoming message is validated and converted to the
+    course's own class. `refuse` makes the exception for a message that does not fit.
     """
 
     def __init__(
@@ -67,7 +69,7 @@ class GivenProcess(Process):
         machine: Machine,
         seed: str,
     ):
-        self._names = defined(tuple(cells))
+        self._namespace = defined(tuple(cells))
         self._refuse = refuse
         super().__init__(
             cluster.programs[machine.id],
@@ -89,7 +91,7 @@ class GivenProcess(Process):
     ) -> None:
         if sender is not None:
             try:
-                message = own(message, self._names)
+                message = _as_given_class(message, self._namespace)
             except msgspec.ValidationError as error:
                 raise self._refuse(
                     f"{sender} sent {self.id} what no {type(message).__name__} can be: {error}"
@@ -97,23 +99,24 @@ class GivenProcess(Process):
         super().deliver(message, sender, call, reply)
 
 
-def own(message: Any, names: dict[str, Any]) -> Any:
-    """Convert a message to the class of the same name in `names`, if any.
+def _as_given_class(message: Any, namespace: dict[str, Any]) -> Any:
+    """Convert a message to the class of the same name in `namespace`, if there is one.
 
-    Raises `msgspec.ValidationError`.
+    Raises:
+        msgspec.ValidationError: The message's fields do not fit that class.
     """
-    kind = type(message)
-    part, _, plain = kind.__name__.rpartition(".")
-    ours: Any = names.get(plain)
-    if not (isinstance(ours, type) and issubclass(ours, Message)):
-        return message  # a message that only students know
+    part, _, class_name = type(message).__name__.rpartition(".")
+    given_class: Any = namespace.get(class_name)
+    if not (isinstance(given_class, type) and issubclass(given_class, Message)):
+        return message  # The student added this message.
     if part:
-        ours = kind_for(ours, part)
-    if ours is kind:
+        given_class = kind_for(given_class, part)
+    if given_class is type(message):
         return another(message)
+
     fields = msgspec.structs.asdict(message)
-    if set(fields) == set(ours.__struct_fields__):
-        made = ours(**fields)
-        if is_flat[ours](made):
-            return made
-    return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), ours)
+    if set(fields) == set(given_class.__struct_fields__):
+        converted = given_class(**fields)
+        if is_flat[given_class](converted):  # Flat fields need no slow conversion.
+            return converted
+    return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), given_class)

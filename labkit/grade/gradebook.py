@@ -25,24 +25,48 @@ import msgspec
 from labkit.errors import LabkitError
 from labkit.grade.collect import Notebook, code_digest
 from labkit.grade.grades import Evidence, Result, Submission, Verdict
-from labkit.grade.roster import Roster
+from labkit.grade.roster import Roster, Student
 
 FILE = "gradebook.sqlite"
-FORMAT = 1
-PATIENCE = 600.0  # seconds to wait for another grader
+FORMAT = 1  # the version of the schema, which is stored as SQLite's `user_version`
+LOCK_TIMEOUT = 600.0  # seconds to wait for another grader
 SCHEMA = (
     "students (id TEXT PRIMARY KEY, name TEXT NOT NULL)",
     "labs (name TEXT PRIMARY KEY, due REAL, roster BLOB, roster_column TEXT, roster_time REAL)",
-    "attempts (id INTEGER PRIMARY KEY, student TEXT NOT NULL, lab TEXT NOT NULL, current INTEGER "
-    "NOT NULL, digest TEXT NOT NULL, imported REAL NOT NULL, submission TEXT NOT NULL, notebook "
-    "BLOB NOT NULL)",
-    "results (id INTEGER PRIMARY KEY, attempt INTEGER NOT NULL REFERENCES attempts, key TEXT NOT "
-    "NULL, graded REAL NOT NULL, verdict TEXT NOT NULL, tokens TEXT NOT NULL, evidence BLOB NOT "
-    "NULL)",
-    "defences (student TEXT NOT NULL, lab TEXT NOT NULL, word TEXT NOT NULL, marked REAL NOT "
-    "NULL, correct INTEGER, asked INTEGER, message TEXT NOT NULL)",
-    "generated (name TEXT NOT NULL, digest TEXT NOT NULL, inputs TEXT NOT NULL, PRIMARY KEY "
-    "(name, digest))",
+    """attempts (
+        id INTEGER PRIMARY KEY,
+        student TEXT NOT NULL,
+        lab TEXT NOT NULL,
+        current INTEGER NOT NULL,
+        digest TEXT NOT NULL,
+        imported REAL NOT NULL,
+        submission TEXT NOT NULL,
+        notebook BLOB NOT NULL
+    )""",
+    """results (
+        id INTEGER PRIMARY KEY,
+        attempt INTEGER NOT NULL REFERENCES attempts,
+        key TEXT NOT NULL,
+        graded REAL NOT NULL,
+        verdict TEXT NOT NULL,
+        tokens TEXT NOT NULL,
+        evidence BLOB NOT NULL
+    )""",
+    """defences (
+        student TEXT NOT NULL,
+        lab TEXT NOT NULL,
+        word TEXT NOT NULL,
+        marked REAL NOT NULL,
+        correct INTEGER,
+        asked INTEGER,
+        message TEXT NOT NULL
+    )""",
+    """generated (
+        name TEXT NOT NULL,
+        digest TEXT NOT NULL,
+        inputs TEXT NOT NULL,
+        PRIMARY KEY (name, digest)
+    )""",
 )
 
 
@@ -50,8 +74,11 @@ SCHEMA = (
 class Attempt:
     """A submission in the gradebook, with its latest result if it has one.
 
-    key: identifies the code and the seeds by which that was graded. number: among the student's
-    attempts at this lab. best_earlier: the highest score of the others.
+    Attributes:
+        number: How many attempts the student has made at this lab.
+        best_earlier: The highest score of the student's other attempts.
+        result: The id of the latest result.
+        key: Identifies the versions and the seeds with which that result was made.
     """
 
     id: int
@@ -93,9 +120,9 @@ class Gradebook:
         try:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             self.file.touch(mode=0o600)
-            self._db = sqlite3.connect(self.file, timeout=PATIENCE, isolation_level=None)
+            self._db = sqlite3.connect(self.file, timeout=LOCK_TIMEOUT, isolation_level=None)
             with self._transaction():
-                if self._one("PRAGMA user_version") > FORMAT:
+                if self._value("PRAGMA user_version") > FORMAT:
                     raise LabkitError(f"{self.file} was written by a newer labkit. Upgrade labkit.")
                 for table in SCHEMA:
                     self._db.execute(f"CREATE TABLE IF NOT EXISTS {table}")
@@ -128,86 +155,103 @@ class Gradebook:
         with self._db:
             yield
 
-    def _all(self, query: str, *values: Any) -> list[Any]:
+    def _execute(self, query: str, *values: Any) -> list[Any]:
+        """Execute a statement, and return all rows of its result."""
         return self._db.execute(query, values).fetchall()
 
-    def _one(self, query: str, *values: Any) -> Any:
-        return next((row[0] for row in self._all(query, *values)), None)
+    def _value(self, query: str, *values: Any) -> Any:
+        """Return the first value of a query's first row, or None if there is no row."""
+        rows = self._execute(query, *values)
+        return rows[0][0] if rows else None
+
+    def _insert(self, table: str, **columns: Any) -> None:
+        names = ", ".join(columns)
+        placeholders = ", ".join("?" for _ in columns)
+        self._execute(f"INSERT INTO {table} ({names}) VALUES ({placeholders})", *columns.values())
 
     # -- students
 
     def names(self) -> dict[str, str]:
         """The names of all students, by id."""
-        return dict(self._all("SELECT id, name FROM students"))
+        return dict(self._execute("SELECT id, name FROM students"))
 
     def set_roster(self, lab: str, roster: Roster, column: str) -> None:
-        """Keep a lab's sheet.
+        """Store a lab's roster, and the header of its column for the marks.
 
-        What was filed under a student's name or login moves to the id that it gives.
+        Whatever was filed under a student's name or login moves to the student's id in the roster.
         """
         with self._transaction():
-            self._all("INSERT OR IGNORE INTO labs (name) VALUES (?)", lab)
+            self._execute("INSERT OR IGNORE INTO labs (name) VALUES (?)", lab)
             update = "UPDATE labs SET roster = ?, roster_column = ?, roster_time = ? WHERE name = ?"
-            self._all(update, roster.data, column, time.time(), lab)
-            participants = {f"{one.name} ({one.lms_id})": one for one in roster.students}
-            for old in self.names():
-                student = roster.find(old) or participants.get(old)
-                if student is not None and student.id != old:
-                    self._rename(old, student.id)
-            for student in roster.students:
-                self._all("INSERT OR REPLACE INTO students VALUES (?, ?)", student.id, student.name)
+            self._execute(update, roster.data, column, time.time(), lab)
 
-    def _rename(self, old: str, new: str) -> None:
-        self._all("UPDATE attempts SET student = ? WHERE student = ?", new, old)
-        self._all("UPDATE defences SET student = ? WHERE student = ?", new, old)
-        self._all("DELETE FROM students WHERE id = ?", old)
+            # `identify` files Moodle students who share a name under such ids.
+            participants = {
+                f"{student.name} ({student.lms_id})": student for student in roster.students
+            }
+            for old_id in self.names():
+                student = roster.find(old_id) or participants.get(old_id)
+                if student is not None and student.id != old_id:
+                    self._rename(old_id, student.id)
+
+            insert = "INSERT OR REPLACE INTO students VALUES (?, ?)"
+            for student in roster.students:
+                self._execute(insert, student.id, student.name)
+
+    def _rename(self, old_id: str, new_id: str) -> None:
+        self._execute("UPDATE attempts SET student = ? WHERE student = ?", new_id, old_id)
+        self._execute("UPDATE defences SET student = ? WHERE student = ?", new_id, old_id)
+        self._execute("DELETE FROM students WHERE id = ?", old_id)
+        # Both ids may have had a current attempt at the same lab. Only the newer stays current.
         newest = "SELECT max(id) FROM attempts WHERE student = ?1 AND current GROUP BY lab"
-        self._all(
-            f"UPDATE attempts SET current = 0 WHERE student = ?1 AND id NOT IN ({newest})", new
-        )
+        update = f"UPDATE attempts SET current = 0 WHERE student = ?1 AND id NOT IN ({newest})"
+        self._execute(update, new_id)
 
     def roster(self, lab: str | None = None) -> tuple[Roster, str] | None:
-        """A lab's sheet and its column for the marks; without a lab, the latest sheet of any."""
-        query = (
-            "SELECT roster, roster_column FROM labs WHERE roster NOTNULL AND name = coalesce(?, "
-            "name)"
-        )
-        found = self._all(f"{query} ORDER BY roster_time DESC LIMIT 1", lab)
-        return (Roster(found[0][0]), found[0][1]) if found else None
+        """Return a lab's roster and its column for the marks; without a lab, the latest of any."""
+        query = """
+            SELECT roster, roster_column FROM labs
+            WHERE roster NOTNULL AND name = coalesce(?, name)
+            ORDER BY roster_time DESC LIMIT 1
+        """
+        rows = self._execute(query, lab)
+        if not rows:
+            return None
+        data, column = rows[0]
+        return Roster(data), column
 
     def identify(self, submissions: Sequence[Submission]) -> None:
-        """Replace what the files call each student by the student's id, as far as a roster tells."""
-        latest = self.roster()
-        rosters = {lab: self.roster(lab) for lab in {one.lab for one in submissions}}
-        for one in submissions:
-            own = rosters[one.lab]
-            numbered = (
-                (student for student in own[0].students if student.lms_id == one.lms_id)
-                if own
-                else ()
-            )
-            student = (
-                next(iter(numbered), None) if own and one.layout == own[0].kind != "plain" else None
-            )
-            if student is None and any(_namesakes(one, other) for other in submissions):
-                one.student = f"{one.name} ({one.lms_id})"
-            elif student := student or (
-                found[0].find(one.student) if (found := own or latest) else None
-            ):
-                one.student = student.id
-                one.name = student.name
+        """Replace each student's name in the files by the id in the roster, if there is one."""
+        latest_roster = self._roster_of(None)
+        labs = {submission.lab for submission in submissions}
+        lab_rosters = {lab: self._roster_of(lab) for lab in labs}
+
+        for submission in submissions:
+            lab_roster = lab_rosters[submission.lab]
+            # Only the lab's own roster may be searched by LMS id: Moodle's differ between labs.
+            student = _find_by_lms_id(lab_roster, submission) if lab_roster else None
+            if student is None:
+                if any(_are_namesakes(submission, other) for other in submissions):
+                    submission.student = f"{submission.name} ({submission.lms_id})"
+                elif roster := lab_roster or latest_roster:
+                    student = roster.find(submission.student)
+            if student is not None:
+                submission.student = student.id
+                submission.name = student.name
+
+    def _roster_of(self, lab: str | None) -> Roster | None:
+        stored = self.roster(lab)
+        return stored[0] if stored else None
 
     def set_due(self, lab: str, due: float) -> None:
-        """Record a lab's deadline, in seconds since 1970."""
-        self._all(
-            "INSERT INTO labs (name, due) VALUES (?1, ?2) ON CONFLICT DO UPDATE SET due = ?2",
-            lab,
-            due,
-        )
+        """Record a lab's deadline, as a Unix time."""
+        upsert = "INSERT INTO labs (name, due) VALUES (?1, ?2) ON CONFLICT DO UPDATE SET due = ?2"
+        self._execute(upsert, lab, due)
 
     def due(self, lab: str) -> float | None:
         """A lab's deadline, if one was recorded."""
-        return self._one("SELECT due FROM labs WHERE name = ?", lab)  # type: ignore[no-any-return]
+        due: float | None = self._value("SELECT due FROM labs WHERE name = ?", lab)
+        return due
 
     # -- attempts
 
@@ -216,123 +260,136 @@ class Gradebook:
 
         Each becomes its student's current attempt, unless it is an older one.
         """
+        insert = "INSERT OR IGNORE INTO students VALUES (?, ?)"
         with self._transaction():
             for submission, notebook in collected:
-                self._all(
-                    "INSERT OR IGNORE INTO students VALUES (?, ?)",
-                    submission.student,
-                    submission.name,
-                )
-                self._add(submission, notebook)
+                self._execute(insert, submission.student, submission.name)
+                self._add_attempt(submission, notebook)
 
-    def _add(self, new: Submission, notebook: Notebook) -> None:
+    def _add_attempt(self, new: Submission, notebook: Notebook) -> None:
         digest = code_digest(notebook) + new.error
-        data = msgspec.json.encode(new).decode()
-        whose = (new.student, new.lab)
-        rows = self._all(
-            "SELECT id, current, digest, submission FROM attempts WHERE student = ? AND lab = ?",
-            *whose,
-        )
-        is_current = True
-        for id, current, old_digest, text in rows:
-            old = msgspec.json.decode(text, type=Submission)
+        query = "SELECT id, current, digest, submission FROM attempts WHERE student = ? AND lab = ?"
+        becomes_current = True
+        for id, is_current, old_digest, old_json in self._execute(query, new.student, new.lab):
+            old = msgspec.json.decode(old_json, type=Submission)
+            # The times of plain files are unreliable, so such a file never counts as older.
             is_older = old.layout == new.layout != "plain" and new.order < old.order
-            # the same code: its result stands
-            if old_digest == digest and current and not is_older:
-                if new.layout != "plain" or old.layout == "plain":
-                    # copying a file changes its time
-                    if new.layout in ("plain", "moodle") and old.time and new.time:
-                        data = msgspec.json.encode(
-                            msgspec.structs.replace(new, time=min(old.time, new.time))
-                        ).decode()
-                    self._all("UPDATE attempts SET submission = ? WHERE id = ?", data, id)
+            if old_digest == digest and is_current and not is_older:
+                self._update_submission(id, old, new)  # The code is the same, so its result stands.
                 return
-            if old_digest == digest and old.order == new.order:
+            if old_digest == digest and old.order == new.order:  # It was added before.
                 return
-            is_current &= not (current and is_older)
-        if is_current:
-            self._all("UPDATE attempts SET current = 0 WHERE student = ? AND lab = ?", *whose)
-        content = zlib.compress(json.dumps(notebook).encode())
-        insert = "INSERT INTO attempts VALUES (NULL, ?, ?, ?, ?, ?, ?, ?)"
-        self._all(insert, *whose, is_current, digest, time.time(), data, content)
+            if is_current and is_older:
+                becomes_current = False
+
+        if becomes_current:
+            update = "UPDATE attempts SET current = 0 WHERE student = ? AND lab = ?"
+            self._execute(update, new.student, new.lab)
+        self._insert(
+            "attempts",
+            student=new.student,
+            lab=new.lab,
+            current=becomes_current,
+            digest=digest,
+            imported=time.time(),
+            submission=msgspec.json.encode(new).decode(),
+            notebook=zlib.compress(json.dumps(notebook).encode()),
+        )
+
+    def _update_submission(self, attempt: int, old: Submission, new: Submission) -> None:
+        """Update the details of an attempt whose code was handed in again."""
+        if new.layout == "plain" and old.layout != "plain":
+            return  # Keep the LMS's details, which a plain copy lacks.
+        if new.layout in ("plain", "moodle") and old.time and new.time:
+            # These times come from the files, and copying a file may make it look late.
+            new = msgspec.structs.replace(new, time=min(old.time, new.time))
+        new_json = msgspec.json.encode(new).decode()
+        self._execute("UPDATE attempts SET submission = ? WHERE id = ?", new_json, attempt)
 
     def current(self) -> list[Attempt]:
         """The attempt that counts for each student and lab."""
-        rows = self._all("""
+        rows = self._execute("""
             SELECT a.id, a.student, a.submission,
                 (SELECT count(*) FROM attempts b WHERE (b.student, b.lab) = (a.student, a.lab)),
-                (SELECT max(json_extract(s.verdict, '$.score')) FROM attempts b JOIN results s ON s.attempt = b.id
+                (SELECT max(json_extract(s.verdict, '$.score'))
+                    FROM attempts b JOIN results s ON s.attempt = b.id
                     WHERE (b.student, b.lab) = (a.student, a.lab) AND b.id != a.id),
                 r.id, r.key, r.verdict
-            FROM attempts a LEFT JOIN results r ON r.id = (SELECT max(id) FROM results WHERE attempt = a.id)
+            FROM attempts a
+            LEFT JOIN results r ON r.id = (SELECT max(id) FROM results WHERE attempt = a.id)
             WHERE a.current ORDER BY a.lab, a.student
         """)
-        found = []
-        for id, student, text, number, best, result, key, verdict in rows:
-            submission = msgspec.structs.replace(
-                msgspec.json.decode(text, type=Submission), student=student
+        attempts = []
+        for id, student, submission_json, number, best_earlier, result, key, verdict_json in rows:
+            submission = msgspec.json.decode(submission_json, type=Submission)
+            submission.student = student  # A roster may have changed the id since.
+            verdict = msgspec.json.decode(verdict_json, type=Verdict) if verdict_json else None
+            attempt = Attempt(
+                id=id,
+                submission=submission,
+                number=number,
+                best_earlier=best_earlier,
+                result=result,
+                key=key or "",
+                verdict=verdict,
             )
-            verdict = verdict and msgspec.json.decode(verdict, type=Verdict)
-            found.append(Attempt(id, submission, number, best, result, key or "", verdict))
-        return found
+            attempts.append(attempt)
+        return attempts
 
     def notebook(self, attempt: int) -> Notebook:
         """An attempt's notebook, without outputs."""
-        content = self._one("SELECT notebook FROM attempts WHERE id = ?", attempt)
+        content = self._value("SELECT notebook FROM attempts WHERE id = ?", attempt)
         return json.loads(zlib.decompress(content))  # type: ignore[no-any-return]
 
     # -- results
 
     def record(self, attempt: int, key: str, result: Result) -> None:
         """Add a result. Earlier ones stay in the file."""
-        verdict = msgspec.json.encode(result.verdict).decode()
-        evidence = msgspec.json.encode(result.evidence)
-        insert = "INSERT INTO results VALUES (NULL, ?, ?, ?, ?, ?, ?)"
-        self._all(
-            insert, attempt, key, time.time(), verdict, result.tokens, zlib.compress(evidence)
+        self._insert(
+            "results",
+            attempt=attempt,
+            key=key,
+            graded=time.time(),
+            verdict=msgspec.json.encode(result.verdict).decode(),
+            tokens=result.tokens,
+            evidence=zlib.compress(msgspec.json.encode(result.evidence)),
         )
 
     def latest_key(self, attempt: int) -> str | None:
         """The key of an attempt's latest result, which another grader may have added."""
-        return self._one(
-            "SELECT key FROM results WHERE attempt = ? ORDER BY id DESC LIMIT 1", attempt
-        )  # type: ignore[no-any-return]
+        query = "SELECT key FROM results WHERE attempt = ? ORDER BY id DESC LIMIT 1"
+        return self._value(query, attempt)  # type: ignore[no-any-return]
 
     def evidence(self, result: int | None) -> Evidence:
         """The code and the counterexamples of a result."""
-        data = self._one("SELECT evidence FROM results WHERE id = ?", result)
-        return (
-            Evidence()
-            if data is None
-            else msgspec.json.decode(zlib.decompress(data), type=Evidence)
-        )
+        data = self._value("SELECT evidence FROM results WHERE id = ?", result)
+        if data is None:
+            return Evidence()
+        return msgspec.json.decode(zlib.decompress(data), type=Evidence)
 
     def tokens(self, result: int | None) -> str:
         """The code of a result, in the form in which programs are compared."""
-        return self._one("SELECT tokens FROM results WHERE id = ?", result) or ""
+        return self._value("SELECT tokens FROM results WHERE id = ?", result) or ""
 
     def record_defence(self, defence: Defence) -> None:
         """Add the mark of a defence."""
-        student, lab, word, *mark = vars(defence).values()
-        self._all(
-            "INSERT INTO defences VALUES (?, ?, ?, ?, ?, ?, ?)",
-            student,
-            lab,
-            word,
-            time.time(),
-            *mark,
-        )
+        self._insert("defences", marked=time.time(), **vars(defence))
 
     def defences(self) -> list[Defence]:
         """The latest defence of each student for each lab and word.
 
         A failure to mark never replaces a mark.
         """
-        query = (
-            "SELECT student, lab, word, correct, asked, message FROM defences ORDER BY asked "
-            "NOTNULL, marked"
-        )
-        return list({row[:3]: Defence(*row) for row in self._all(query)}.values())
+        # Later rows win, and this order puts the failures before the marks.
+        rows = self._execute("""
+            SELECT student, lab, word, correct, asked, message FROM defences
+            ORDER BY asked NOTNULL, marked
+        """)
+        latest = {}
+        for row in rows:
+            defence = Defence(*row)
+            latest[defence.student, defence.lab, defence.word] = defence
+        return list(latest.values())
 
     # -- generated files
 
@@ -342,59 +399,74 @@ class Gradebook:
 
         The lock ends with the process.
         """
-        with closing(
-            sqlite3.connect(self.folder / ".lock", timeout=PATIENCE, isolation_level=None)
-        ) as lock:
+        lock = sqlite3.connect(self.folder / ".lock", timeout=LOCK_TIMEOUT, isolation_level=None)
+        with closing(lock):
             lock.execute("BEGIN EXCLUSIVE")
-            for draft in self.folder.rglob(".writing-*"):
+            for draft in self.folder.rglob(".writing-*"):  # An interrupted grader leaves these.
                 draft.unlink()
             yield
 
     def is_generated_from(self, name: str, inputs: str) -> bool:
-        """Whether the file with this path below the folder is there, as it was generated from
-        `inputs`.
-        """
+        """Whether the file `name` in the folder was generated from `inputs`, and is unedited."""
         path = self.folder / name
         query = "SELECT inputs FROM generated WHERE name = ? AND digest = ?"
-        return path.is_file() and self._one(query, name, _digest(path)) == inputs
+        return path.is_file() and self._value(query, name, _digest(path)) == inputs
 
     def publish(self, name: str, content: bytes | Path, inputs: str = "") -> Path | None:
         """Write a generated file atomically; `content` may be a `draft`.
 
         If the file there was edited by hand, it is renamed first, and its new path is returned.
         """
+        if isinstance(content, Path):
+            draft = content
+        else:
+            draft = self.draft(name)
+            draft.write_bytes(content)
+        insert = "INSERT OR REPLACE INTO generated VALUES (?, ?, ?)"
+        self._execute(insert, name, _digest(draft), inputs)
+
         path = self.folder / name
         backup = None
-        draft = content if isinstance(content, Path) else self.draft(name)
-        if isinstance(content, bytes):
-            draft.write_bytes(content)
-        self._all("INSERT OR REPLACE INTO generated VALUES (?, ?, ?)", name, _digest(draft), inputs)
-        if path.exists() and not self._one(
-            "SELECT 1 FROM generated WHERE name = ? AND digest = ?", name, _digest(path)
-        ):
-            names = (
-                path.with_name(f"{path.stem}.edited-{number}{path.suffix}") for number in count(1)
-            )
-            backup = path.rename(next(one for one in names if not one.exists()))
+        if path.exists() and self._was_edited(name):
+            backup = path.rename(_unused_backup_path(path))
         os.replace(draft, path)
         return backup
 
+    def _was_edited(self, name: str) -> bool:
+        """Whether a file differs from every version of it that was generated."""
+        query = "SELECT 1 FROM generated WHERE name = ? AND digest = ?"
+        return not self._value(query, name, _digest(self.folder / name))
+
     def draft(self, name: str) -> Path:
-        """A new empty file, which only its owner can read, beside the generated file with this
-        name.
-        """
-        (self.folder / name).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        handle, draft = tempfile.mkstemp(dir=(self.folder / name).parent, prefix=".writing-")
+        """Create an empty file, which only its owner can read, beside the generated file `name`."""
+        folder = (self.folder / name).parent
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        handle, draft = tempfile.mkstemp(dir=folder, prefix=".writing-")
         os.close(handle)
         return Path(draft)
 
 
-def _namesakes(one: Submission, other: Submission) -> bool:
+def _find_by_lms_id(roster: Roster, submission: Submission) -> Student | None:
+    """Find a submission's student by the LMS's id, if the roster comes from the same LMS."""
+    if submission.layout == roster.kind != "plain":
+        for student in roster.students:
+            if student.lms_id == submission.lms_id:
+                return student
+    return None
+
+
+def _are_namesakes(first: Submission, second: Submission) -> bool:
+    """Whether two submissions are by different Moodle participants with the same name."""
     return (
-        one.layout == other.layout == "moodle"
-        and one.name == other.name
-        and one.lms_id != other.lms_id
+        first.layout == second.layout == "moodle"
+        and first.name == second.name
+        and first.lms_id != second.lms_id
     )
+
+
+def _unused_backup_path(path: Path) -> Path:
+    backups = (path.with_name(f"{path.stem}.edited-{number}{path.suffix}") for number in count(1))
+    return next(backup for backup in backups if not backup.exists())
 
 
 def _digest(path: Path) -> str:

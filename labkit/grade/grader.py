@@ -1,4 +1,4 @@
-"""Grades one submission: assembles its program, runs it under the referee, and records the result."""
+"""Grades one submission: assembles its program, has the referee run it, and builds the result."""
 
 import functools
 import hashlib
@@ -48,27 +48,27 @@ class Outcome:
 def labkit_version() -> str:
     """Labkit's version number with a digest of its Python files, so that every change counts."""
     digest = hashlib.sha256()
-    for file in (file for name, file in sorted(library_files().items()) if name.endswith(".py")):
-        digest.update(file.read_bytes().replace(b"\r\n", b"\n"))
+    for name, file in sorted(library_files().items()):
+        if name.endswith(".py"):
+            digest.update(file.read_bytes().replace(b"\r\n", b"\n"))
     return f"{labkit.__version__}+{digest.hexdigest()[:8]}"
 
 
 def lab_version(lab: str) -> str:
-    """All code that the grades of a lab depend on, as a short text."""
+    """Return a short text that identifies all code that the grades of a lab depend on."""
     return f"labkit {labkit_version()}, lab {version(lab)}"
 
 
 def lowered_runs(runs: int | None) -> str:
     """A warning if `--seeds` or the environment limits the runs; otherwise ""."""
-    variable = os.environ.get(RUNS_VARIABLE)
-    causes = [f"--seeds {runs}"] * (runs is not None) + [f"{RUNS_VARIABLE}={variable}"] * bool(
-        variable
-    )
-    return (
-        f"the runs were limited by {' and '.join(causes)}, so this grade is provisional"
-        if causes
-        else ""
-    )
+    causes = []
+    if runs is not None:
+        causes.append(f"--seeds {runs}")
+    if variable := os.environ.get(RUNS_VARIABLE):
+        causes.append(f"{RUNS_VARIABLE}={variable}")
+    if not causes:
+        return ""
+    return f"the runs were limited by {' and '.join(causes)}, so this grade is provisional"
 
 
 def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
@@ -76,7 +76,7 @@ def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
 
     Raises `CourseError` if one is missing.
     """
-    found = []
+    cells = []
     for earlier in current_course().prerequisites(lab):
         if not earlier.solved.is_file():
             raise CourseError(
@@ -84,8 +84,8 @@ def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
                 f"{earlier.name}. Grade in the instructor's copy of the course, or name it with "
                 "--course."
             )
-        found.append((f"{EARLIER}{earlier.name}", reference_source(earlier)))
-    return found
+        cells.append((f"{EARLIER}{earlier.name}", reference_source(earlier)))
+    return cells
 
 
 def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
@@ -104,42 +104,32 @@ def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
 def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> Result:
     """Grade a submission.
 
-    Its errors and those of the lab become a status; those of the machine are raised.
+    Errors of the submission and of the lab become a status. Errors of the machine are raised.
     """
-    began = time.monotonic()
+    started = time.monotonic()
     try:
-        exercise = load(job.lab) if job.runs is None else load(job.lab).limited(job.runs)
+        exercise = load(job.lab)
+        if job.runs is not None:
+            exercise = exercise.limited(job.runs)
         program = graded_program(exercise, job.notebook)
     except CourseError as error:
         return Result(Verdict(status="lab error", message=str(error).rstrip(".")))
-    outcome = _without_running(exercise, program) or run(
-        exercise, program, where, job.secret, limits
-    )
-    result = outcome.result
-    unreached = [
-        PartGrade(part.name, part.title, 0, part.points, False, "not reached")
-        for part in exercise.parts
-    ]
-    missing = [
-        f"the notebook does not define {name}" for name in program.missing if result is not None
-    ]
+
+    outcome = _reject_without_running(exercise, program)
+    if outcome is None:
+        outcome = run(exercise, program, where, job.secret, limits)
+
     verdict = Verdict(
         status=outcome.status,
         message=outcome.message,
         max=exercise.max,
-        score=None if outcome.status in UNSCORED else 0.0 if result is None else result.score,
-        notes=[
-            *filter(None, [lowered_runs(job.runs)]),
-            *missing,
-            *program.objections,
-            *program.notes,
-            *outcome.notes,
-        ],
+        score=_score(outcome),
+        notes=_notes(job, program, outcome),
         ambiguous=program.ambiguous or bool(program.objections),
-        ran=result is not None,
-        parts=unreached if result is None else [_part_grade(part) for part in result.parts],
+        ran=outcome.result is not None,
+        parts=_part_grades(exercise, outcome.result),
         events=outcome.events,
-        seconds=round(time.monotonic() - began, 3),
+        seconds=round(time.monotonic() - started, 3),
         cpu=round(outcome.cpu, 3),
         sandbox=where.name,
         secret=job.secret,
@@ -149,53 +139,86 @@ def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> R
         provisional=bool(lowered_runs(job.runs)),
         version=lab_version(job.lab),
     )
-    code = [
-        (name, source[:SOURCE_LIMIT]) for name, source in program.cells if name not in program.given
-    ]
-    failures = {
-        part.name: _counterexample(part.failure)
-        for part in (result.parts if result else ())
-        if part.failure
-    }
-    evidence = Evidence(
-        title=exercise.title,
-        code=code,
-        counterexamples=failures,
-        slip=result.slip if result else "",
-        traceback=outcome.traceback,
-        printed=list(outcome.printed),
-    )
-    return Result(verdict, evidence, similarity.tokens(source for _, source in code))
+    evidence = _evidence(exercise, program, outcome)
+    return Result(verdict, evidence, similarity.tokens(source for _, source in evidence.code))
 
 
-def _without_running(exercise: Exercise, program: Program) -> Outcome | None:
+def _reject_without_running(exercise: Exercise, program: Program) -> Outcome | None:
+    """Return the outcome of a program that is empty or too long, and otherwise None."""
     if len(program.missing) == len(exercise.nodes):
-        absent = f"the notebook does not define {' or '.join(program.missing)}"
-        return Outcome("wrong" if program.ambiguous else "unreadable", absent)
+        message = f"the notebook does not define {' or '.join(program.missing)}"
+        return Outcome("wrong" if program.ambiguous else "unreadable", message)
     if sum(map(len, program.own)) > SOURCE_LIMIT:
         return Outcome("unreadable", f"the answer is longer than {SOURCE_LIMIT:,} characters")
     return None
 
 
+def _score(outcome: Outcome) -> float | None:
+    if outcome.status in UNSCORED:
+        return None
+    return 0.0 if outcome.result is None else outcome.result.score
+
+
+def _notes(job: Job, program: Program, outcome: Outcome) -> list[str]:
+    notes = []
+    if warning := lowered_runs(job.runs):
+        notes.append(warning)  # `Mark.review` relies on this being the first note.
+    if outcome.result is not None:
+        notes += [f"the notebook does not define {name}" for name in program.missing]
+    return [*notes, *program.objections, *program.notes, *outcome.notes]
+
+
+def _part_grades(exercise: Exercise, result: ExerciseResult | None) -> list[PartGrade]:
+    if result is not None:
+        return [_part_grade(part) for part in result.parts]
+    return [
+        PartGrade(
+            part.name, part.title, points=0, max=part.points, passed=False, message="not reached"
+        )
+        for part in exercise.parts
+    ]
+
+
 def _part_grade(part: PartResult) -> PartGrade:
-    points = None if part.status in UNSCORED else part.points
     return PartGrade(
-        part.name,
-        part.title,
-        points,
-        part.max,
-        part.passed,
-        part.message,
-        part.seed,
-        part.status,
-        part.cause,
+        name=part.name,
+        title=part.title,
+        points=None if part.status in UNSCORED else part.points,
+        max=part.max,
+        passed=part.passed,
+        message=part.message,
+        seed=part.seed,
+        status=part.status,
+        cause=part.cause,
     )
 
 
+def _evidence(exercise: Exercise, program: Program, outcome: Outcome) -> Evidence:
+    student_cells = [
+        (name, source[:SOURCE_LIMIT]) for name, source in program.cells if name not in program.given
+    ]
+    evidence = Evidence(
+        title=exercise.title,
+        code=student_cells,
+        traceback=outcome.traceback,
+        printed=list(outcome.printed),
+    )
+    if result := outcome.result:
+        evidence.slip = result.slip
+        evidence.counterexamples = {
+            part.name: _counterexample(part.failure) for part in result.parts if part.failure
+        }
+    return evidence
+
+
 def _counterexample(failure: Failure) -> Counterexample:
-    document = json.dumps(failure.document, separators=(",", ":"))
     return Counterexample(
-        failure.property, failure.statement, failure.message, failure.hint, failure.test, document
+        rule=failure.property,
+        statement=failure.statement,
+        message=failure.message,
+        hint=failure.hint,
+        test=failure.test,
+        document=json.dumps(failure.document, separators=(",", ":")),
     )
 
 
@@ -215,11 +238,12 @@ def run(
         with budget.enforced(), Referee(exercise, program, where, secret, budget) as referee:
             referee.judge()
     except LoadError as error:
-        return _broken_given_code(program, where) or Outcome(
-            "wrong", f"its cells do not run: {error}", traceback=error.traceback
-        )
+        if lab_error := _broken_given_code(program, where):
+            return lab_error
+        return Outcome("wrong", f"its cells do not run: {error}", traceback=error.traceback)
     except (SubmissionError, BudgetSpent) as error:
         return Outcome(error.status, f"while its cells ran, {error.detail}")
+
     status, message = _summary(referee)
     result = exercise.result(referee.results, program.own)
     return Outcome(
@@ -255,13 +279,25 @@ def _summary(referee: Referee) -> tuple[str, str]:
     A part without a score decides the status, or else the first problem.
     """
     results = referee.results
+    remarks = []
     failed = [part.title for part in results if not (part.passed or part.status)]
-    told = [f"{len(failed)} of {len(results)} parts fail: {'; '.join(failed)}"] * bool(failed)
-    told += [f"the part {part.name!r} was skipped" for part in results if part.status == "skipped"]
-    unscored = [
-        problem for status in UNSCORED for problem in referee.problems if problem[0] == status
-    ]
+    if failed:
+        remarks.append(f"{len(failed)} of {len(results)} parts fail: {'; '.join(failed)}")
+    for part in results:
+        if part.status == "skipped":
+            remarks.append(f"the part {part.name!r} was skipped")
+
     if referee.problems:
-        status, reason = (unscored or referee.problems)[0]
-        return status, "; ".join([reason, *told])
-    return ("wrong", "; ".join(told)) if told else ("ok", "every part passes")
+        status, reason = _decisive_problem(referee.problems)
+        return status, "; ".join([reason, *remarks])
+    if remarks:
+        return "wrong", "; ".join(remarks)
+    return "ok", "every part passes"
+
+
+def _decisive_problem(problems: list[tuple[str, str]]) -> tuple[str, str]:
+    for unscored_status in UNSCORED:
+        for status, reason in problems:
+            if status == unscored_status:
+                return status, reason
+    return problems[0]

@@ -16,14 +16,14 @@ class Submission(msgspec.Struct, kw_only=True):
     student: str
     lab: str
     file: str  # its path in the download
-    name: str = ""  # the student's
-    layout: str = "plain"  # of the download: "canvas", "moodle", "nbgrader" or "plain"
+    name: str = ""  # the student's name
+    layout: str = "plain"  # the download's layout: "canvas", "moodle", "nbgrader" or "plain"
     # Canvas's user id, or Moodle's participant id, which differs between assignments
     lms_id: str = ""
     feedback: str = ""  # the path that the LMS expects for the feedback page
-    order: float = 0.0  # a later submission in the same layout has a higher one
-    time: float | None = None  # of handing in, in seconds since 1970, if the download says
-    late: bool = False  # according to the LMS
+    order: float = 0.0  # a sort key, which is higher for a later submission in the same layout
+    time: float | None = None  # when it was handed in, as a Unix time, if the download says
+    late: bool = False  # whether the LMS marks it as late
     error: str = ""  # why it cannot be read
     others: list[str] = []  # the student's other files with an answer, which were not graded
 
@@ -33,12 +33,12 @@ class PartGrade(msgspec.Struct):
 
     name: str
     title: str
-    points: float | None  # None: no score
+    points: float | None  # None if the part has no score
     max: float
     passed: bool
     message: str
-    seed: int | None = None  # of the run that failed
-    status: str = ""  # "skipped", one of UNSCORED, or none
+    seed: int | None = None  # the seed of the run that failed
+    status: str = ""  # "skipped", one of UNSCORED, or empty
     cause: tuple[str, str] | None = None  # the rule that was violated, and the diagnosis
 
 
@@ -62,16 +62,16 @@ class Verdict(msgspec.Struct, kw_only=True):
     # seconds of processor time, without the start of the sandbox, which all submissions share
     cpu: float = 0.0
     sandbox: str = ""
-    secret: str = ""  # from which all seeds of the lab are derived
-    seeds: list[int] = []  # drawn for its strict runs
-    strict_runs: int = 0  # the adversary's runs that the referee observed,
-    search_runs: int = 0  # and those that the untrusted search made
+    secret: str = ""  # the secret from which all seeds of the lab are derived
+    seeds: list[int] = []  # the seeds that were drawn for the strict runs
+    strict_runs: int = 0  # the number of adversarial runs that the referee observed
+    search_runs: int = 0  # the number of runs that the untrusted search made
     provisional: bool = False  # whether it had fewer runs than the lab asks for
-    version: str = ""  # of labkit and of the lab
+    version: str = ""  # the versions of labkit and of the lab
 
 
 class Counterexample(msgspec.Struct):
-    """A failing run, as a feedback page shows it. document: its replay, as JSON."""
+    """A failing run, as a feedback page shows it. `document` holds its replay, as JSON."""
 
     rule: str
     statement: str
@@ -84,9 +84,9 @@ class Counterexample(msgspec.Struct):
 class Evidence(msgspec.Struct, kw_only=True):
     """The bulky part of a result, which only the pages need."""
 
-    title: str = ""  # of the lab
+    title: str = ""  # the lab's title
     code: list[tuple[str, str]] = []  # the student's cells as they were graded: (name, source)
-    counterexamples: dict[str, Counterexample] = {}  # by part
+    counterexamples: dict[str, Counterexample] = {}  # by the name of the part
     slip: str = ""
     traceback: str = ""
     printed: list[str] = []
@@ -95,7 +95,7 @@ class Evidence(msgspec.Struct, kw_only=True):
 class Result(msgspec.Struct):
     """All that grading a submission yields.
 
-    tokens: its code in the form in which programs are compared.
+    `tokens` is its code in the form that `labkit.grade.similarity` compares.
     """
 
     verdict: Verdict
@@ -106,8 +106,11 @@ class Result(msgspec.Struct):
 class Job(msgspec.Struct):
     """What a worker needs to grade a submission, besides the course.
 
-    notebook: its JSON data. secret: the lab's. runs: the most runs for each part; None for as many
-    as the lab asks for.
+    Attributes:
+        lab: The lab's name.
+        notebook: The notebook's JSON data.
+        secret: The secret from which the lab's seeds are derived.
+        runs: The most runs for each part, or None for as many as the lab asks for.
     """
 
     lab: str

@@ -1,6 +1,4 @@
-"""The marks of a class: each student's current result in the gradebook, with lateness, adjustments
-and defences.
-"""
+"""The marks of a class: each student's current result, with lateness, adjustments and defences."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -22,8 +20,12 @@ ADJUSTMENTS = "adjustments.csv"
 class Mark:
     """One student's mark for one lab.
 
-    attempt: None if nothing was handed in. on_roster: None if there is no roster. stale: whether
-    the lab or labkit has changed since it was graded. similar: a remark for the teaching staff.
+    Attributes:
+        attempt: The attempt that counts, or None if nothing was handed in.
+        on_roster: Whether the roster lists the student, or None if there is no roster.
+        stale: Whether the lab or labkit has changed since the attempt was graded.
+        similar: A remark for the teaching staff if the code resembles a reference answer.
+        page: The feedback page's path within the gradebook's folder.
     """
 
     student: str
@@ -37,16 +39,14 @@ class Mark:
     adjustments: list[Adjustment] = field(default_factory=list)
     defences: list[Defence] = field(default_factory=list)
     similar: str = ""
-    page: str = ""  # the feedback page's path below the gradebook's folder
+    page: str = ""
 
     @property
     def submission(self) -> Submission:
         """What was handed in; an empty submission if nothing was."""
-        return (
-            self.attempt.submission
-            if self.attempt
-            else Submission(student=self.student, lab=self.lab, file="")
-        )
+        if self.attempt is None:
+            return Submission(student=self.student, lab=self.lab, file="")
+        return self.attempt.submission
 
     @property
     def score(self) -> float | None:
@@ -56,127 +56,158 @@ class Mark:
     @property
     def defence(self) -> str:
         """The latest marked defence, as in "4 of 5"."""
-        return next(
-            (f"{one.correct} of {one.asked}" for one in reversed(self.defences) if one.asked), ""
-        )
+        for defence in reversed(self.defences):
+            if defence.asked:
+                return f"{defence.correct} of {defence.asked}"
+        return ""
 
     @property
     def review(self) -> list[str]:
-        """The reasons why a person should look at it.
+        """The reasons why a person should look at this mark.
 
         An override settles those that concern the score.
         """
+        reasons = []
+        if self.on_roster is False:
+            reasons.append("the student is not on the roster")
+        if self.stale:
+            reasons.append("the lab or labkit has changed since it was graded")
+
+        overrides = [adjustment for adjustment in self.adjustments if adjustment.is_override]
+        if not overrides:
+            return reasons + self._doubts_about_score()
+        autograded = self.verdict.score or 0
+        if (adjusted(None, overrides) or 0) < autograded:
+            reasons.append(f"the override is below the autograder's {autograded:g}")
+        return reasons
+
+    def _doubts_about_score(self) -> list[str]:
         verdict = self.verdict
-        overridden = any(one.is_override for one in self.adjustments)
-        reasons = ["the student is not on the roster"] * (self.on_roster is False)
-        reasons += ["the lab or labkit has changed since it was graded"] * self.stale
-        if overridden:
-            is_lower = (
-                adjusted(None, [one for one in self.adjustments if one.is_override]) or 0
-            ) < (verdict.score or 0)
-            return (
-                reasons
-                + [f"the override is below the autograder's {verdict.score or 0:g}"] * is_lower
-            )
-        if verdict.status not in ("ok", "wrong", "missing") or (
-            verdict.status == "wrong" and not verdict.ran
-        ):
+        reasons = []
+        does_not_run = verdict.status == "wrong" and not verdict.ran
+        if does_not_run or verdict.status not in ("ok", "wrong", "missing"):
             reasons.append(f"{verdict.status}: {verdict.message}")
-        if self.attempt is not None and verdict.status != "ok":
-            reasons += verdict.notes[verdict.provisional :] if verdict.ambiguous else []
-            reasons += [f"{file} was not graded" for file in self.submission.others]
-            if (earlier := self.attempt.best_earlier or 0) > (verdict.score or 0):
-                reasons.append(f"an earlier attempt earned {earlier:g}")
+        if self.attempt is None or verdict.status == "ok":
+            return reasons
+
+        if verdict.ambiguous:
+            # The first note of a provisional grade only says that it is provisional.
+            reasons += verdict.notes[1:] if verdict.provisional else verdict.notes
+        reasons += [f"{file} was not graded" for file in self.submission.others]
+        best_earlier = self.attempt.best_earlier or 0
+        if best_earlier > (verdict.score or 0):
+            reasons.append(f"an earlier attempt earned {best_earlier:g}")
         return reasons
 
 
 def read_marks(book: Gradebook, course: Course) -> tuple[list[Mark], list[str]]:
-    """The marks for all labs that have a submission or a defence, and warnings about adjustments
-    that match none.
+    """Compute the marks for all labs that have a submission or a defence.
 
-    Raises `LabkitError` if `adjustments.csv` is not valid.
+    Returns:
+        The marks, and a warning for each adjustment that matches none of them.
+
+    Raises:
+        LabkitError: `adjustments.csv` is not valid.
     """
-    attempts = defaultdict[str, list[Attempt]](list)
     defences = book.defences()
     names = book.names()
+    attempts: dict[str, list[Attempt]] = defaultdict(list)
     for attempt in book.current():
         attempts[attempt.submission.lab].append(attempt)
-    labs = sorted({*attempts, *(one.lab for one in defences)})
-    rosters = {lab: (book.roster(lab) or book.roster() or (None,))[0] for lab in labs}
+    labs = sorted({*attempts, *(defence.lab for defence in defences)})
+    rosters = {lab: _roster_for(book, lab) for lab in labs}
+
     marks: dict[tuple[str, str], Mark] = {}
     for lab in labs:
-        others = [one.student for one in defences if one.lab == lab]
-        marks |= {
-            (one.student, lab): one
-            for one in _marks_of(book, lab, attempts[lab], rosters[lab], names, others)
-        }
+        defenders = [defence.student for defence in defences if defence.lab == lab]
+        for mark in _lab_marks(book, lab, attempts[lab], roster=rosters[lab], defenders=defenders):
+            mark.name = names.get(mark.student, "")
+            marks[mark.student, lab] = mark
     for defence in defences:
         marks[defence.student, defence.lab].defences.append(defence)
+
     warnings = []
-    for one in read_adjustments(
-        book.folder / ADJUSTMENTS, [*dict.fromkeys([*(lab.name for lab in course.labs), *labs])]
-    ):
-        listed = (roster := rosters.get(one.lab)) and roster.find(one.student)
-        mark = marks.get((one.student, one.lab)) or marks.get(
-            (listed.id if listed else "", one.lab)
-        )
-        if mark is None:
-            ids = [
-                id
-                for id, name in names.items()
-                if name.lower() == one.student.lower() and (id, one.lab) in marks
-            ]
-            problem = (
-                f"write the student's id, {' or '.join(ids)}"
-                if ids
-                else f"{one.lab} has no student {one.student!r}"
-            )
-            warnings.append(f"{ADJUSTMENTS}, line {one.line}, is not used: {problem}")
+    known_labs = [lab.name for lab in course.labs]
+    known_labs += [lab for lab in labs if lab not in known_labs]
+    for adjustment in read_adjustments(book.folder / ADJUSTMENTS, known_labs):
+        if target := _find_mark(adjustment, marks, rosters.get(adjustment.lab)):
+            target.adjustments.append(adjustment)
         else:
-            mark.adjustments.append(one)
+            warnings.append(_unused_warning(adjustment, marks, names))
     return sorted(marks.values(), key=lambda mark: (mark.student, mark.lab)), warnings
 
 
-def _marks_of(
+def _roster_for(book: Gradebook, lab: str) -> Roster | None:
+    """Return the lab's own roster, or else the latest one of any lab."""
+    stored = book.roster(lab) or book.roster()
+    return stored[0] if stored else None
+
+
+def _find_mark(
+    adjustment: Adjustment, marks: dict[tuple[str, str], Mark], roster: Roster | None
+) -> Mark | None:
+    """Find the mark that an adjustment is for, by the student's id or an alias in the roster."""
+    if mark := marks.get((adjustment.student, adjustment.lab)):
+        return mark
+    student = roster.find(adjustment.student) if roster else None
+    return marks.get((student.id if student else "", adjustment.lab))
+
+
+def _unused_warning(
+    adjustment: Adjustment, marks: dict[tuple[str, str], Mark], names: dict[str, str]
+) -> str:
+    ids_with_that_name = [
+        id
+        for id, name in names.items()
+        if name.lower() == adjustment.student.lower() and (id, adjustment.lab) in marks
+    ]
+    if ids_with_that_name:
+        problem = f"write the student's id, {' or '.join(ids_with_that_name)}"
+    else:
+        problem = f"{adjustment.lab} has no student {adjustment.student!r}"
+    return f"{ADJUSTMENTS}, line {adjustment.line}, is not used: {problem}"
+
+
+def _lab_marks(
     book: Gradebook,
     lab: str,
     attempts: list[Attempt],
+    *,
     roster: Roster | None,
-    names: dict[str, str],
-    others: list[str],
+    defenders: list[str],
 ) -> Iterator[Mark]:
+    """Yield a mark for each student who has an attempt or a defence, or is on the roster."""
     total = 0.0
     version = ""
-    due = book.due(lab)
-    with suppress(CourseError):  # the lab may be broken, or may have left the course
+    with suppress(CourseError):  # The lab may be broken, or may have left the course.
         version = lab_version(lab)
         total = load(lab).max
+
+    due = book.due(lab)
     listed = {student.id: student for student in roster.students} if roster else {}
-    has_own_roster = book.roster(lab) is not None
-    by_student = {attempt.submission.student: attempt for attempt in attempts}
-    for student in {*by_student, *listed, *others}:
-        mark = Mark(
-            student,
-            names.get(student, ""),
-            lab,
-            Verdict(status="missing", message="nothing was handed in"),
-        )
+    late_on_roster: set[str] = set()
+    if book.roster(lab) is not None:  # Another lab's roster says nothing about this deadline.
+        late_on_roster = {id for id, student in listed.items() if student.late}
+
+    attempt_of = {attempt.submission.student: attempt for attempt in attempts}
+    for student in {*attempt_of, *listed, *defenders}:
+        attempt = attempt_of.get(student)
+        verdict = _verdict(attempt)
+        verdict.max = verdict.max or total
+        mark = Mark(student=student, name="", lab=lab, verdict=verdict, attempt=attempt)
         mark.on_roster = student in listed if roster else None
-        if (attempt := by_student.get(student)) is not None:
-            handed_in = attempt.submission
-            mark.attempt = attempt
-            mark.verdict = attempt.verdict or Verdict(
-                status="pending", message="it has not been graded yet"
-            )
-            if handed_in.error:
-                mark.verdict = Verdict(status="unreadable", message=handed_in.error)
-            mark.late = handed_in.late or (
-                has_own_roster and student in listed and listed[student].late
-            )
-            mark.late |= due is not None and handed_in.time is not None and handed_in.time > due
-            mark.stale = mark.verdict.status not in UNSCORED and version not in (
-                "",
-                mark.verdict.version,
-            )
-        mark.verdict.max = mark.verdict.max or total
+        if attempt is not None:
+            submitted = attempt.submission.time
+            is_past_due = due is not None and submitted is not None and submitted > due
+            mark.late = attempt.submission.late or student in late_on_roster or is_past_due
+            mark.stale = verdict.status not in UNSCORED and version not in ("", verdict.version)
         yield mark
+
+
+def _verdict(attempt: Attempt | None) -> Verdict:
+    """Return an attempt's verdict, or one that says why it has none."""
+    if attempt is None:
+        return Verdict(status="missing", message="nothing was handed in")
+    if attempt.submission.error:
+        return Verdict(status="unreadable", message=attempt.submission.error)
+    return attempt.verdict or Verdict(status="pending", message="it has not been graded yet")

@@ -8,7 +8,7 @@ import functools
 import hashlib
 import json
 import statistics
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -25,31 +25,34 @@ from labkit.grade.marks import Mark
 from labkit.grade.similarity import Similarity
 
 TEMPLATES = Path(__file__).with_name("templates")
-# for each lab: the failures with a replay, the pairs, and those with their code
-FAILURES = 3
-PAIRS = 40
-COMPARED = 10
-BINS = 10
-KEPT = "The points that you earned in other parts count."
-STAFF = "The teaching staff will look at it."
+
+# How much `class.html` shows for each lab.
+MAX_FAILURES = 3  # common failures, each with a replay
+MAX_PAIRS = 40  # pairs of similar programs
+MAX_PAIRS_WITH_CODE = 10  # pairs whose code is shown too
+EXAMPLE_CANDIDATES = 5  # students whose counterexamples are compared, to show the shortest
+HISTOGRAM_BINS = 10  # Full marks get one more bin of their own.
+
+POINTS_KEPT = "The points that you earned in other parts count."
+STAFF_REVIEW = "The teaching staff will look at it."
 EXPLANATIONS = {
     "ok": ("All parts pass", "No run violated a rule."),
     "wrong": ("Some parts fail", "Each failing part below says what went wrong."),
     "timeout": (
         "Time limit exceeded",
-        f"Your code was stopped. Look for a loop that never waits. {KEPT}",
+        f"Your code was stopped. Look for a loop that never waits. {POINTS_KEPT}",
     ),
     "out of memory": (
         "Memory limit exceeded",
-        f"Look for state or messages that grow in every step. {KEPT}",
+        f"Look for state or messages that grow in every step. {POINTS_KEPT}",
     ),
     "crashed": (
         "Your code ended its process",
-        f"A node must not call os._exit or crash the interpreter. {KEPT}",
+        f"A node must not call os._exit or crash the interpreter. {POINTS_KEPT}",
     ),
     "tampered": (
         "Your code interfered with the grader",
-        f"It sent the grader data that no node can send. {STAFF}",
+        f"It sent the grader data that no node can send. {STAFF_REVIEW}",
     ),
     "unreadable": (
         "No answer could be read",
@@ -57,9 +60,9 @@ EXPLANATIONS = {
     ),
     "undecided": (
         "No score yet",
-        f"The checks could not decide a part; that is not a mistake of yours. {STAFF}",
+        f"The checks could not decide a part; that is not a mistake of yours. {STAFF_REVIEW}",
     ),
-    "lab error": ("No score yet", f"The lab's own code failed. {STAFF}"),
+    "lab error": ("No score yet", f"The lab's own code failed. {STAFF_REVIEW}"),
     "infrastructure error": ("No score yet", "Grading was interrupted, and will be repeated."),
     "pending": ("No score yet", "Your notebook has been received."),
 }
@@ -88,15 +91,15 @@ def _environment() -> jinja2.Environment:
 
 @functools.cache
 def version() -> str:
-    """Changes whenever a page may be rendered differently."""
+    """Return a text that changes whenever a page may be rendered differently."""
     templates = b"".join(file.read_bytes() for file in sorted(TEMPLATES.iterdir()))
     return labkit_version() + hashlib.sha256(templates).hexdigest()[:8]
 
 
-def _replay(found: Counterexample) -> Markup:
+def _replay(example: Counterexample) -> Markup:
     try:
-        return Markup(replay_of(json.loads(found.document), found.message))
-    except Exception:  # the run holds a student's data, which must not stop the pages of the others
+        return Markup(replay_of(json.loads(example.document), example.message))
+    except Exception:  # One student's odd data must not prevent the pages of the others.
         return Markup("<p>This run cannot be shown here.</p>")
 
 
@@ -119,59 +122,70 @@ def class_page(
     marks: Mapping[str, Sequence[Mark]],
     similar: Mapping[str, Similarity],
 ) -> str:
-    """The overview of a class. marks, similar: by lab."""
+    """Render the overview of a class. `marks` and `similar` are keyed by lab."""
     labs = [
-        _summary(book, lab, those, similar.get(lab, Similarity([], {})))
-        for lab, those in marks.items()
+        _lab_summary(book, lab, lab_marks, similar.get(lab, Similarity([], {})))
+        for lab, lab_marks in marks.items()
     ]
     return _environment().get_template("class.html.j2").render(title=course.title, labs=labs)
 
 
-def _summary(
+def _lab_summary(
     book: Gradebook, lab: str, marks: Sequence[Mark], similar: Similarity
 ) -> dict[str, Any]:
+    """Compute what the template of the overview shows for one lab."""
     scores = [mark.score for mark in marks if mark.score is not None]
     total = max(mark.verdict.max for mark in marks)
-    bins = [0] * (BINS + 1)
-    for score in scores:
-        bins[min(BINS, int(BINS * score / total + 1e-9)) if total else 0] += 1
-    parts: dict[str, list[PartGrade]] = defaultdict(list)
-    for part in (
-        part for mark in marks if mark.verdict.score is not None for part in mark.verdict.parts
-    ):
-        parts[part.name].append(part)
-    by_id = {mark.student: mark for mark in marks}
-    pairs = [(share, by_id[one], by_id[other]) for share, one, other in similar.pairs[:PAIRS]]
+    status_counts = Counter(mark.verdict.status for mark in marks)
+
+    mark_of = {mark.student: mark for mark in marks}
+    pairs = [
+        (share, mark_of[first], mark_of[second])
+        for share, first, second in similar.pairs[:MAX_PAIRS]
+    ]
+    code = {}
+    for _, first, second in pairs[:MAX_PAIRS_WITH_CODE]:
+        code[first.student] = _evidence(book, first).code
+        code[second.student] = _evidence(book, second).code
+    closest_first = sorted(similar.references, key=similar.references.__getitem__, reverse=True)
+
     return {
         "name": lab,
         "marks": marks,
         "total": total,
         "scores": scores,
-        "bins": bins,
-        "parts": parts,
+        "bins": _histogram(scores, total),
+        "parts": _grades_by_part(marks),
         "median": statistics.median(scores) if scores else None,
-        "statuses": {
-            status: n
-            for status in STATUSES
-            if (n := sum(mark.verdict.status == status for mark in marks))
-        },
+        "statuses": {status: status_counts[status] for status in STATUSES if status_counts[status]},
         "review": [mark for mark in marks if mark.review],
         "missing": [mark for mark in marks if mark.attempt is None],
         "late": [mark for mark in marks if mark.late],
         "provisional": sum(mark.verdict.provisional for mark in marks),
         "failures": _common_failures(book, marks),
         "pairs": pairs,
-        "more_pairs": len(similar.pairs) > PAIRS,
-        "code": {
-            mark.student: _evidence(book, mark).code
-            for _, *both in pairs[:COMPARED]
-            for mark in both
-        },
-        "copies": [
-            by_id[one]
-            for one in sorted(similar.references, key=similar.references.__getitem__, reverse=True)
-        ],
+        "more_pairs": len(similar.pairs) > MAX_PAIRS,
+        "code": code,
+        "copies": [mark_of[student] for student in closest_first],
     }
+
+
+def _histogram(scores: Sequence[float], total: float) -> list[int]:
+    counts = [0] * (HISTOGRAM_BINS + 1)
+    for score in scores:
+        # The 1e-9 keeps rounding errors from moving a score on a boundary into the lower bin.
+        index = int(HISTOGRAM_BINS * score / total + 1e-9) if total else 0
+        counts[min(index, HISTOGRAM_BINS)] += 1
+    return counts
+
+
+def _grades_by_part(marks: Sequence[Mark]) -> dict[str, list[PartGrade]]:
+    grades: dict[str, list[PartGrade]] = defaultdict(list)
+    for mark in marks:
+        if mark.verdict.score is not None:
+            for part in mark.verdict.parts:
+                grades[part.name].append(part)
+    return grades
 
 
 def _evidence(book: Gradebook, mark: Mark) -> Evidence:
@@ -179,24 +193,29 @@ def _evidence(book: Gradebook, mark: Mark) -> Evidence:
 
 
 def _common_failures(book: Gradebook, marks: Sequence[Mark]) -> list[dict[str, Any]]:
-    """The causes that most students share, each with the shortest of a few of their
-    counterexamples.
+    """Return the causes of failure that most students share, each with a short counterexample.
 
     Exceptions are left out: they are Python mistakes, and their messages may identify a student.
     """
-    causes: dict[tuple[str, str], dict[str, tuple[Mark, str]]] = defaultdict(dict)
+    # For each cause and student: the student's mark, and the first part that failed that way.
+    failed: dict[tuple[str, str], dict[str, tuple[Mark, str]]] = defaultdict(dict)
     for mark in marks:
         for part in mark.verdict.parts:
             if part.cause and part.seed is not None and part.cause[0] != "No exceptions":
-                causes[part.cause].setdefault(mark.student, (mark, part.name))
-    found = []
-    for cause, students in sorted(causes.items(), key=lambda pair: (-len(pair[1]), pair[0]))[
-        :FAILURES
-    ]:
-        examples = (
-            _evidence(book, mark).counterexamples.get(part)
-            for mark, part in list(students.values())[:5]
-        )
-        if shortest := min(filter(None, examples), key=lambda one: len(one.document), default=None):
-            found.append({"students": len(students), "diagnosis": cause[1], "example": shortest})
-    return found
+                failed[part.cause].setdefault(mark.student, (mark, part.name))
+
+    failures = []
+    commonest_first = sorted(failed, key=lambda cause: (-len(failed[cause]), cause))
+    for cause in commonest_first[:MAX_FAILURES]:
+        students = list(failed[cause].values())
+        examples = []
+        for mark, part_name in students[:EXAMPLE_CANDIDATES]:
+            if example := _evidence(book, mark).counterexamples.get(part_name):
+                examples.append(example)
+        if examples:
+            _, diagnosis = cause
+            shortest = min(examples, key=lambda example: len(example.document))
+            failures.append(
+                {"students": len(students), "diagnosis": diagnosis, "example": shortest}
+            )
+    return failures

@@ -1,6 +1,4 @@
-"""The referee's handles on a submission's sandboxed processes: starts them, queries them and
-reports their exits.
-"""
+"""Starts, queries and ends a submission's sandboxed processes on behalf of the referee."""
 
 import contextlib
 import functools
@@ -14,6 +12,7 @@ import struct
 import subprocess
 import time
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 import msgspec
 
@@ -26,17 +25,25 @@ from labkit.grade.budget import Budget, SubmissionLimits
 from labkit.grade.grades import INFRASTRUCTURE
 from labkit.grade.program import EARLIER
 
-# seconds between two looks at a silent process; an alarm of the budget's restarts the wait
-LOOK_EVERY = 0.1
-# bytes of address space for a process: the interpreter that all share takes about half
-LEAST_MEMORY = 64 << 20
-ASK_EVERY = 2_000  # exchanges between two questions about the processor time used
+# Seconds between two checks of a silent process. This must be shorter than the interval of the
+# budget's alarm, because each alarm restarts the wait.
+POLL_INTERVAL = 0.1
+SEND_TIMEOUT = 5  # seconds for which a process may leave its input unread
+# A process that has used no more processor time than this, in seconds, counts as idle.
+IDLE_CPU = 0.01
+# The least address space for a process, in bytes. The interpreter alone takes about half of it.
+MIN_MEMORY = 64 << 20
+CPU_QUERY_INTERVAL = 2_000  # replies between two updates of the processor time in the budget
+TOTAL_PRINT_LIMIT = 10_000  # characters of output after which no more is kept
+
+# A confined process cannot send signals, so these come from the system or from a person.
+EXTERNAL_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP", "SIGINT", "SIGQUIT")
 
 
 class SubmissionError(LabkitError):
     """A submission's process crashed, exceeded a limit or broke the protocol.
 
-    status: the grade's status.
+    `status` is the status that its grade gets, and `detail` says what happened.
     """
 
     def __init__(self, status: str, detail: str):
@@ -63,27 +70,28 @@ class ForkServer:
     """
 
     def __init__(self, where: sandbox.Sandbox, course: Course | None):
-        self.link, inner = socket.socketpair()
-        kind = "child" if course is None else "search"
-        start = (
-            f"from labkit.grade import {kind}, "
-            f"zygote\n{kind}.prepare()\nzygote.main({inner.fileno()}, {kind}.serve)"
+        self.link, sandbox_end = socket.socketpair()
+        module = "child" if course is None else "search"
+        statement = (
+            f"from labkit.grade import {module}, zygote\n"
+            f"{module}.prepare()\n"
+            f"zygote.main({sandbox_end.fileno()}, {module}.serve)"
         )
         self._process: subprocess.Popen[bytes] = sandbox.launch(
-            where, start, fds=(inner.fileno(),), course=course
+            where, statement, fds=(sandbox_end.fileno(),), course=course
         )
-        inner.close()
+        sandbox_end.close()
+
         self.link.settimeout(60.0)
-        if _answer(self.link) != b"ready\n":
+        if not _wait_until_ready(self.link):
             self.end()
             assert self._process.stderr is not None
-            said = self._process.stderr.read(10_000).decode(errors="replace").strip().splitlines()
-            raise sandbox.SandboxError(
-                f"the sandbox did not start: {said[-1] if said else 'no answer'}"
-            )
+            errors = self._process.stderr.read(10_000).decode(errors="replace").strip().splitlines()
+            reason = errors[-1] if errors else "no answer"
+            raise sandbox.SandboxError(f"the sandbox did not start: {reason}")
 
     def end(self) -> None:
-        """End it, and all that it forked."""
+        """Kill the server and all processes that it has forked."""
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGKILL)
         self._process.wait()
@@ -92,34 +100,36 @@ class ForkServer:
 
 @functools.cache
 def _fork_servers() -> dict[tuple[sandbox.Sandbox, Course | None], ForkServer]:
-    """Those of this process. They end when it ends."""
+    """Return the fork servers that this process has started. They end when it ends."""
     return {}
 
 
-def _zygote(where: sandbox.Sandbox, course: Course | None, program: bytes) -> socket.socket:
-    """The line to a new zygote that holds the program."""
+def _start_zygote(where: sandbox.Sandbox, course: Course | None, program: bytes) -> socket.socket:
+    """Start a zygote that holds the program, and return the connection to it."""
     servers = _fork_servers()
+    key = (where, course)
+    # The system may have killed the server, as when memory is short, so try once more with another.
     for _ in range(2):
-        server = servers.get((where, course)) or servers.setdefault(
-            (where, course), ForkServer(where, course)
-        )
-        link, inner = socket.socketpair()
+        if key not in servers:
+            servers[key] = ForkServer(where, course)
+        link, zygote_end = socket.socketpair()
         link.settimeout(30.0)
-        with contextlib.suppress(OSError), inner:
-            socket.send_fds(server.link, [b"."], [inner.fileno()])
+        with contextlib.suppress(OSError), zygote_end:
+            socket.send_fds(servers[key].link, [b"."], [zygote_end.fileno()])
             link.sendall(program)
-        if _answer(link) == b"ready\n":
+        if _wait_until_ready(link):
             return link
         link.close()
-        servers.pop((where, course)).end()  # the system ended it for want of memory, perhaps
+        servers.pop(key).end()
     raise sandbox.SandboxError("the sandbox ended twice when a submission was to start in it")
 
 
-def _answer(link: socket.socket) -> bytes:
+def _wait_until_ready(link: socket.socket) -> bool:
+    """Return whether the other side reports that it is ready before the socket times out."""
     try:
-        return link.recv(16)
+        return link.recv(16) == b"ready\n"
     except OSError:
-        return b""
+        return False
 
 
 # -- the processes of one submission
@@ -130,10 +140,20 @@ class Child:
 
     Use it as a context manager: leaving it ends them all.
 
-    `cells` are names and sources, `nodes` the classes that they are to define, and `given` the
-    names of the cells that are the exercise's own: a node of any other class runs these alone. With
-    `whole`, a process holds a whole cluster and the judge (`labkit.grade.search`); without, a
-    single node.
+    Args:
+        cells: The name and the source of each cell.
+        nodes: The names of the classes that the student must define.
+        where: The sandbox to use.
+        budget: The budget to charge. By default, a new one with the default limits.
+        given: The names of the cells that the exercise provides. A node whose class is not in
+            `nodes` runs only these.
+        whole: Whether a process holds a whole cluster and its checks (`labkit.grade.search`)
+            instead of a single node.
+
+    Attributes:
+        error: The first failure of any process. Every later request raises it again.
+        messages: The program's message classes by name, after `load`.
+        looped: Whether a node was caught in an endless loop.
     """
 
     def __init__(
@@ -143,55 +163,67 @@ class Child:
         where: sandbox.Sandbox,
         budget: Budget | None = None,
         given: Sequence[str] = (),
+        *,
         whole: bool = False,
     ):
         self.nodes = tuple(nodes)
         self.given = [(name, source) for name, source in cells if name in given]
         self.budget = budget or Budget(SubmissionLimits())
         self.limits = self.budget.limits
-        self.error: SubmissionError | None = None  # the first: whatever comes later is judged by it
+        self.error: SubmissionError | None = None
         self.printed: list[str] = []
         self.events = 0
-        self.messages: dict[str, wire.Declaration] = {}  # the program's classes, once it is loaded
-        self.looped = False  # whether a node was caught in an endless loop
-        self._cells = [name for name, _ in cells]
-        for name, source in cells:  # so that a verdict can quote the line of an endless loop
+        self.messages: dict[str, wire.Declaration] = {}
+        self.looped = False
+        self._cell_names = [name for name, _ in cells]
+        self._bytes_in_run = 0
+        self._cpu_charged = 0.0
+        self._process_numbers = itertools.count(1)
+
+        for name, source in cells:  # This lets a verdict quote the line of an endless loop.
             linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
-        self._bytes = 0
-        self._spent = 0.0  # processor time, as last heard
-        self._numbers = itertools.count(1)
-        program = wire.Program(list(cells), list(given), list(nodes), int(self.limits.cpu) + 1)
-        self._link = _zygote(
-            where, current_course() if whole else None, wire.encode(program) + b"\n"
+
+        program = wire.Program(
+            cells=list(cells), given=list(given), nodes=list(nodes), cpu=int(self.limits.cpu) + 1
         )
+        course = current_course() if whole else None
+        self._link = _start_zygote(where, course, wire.encode(program) + b"\n")
 
     def load(self) -> None:
         """Test that the cells run.
 
-        Raises `LoadError` if they raise or change a given message in a way that `check` refuses,
-        and `SubmissionError` if their process fails.
+        Raises:
+            LoadError: They raise, or change a given message in a way that `check` refuses.
+            SubmissionError: Their process fails.
         """
         channel = self.start()
-        boot = wire.Boot("", "", [], [], None, "", None, False)
+        load_only = wire.Boot(
+            id="", program="", peers=[], nodes=[], reach=None, seed="", stored=None, traced=False
+        )
         try:
-            loaded = wire.decode_loaded(channel.exchange(wire.encode(boot) + b"\n"))
+            loaded = wire.decode_loaded(channel.exchange(wire.encode(load_only) + b"\n"))
         except (msgspec.MsgspecError, RecursionError) as error:
-            raise self.fail(
-                "tampered", f"its cells wrote to the referee while they were loaded ({error})"
-            ) from None
+            detail = f"its cells wrote to the referee while they were loaded ({error})"
+            raise self.fail("tampered", detail) from None
         channel.kill()
         if not loaded.ok:
             raise LoadError(loaded.reason, loaded.traceback)
+
         self.messages = loaded.messages
-        cells = (
-            Cell.parse(name, text) for name, text in self.given if not name.startswith(EARLIER)
-        )
-        for name, given in given_messages(one for cell in cells for one in cell.statements).items():
-            if objection := given.objection(
-                self.messages[name].fields if name in self.messages else ()
-            ):
-                raise LoadError(objection, objection)
+        self._check_given_messages()
+        # The zygote has no limits, so it compiles the cells only after a limited process has.
         self.command(wire.Command("compile"))
+
+    def _check_given_messages(self) -> None:
+        """Raise `LoadError` if the program has changed a given message in a forbidden way."""
+        cells = [
+            Cell.parse(name, text) for name, text in self.given if not name.startswith(EARLIER)
+        ]
+        statements = (statement for cell in cells for statement in cell.statements)
+        for name, given in given_messages(statements).items():
+            fields = self.messages[name].fields if name in self.messages else ()
+            if objection := given.objection(fields):
+                raise LoadError(objection, objection)
 
     def __enter__(self) -> "Child":
         return self
@@ -204,26 +236,30 @@ class Child:
         self._link.close()
 
     def start(self, share: int = 1) -> "Channel":
-        """Fork a process that may use 1/`share` of the memory limit, and return the channel to it."""
+        """Fork a process that may use 1/`share` of the memory limit, and return its channel."""
         if self.error:
             raise self.error
-        number = next(self._numbers)
-        memory = max(self.limits.memory // share, LEAST_MEMORY)
-        mine, its = socket.socketpair()
-        with its:
-            self.command(wire.Command("start", number, memory), its.fileno())
-        return Channel(self, number, mine, memory)
+        number = next(self._process_numbers)
+        memory = max(self.limits.memory // share, MIN_MEMORY)
+        link, process_end = socket.socketpair()
+        with process_end:
+            self.command(wire.Command("start", number, memory), process_end.fileno())
+        return Channel(self, number, link, memory)
 
     def command(self, command: wire.Command, fd: int | None = None) -> wire.ExitStatus:
-        """Send a command to the zygote, optionally with a file descriptor, and return its reply."""
+        """Send a command to the zygote, optionally with a file descriptor, and return its reply.
+
+        This also charges the processor time that the zygote reports to the budget.
+        """
+        fds = [] if fd is None else [fd]
         try:
-            socket.send_fds(self._link, [wire.encode(command)], [] if fd is None else [fd])
-            ended = wire.decode_exit_status(self._link.recv(4096))
+            socket.send_fds(self._link, [wire.encode(command)], fds)
+            reply = wire.decode_exit_status(self._link.recv(4096))
         except (OSError, msgspec.MsgspecError):
             raise self.fail(INFRASTRUCTURE, "its sandbox ended unexpectedly") from None
-        self.budget.spent += ended.spent - self._spent
-        self._spent = ended.spent
-        return ended
+        self.budget.spent += reply.spent - self._cpu_charged
+        self._cpu_charged = reply.spent
+        return reply
 
     def fail(self, status: str, detail: str) -> SubmissionError:
         """Record an error unless there already is one.
@@ -236,31 +272,40 @@ class Child:
 
     def new_run(self) -> None:
         """Reset the count of bytes received, which is limited per run."""
-        self._bytes = 0
+        self._bytes_in_run = 0
 
     def count(self, size: int) -> None:
         """Count a reply of `size` bytes. Raises `SubmissionError` if the run exceeds its limit."""
         self.events += 1
-        self._bytes += size
-        if self._bytes > self.limits.run_bytes:
-            raise self.fail(
-                "out of memory",
-                f"its nodes sent more than {self.limits.run_bytes >> 20} MB in one run",
-            )
-        if self.events % ASK_EVERY == 0:
+        self._bytes_in_run += size
+        if self._bytes_in_run > self.limits.run_bytes:
+            detail = f"its nodes sent more than {self.limits.run_bytes >> 20} MB in one run"
+            raise self.fail("out of memory", detail)
+        if self.events % CPU_QUERY_INTERVAL == 0:
             self.command(wire.Command("ask"))
 
     def confine_traceback(self, text: str) -> str:
-        """A node's traceback in which only the cells remain file names, because the referee quotes
-        from those files.
+        """Alter a node's traceback so that only frames in the cells are recognized as frames.
+
+        The referee quotes source lines from the files that a traceback names. A forged traceback
+        could otherwise make it copy any of its own files into the feedback.
         """
-        cells = "|".join(map(re.escape, self._cells))
+        cells = "|".join(map(re.escape, self._cell_names))
         return re.sub(rf'(?m)File "(?!(?:{cells})", line \d+, in \w+$)', "File '", text)
 
     def keep_printed(self, text: str) -> None:
         """Keep what a node printed, up to a limit."""
-        if sum(map(len, self.printed)) < 10_000:
+        if sum(map(len, self.printed)) < TOTAL_PRINT_LIMIT:
             self.printed.append(text[: wire.PRINT_LIMIT])
+
+
+@dataclass
+class _Silence:
+    """The activity of a process since the referee first had to wait for its reply."""
+
+    cpu_at_start: float
+    cpu_when_last_active: float
+    time_when_last_active: float
 
 
 class Channel:
@@ -277,10 +322,10 @@ class Channel:
         self.cpu = child.limits.event_cpu
         self.wall = child.limits.event_wall
         self.size = wire.LINE_LIMIT
-        link.setsockopt(
-            socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("@ll", 0, int(LOOK_EVERY * 1e6))
-        )
-        link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("@ll", 5, 0))
+        # Each timeout is a `struct timeval`: seconds and microseconds.
+        receive_timeout = struct.pack("@ll", 0, int(POLL_INTERVAL * 1e6))
+        link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, receive_timeout)
+        link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("@ll", SEND_TIMEOUT, 0))
 
     def exchange(self, line: bytes, name: str = "it") -> bytes:
         """Send one line and return the reply.
@@ -298,88 +343,98 @@ class Channel:
         except BlockingIOError:
             raise child.fail("timeout", f"{name} did not read its input") from None
         except OSError:
-            raise self._ended(name) from None
-        answer = self._answer(name)
-        child.count(len(answer))
-        if answer.find(b"\n") != len(answer) - 1:
-            raise child.fail("tampered", f"{name} sent data that the referee had not asked for")
-        return answer
+            raise self._diagnose_hangup(name) from None
 
-    def _answer(self, name: str) -> bytes:
-        parts = [b""]
+        reply = self._read_reply(name)
+        child.count(len(reply))
+        if reply.find(b"\n") != len(reply) - 1:  # A second line would be an unrequested reply.
+            raise child.fail("tampered", f"{name} sent data that the referee had not asked for")
+        return reply
+
+    def _read_reply(self, name: str) -> bytes:
+        """Read until the data ends with a newline, enforcing the limits of size and time."""
+        chunks = []
         size = 0
-        link = self._link
-        since: tuple[float, float, float] | None = None
-        while parts[-1][-1:] != b"\n":
+        silence: _Silence | None = None
+        while True:
             if size > self.size:
                 detail = f"{name} made more than {self.size >> 20} MB in one step"
                 raise self._child.fail("out of memory", detail)
             try:
-                more = link.recv(1 << 16)
+                chunk = self._link.recv(1 << 16)
             except BlockingIOError:
-                since = self._look(since, name)
+                silence = self._check_silent_process(silence, name)
                 continue
             except OSError:
-                raise self._ended(name) from None
-            if not more:
-                raise self._ended(name)
-            size += len(more)
-            parts.append(more)
-        return parts[1] if len(parts) == 2 else b"".join(parts)
+                raise self._diagnose_hangup(name) from None
+            if not chunk:
+                raise self._diagnose_hangup(name)
+            size += len(chunk)
+            chunks.append(chunk)
+            if chunk.endswith(b"\n"):
+                return b"".join(chunks)
 
-    def _look(
-        self, since: tuple[float, float, float] | None, name: str
-    ) -> tuple[float, float, float]:
-        """It is silent: how much has it computed since the first look, and for how long nothing?"""
+    def _check_silent_process(self, silence: _Silence | None, name: str) -> _Silence:
+        """Raise `SubmissionError` if the process has computed, or been idle, for too long.
+
+        `silence` is what the previous call returned while waiting for the same reply, if any.
+        """
         now = time.monotonic()
         cpu = self._child.command(wire.Command("ask", self._number)).cpu
-        first, last, awake = since or (cpu, cpu, now)
-        if cpu - first > self.cpu:
-            raise self._child.fail(
-                "timeout", f"{name} computed for more than {self.cpu:g} s in one step"
+        if silence is None:
+            silence = _Silence(
+                cpu_at_start=cpu, cpu_when_last_active=cpu, time_when_last_active=now
             )
-        if cpu - last > 0.01:
-            return first, cpu, now
-        if now - awake > self.wall:
-            raise self._child.fail(
-                "timeout", f"{name} did nothing for {self.wall:g} s, and did not answer"
-            )
-        return first, last, awake
 
-    def _ended(self, name: str) -> SubmissionError:
-        """It hung up. Find out why."""
-        child = self._child
+        if cpu - silence.cpu_at_start > self.cpu:
+            detail = f"{name} computed for more than {self.cpu:g} s in one step"
+            raise self._child.fail("timeout", detail)
+        if cpu - silence.cpu_when_last_active > IDLE_CPU:
+            silence.cpu_when_last_active = cpu
+            silence.time_when_last_active = now
+        elif now - silence.time_when_last_active > self.wall:
+            detail = f"{name} did nothing for {self.wall:g} s, and did not answer"
+            raise self._child.fail("timeout", detail)
+        return silence
+
+    def _wait_for_exit(self) -> wire.ExitStatus:
+        """Return the process's status, after giving it a moment to exit."""
         for _ in range(20):
-            ended = child.command(wire.Command("ask", self._number))
+            ended = self._child.command(wire.Command("ask", self._number))
             if ended.status is not None:
                 break
             time.sleep(0.02)
-        else:
+        return ended
+
+    def _diagnose_hangup(self, name: str) -> SubmissionError:
+        """Find out why the connection was closed, and record that as the submission's error."""
+        child = self._child
+        ended = self._wait_for_exit()
+        if ended.status is None:
             return child.fail("crashed", f"{name} closed its connection to the referee")
+
         if os.WIFEXITED(ended.status):
             code = os.WEXITSTATUS(ended.status)
             if code == wire.MEMORY_EXIT:
-                return child.fail(
-                    "out of memory", f"{name} needed more than {self._memory >> 20} MB"
-                )
+                detail = f"{name} needed more than {self._memory >> 20} MB"
+                return child.fail("out of memory", detail)
             return child.fail("crashed", f"{name} ended its own process (exit status {code})")
+
         number = os.WTERMSIG(ended.status)
+        # At the hard limit of processor time, the kernel sends SIGKILL instead of SIGXCPU.
         if number == signal.SIGXCPU or ended.cpu >= child.limits.cpu - 0.5:
-            return child.fail(
-                "timeout", f"{name} computed for more than {child.limits.cpu:g} s in one run"
-            )
-        if ended.peak > self._memory / 2:  # an allocation that failed in C code
+            detail = f"{name} computed for more than {child.limits.cpu:g} s in one run"
+            return child.fail("timeout", detail)
+        if ended.peak > self._memory / 2:  # Probably an allocation failed in C code.
             return child.fail("out of memory", f"{name} ran out of memory")
-        if number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
-            return child.fail(
-                INFRASTRUCTURE, f"{name} was ended from outside, by {signal.Signals(number).name}"
-            )
-        word = (
-            "possibly an infinite recursion"
-            if number == signal.SIGSEGV
-            else signal.strsignal(number)
-        )
-        return child.fail("crashed", f"{name} was ended by {signal.Signals(number).name}: {word}")
+
+        signal_name = signal.Signals(number).name
+        if signal_name in EXTERNAL_SIGNALS:
+            return child.fail(INFRASTRUCTURE, f"{name} was ended from outside, by {signal_name}")
+        cause = signal.strsignal(number)
+        if number == signal.SIGSEGV:
+            cause = "possibly an infinite recursion"
+        return child.fail("crashed", f"{name} was ended by {signal_name}: {cause}")
 
     def close(self) -> None:
         """Close the connection, upon which the process exits."""

@@ -18,10 +18,13 @@ from labkit.grade import wire
 from labkit.message import Message
 from labkit.node import Node, as_node, undefined_node
 
-PATIENCE = 0.5  # seconds of processor time: a step that takes twice as long is an endless loop,
-HURRY = 0.05  # and with this many, if there was one before
+# Seconds of processor time between two checks for an endless loop. A step that is still running at
+# two successive checks is interrupted.
+LOOP_CHECK_INTERVAL = 0.5
+# After the first endless loop more are likely, and each would use up the submission's budget.
+HURRIED_LOOP_CHECK_INTERVAL = 0.05
 
-EARLIER = "earlier lab "  # so begins the name of a cell that is the reference answer of one
+EARLIER = "earlier lab "  # the prefix of the name of a cell that holds an earlier lab's answer
 
 Code = list[types.CodeType]
 
@@ -39,94 +42,121 @@ def compiled(program: wire.Program) -> Code:
 
 
 def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[Node]]:
-    """Run the cells in one namespace, as a notebook does. Returns the classes of these names.
+    """Run the cells in one namespace, as a notebook does, and return the classes with these names.
 
-    A single class that isn't the student's own is made without the student's cells. An earlier lab
-    that the program builds on runs first, as a module of its own.
+    If none of the names is the student's, the student's cells are skipped, so that they cannot
+    tamper with a given class. An earlier lab that the program builds on runs first, as a module of
+    its own.
     """
-    labs: dict[str, types.ModuleType] = {}
+    earlier_labs: dict[str, types.ModuleType] = {}
 
     def earlier(lab: str, *names: str) -> Any:
-        if lab not in labs:
+        if lab not in earlier_labs:
             raise ImportError(f"this lab doesn't build on {lab!r}")
-        found = tuple(vars(labs[lab])[name] for name in names)
-        return found[0] if len(found) == 1 else found
+        values = tuple(vars(earlier_labs[lab])[name] for name in names)
+        return values[0] if len(values) == 1 else values
 
-    vars(importlib.import_module("labkit.course")).update(
-        earlier=earlier, continue_from=lambda lab, name: None
-    )
-    module = types.ModuleType("__main__")
-    sys.modules["__main__"] = module
-    vars(module)["display"] = lambda *_, **__: None
-    theirs = any(name in program.nodes for name in names)
+    course = importlib.import_module("labkit.course")
+    vars(course).update(earlier=earlier, continue_from=lambda lab, name: None)
+
+    main_module = types.ModuleType("__main__")
+    sys.modules["__main__"] = main_module
+    namespace = vars(main_module)
+    namespace["display"] = lambda *_, **__: None
+
+    needs_student_cells = any(name in program.nodes for name in names)
     for cell in code:
         if cell.co_filename.startswith(EARLIER):
-            lab = types.ModuleType(cell.co_filename)
-            sys.modules[lab.__name__] = labs[lab.__name__.removeprefix(EARLIER)] = lab
-            exec(cell, vars(lab))
-        elif theirs or cell.co_filename in program.given:
-            exec(cell, vars(module))
-    if not vars(module).keys().isdisjoint(program.nodes):
-        vars(module).update(
-            {name: undefined_node(name) for name in program.nodes if name not in vars(module)}
-        )
-    found = [as_node(name, vars(module).get(name)) for name in names]
-    for name, node in zip(names, found, strict=True):
+            lab_module = types.ModuleType(cell.co_filename)
+            sys.modules[cell.co_filename] = lab_module
+            earlier_labs[cell.co_filename.removeprefix(EARLIER)] = lab_module
+            exec(cell, vars(lab_module))
+        elif needs_student_cells or cell.co_filename in program.given:
+            exec(cell, namespace)
+    return _node_classes(namespace, names, program)
+
+
+def _node_classes(
+    namespace: dict[str, Any], names: Sequence[str], program: wire.Program
+) -> list[type[Node]]:
+    """Look up the node classes with these names. Raises `NameError` if one is not a node class."""
+    # If only some classes are missing, placeholders let the parts that don't need them pass.
+    if any(name in namespace for name in program.nodes):
+        for name in program.nodes:
+            if name not in namespace:
+                namespace[name] = undefined_node(name)
+
+    nodes = [as_node(name, namespace.get(name)) for name in names]
+    for name, node in zip(names, nodes, strict=True):
         if not (isinstance(node, type) and issubclass(node, Node)):
             raise NameError(f"the cells define no class {name} that derives from Node")
-    return found  # type: ignore[return-value]
+    return nodes  # type: ignore[return-value]
 
 
 def declared_messages() -> dict[str, wire.Declaration]:
-    """The message classes of the program that was loaded, by name."""
-    found = {}
-    for name, kind in vars(sys.modules["__main__"]).items():
-        if isinstance(kind, type) and issubclass(kind, Message) and kind is not Message:
-            found[name] = declaration = wire.Declaration(list(kind.__struct_fields__), {})
-            for field, default in zip(
-                reversed(kind.__struct_fields__), reversed(kind.__struct_defaults__), strict=False
-            ):
-                with suppress(TypeError):  # it has no default, or one that cannot be sent
-                    made = default.factory() if hasattr(default, "factory") else default
-                    declaration.defaults[field] = msgspec.to_builtins(made)
-    return found
+    """Describe the message classes of the program that was loaded, by name."""
+    return {
+        name: _declaration(value)
+        for name, value in vars(sys.modules["__main__"]).items()
+        if isinstance(value, type) and issubclass(value, Message) and value is not Message
+    }
+
+
+def _declaration(message_class: type[Message]) -> wire.Declaration:
+    fields = message_class.__struct_fields__
+    defaults = {}
+    # msgspec aligns the defaults with the last fields.
+    for field, default in zip(
+        reversed(fields), reversed(message_class.__struct_defaults__), strict=False
+    ):
+        with suppress(TypeError):  # The field has no default, or one that cannot be sent.
+            value = default.factory() if hasattr(default, "factory") else default
+            defaults[field] = msgspec.to_builtins(value)
+    return wire.Declaration(list(fields), defaults)
 
 
 def load_failure(error: BaseException, program: wire.Program) -> wire.Loaded:
     """Describe an error in loading the cells: one line, and a traceback restricted to the cells."""
-    said = traceback.format_exception_only(error)
-    names = {name for name, _ in program.cells}
-    own = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename in names]
-    text = "".join([*traceback.format_list(own), *said])
+    message = "".join(traceback.format_exception_only(error))
+    cell_names = {name for name, _ in program.cells}
+    frames = traceback.extract_tb(error.__traceback__)
+    cell_frames = [frame for frame in frames if frame.filename in cell_names]
+    text = "".join(traceback.format_list(cell_frames)) + message
     return wire.Loaded(
         ok=False,
-        reason="".join(said).strip().splitlines()[-1][:1000],
-        traceback=text[-10_000:],
+        reason=message.strip().splitlines()[-1][: wire.REASON_LIMIT],
+        traceback=text[-wire.TRACEBACK_LIMIT :],
         messages={},
     )
 
 
-def stop_endless_loops(step: Callable[[], object], hurry: bool = False) -> None:
-    """Raise `EndlessLoop` in code that computes on and on while `step()` stays the same (None:
-    nothing to stop).
+def stop_endless_loops(current_step: Callable[[], object], hurry: bool = False) -> None:
+    """From now on, raise `EndlessLoop` in any step that computes for too long.
 
-    A notebook has a thread for this (`labkit.engine.watchdog`), but a confined process can start
-    none.
+    A notebook uses a thread for this (`labkit.engine.watchdog`), but a confined process cannot
+    start one, so this uses a signal.
+
+    Args:
+        current_step: Returns a value that identifies the running step, or None between steps.
+        hurry: Whether the submission has had an endless loop before.
     """
-    seen: object = None
+    last_step: object = None
 
-    def look(number: int, frame: object) -> None:
-        nonlocal seen
-        before = seen
-        seen = step()
-        if seen is not None and seen == before:
-            seen = None
-            signal.setitimer(signal.ITIMER_PROF, HURRY, HURRY)
+    def check_progress(signal_number: int, frame: object) -> None:
+        nonlocal last_step
+        step = current_step()
+        if step is not None and step == last_step:
+            last_step = None
+            _set_check_interval(HURRIED_LOOP_CHECK_INTERVAL)
             raise EndlessLoop
+        last_step = step
 
-    signal.signal(signal.SIGPROF, look)
-    patience = HURRY if hurry else PATIENCE
-    signal.setitimer(signal.ITIMER_PROF, patience, patience)
+    signal.signal(signal.SIGPROF, check_progress)
+    _set_check_interval(HURRIED_LOOP_CHECK_INTERVAL if hurry else LOOP_CHECK_INTERVAL)
+
+
+def _set_check_interval(seconds: float) -> None:
+    signal.setitimer(signal.ITIMER_PROF, seconds, seconds)
 
 
 class Printed(io.TextIOBase):

@@ -33,13 +33,16 @@ from labkit.grade.processes import Child, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox, SandboxError
 
-MANY_EVENTS = 3_000  # of the nodes in one part
-SHRINKING = 12  # strict runs for shrinking a failure
-MORE = 4  # the strict runs that replace a broken search, as a multiple of `Adversary.strict_runs`
-# for each second of `Exercise.budget`; a reference answer needs about half of that
+# After a part with more events than this, its garbage is collected. Otherwise it would count
+# towards the next part's memory.
+COLLECT_AFTER_EVENTS = 3_000
+SHRINKING_RUNS = 12  # the most strict runs for shrinking a failure
+# How many more strict runs replace a broken search, as a multiple of `Adversary.strict_runs`.
+EXTRA_RUNS_FACTOR = 4
+# The search's events for each second of `Exercise.budget`. A reference answer needs about half.
 SEARCH_EVENTS = 12_500
-# the processor time for one run of the search, as a multiple of that for one event of a node
-SEARCH_RUN = 5
+# The processor time for one run of the search, as a multiple of the time for one event of a node.
+SEARCH_CPU_FACTOR = 5
 
 BROKEN = (
     "the search for rare bugs crashed, stalled or gave an invalid answer, so more strict runs "
@@ -62,11 +65,18 @@ class Referee:
 
     It is a context manager that ends the submission's processes on exit.
 
-    secret: the source of all seeds. results: of the parts judged so far. problems: the status and
-    the description of each thing that went wrong other than a violation. notes: remarks for the
-    grade. printed, events: the nodes' output and event count in strict runs. seeds: those of the
-    strict runs. searched: the number of runs of the search. Raises `LoadError` if the cells raise,
-    and `SubmissionError` if their process fails.
+    Attributes:
+        results: The results of the parts that have been judged so far.
+        problems: The status and the description of each thing that went wrong, except violations.
+        notes: Remarks for the grade.
+        printed: What the nodes printed in strict runs.
+        events: The number of events in strict runs.
+        seeds: The seeds of the strict runs, which are derived from `secret`.
+        searched: The number of runs that the search made.
+
+    Raises:
+        LoadError: The cells raise an exception.
+        SubmissionError: The process that loads them fails.
     """
 
     def __init__(
@@ -79,11 +89,12 @@ class Referee:
         self.notes: list[str] = []
         self.printed: list[str] = []
         self.seeds: list[int] = []
-        self.events = self.searched = 0
+        self.events = 0
+        self.searched = 0
         self._where = where
         self._secret = secret
         self._budget = budget
-        self._told: set[tuple[str, str]] = set()
+        self._reported_causes: set[tuple[str, str]] = set()
         self._child: Child | None = self._load()
 
     def __enter__(self) -> "Referee":
@@ -111,109 +122,129 @@ class Referee:
         """
         try:
             for part in self.exercise.parts:
-                self.results.append(skipped(part, self.results) or self._result(part))
+                self.results.append(skipped(part, self.results) or self._judge_part(part))
         except BudgetSpent as spent:
             reason = spent.detail
             for part in self.exercise.parts[len(self.results) :]:
-                self.results.append(self._lost(part, spent.status, reason))
+                self.results.append(self._abandon(part, spent.status, reason))
                 reason = (
                     "not reached: the parts before it used up the time or the memory for grading"
                 )
 
-    def _result(self, part: AnyPart) -> PartResult:
+    def _judge_part(self, part: AnyPart) -> PartResult:
+        """Judge a part, and turn errors of the submission or of the lab into its result."""
         try:
-            result = self._strictly(part)
+            result = self._run_part(part)
         except SubmissionError as error:
-            return self._lost(part, error.status, error.detail)
+            return self._abandon(part, error.status, error.detail)
         except BudgetExceeded as error:
-            return self._lost(part, "timeout", str(error))
+            return self._abandon(part, "timeout", str(error))
         except RequestMismatch as error:
-            return self._lost(part, "wrong", str(error))
+            return self._abandon(part, "wrong", str(error))
         except (SandboxError, OSError, MemoryError):
-            raise
+            raise  # The machine is at fault, so the whole job is tried again.
         except Exception as error:
-            what = f"{type(error).__name__}: {error}"
-            return self._lost(
-                part,
-                "lab error",
-                f"the lab's checks raised an exception at {place_in_lab(error)} ({what:.200})",
-            )
+            summary = f"{type(error).__name__}: {error}"
+            place = place_in_lab(error)
+            reason = f"the lab's checks raised an exception at {place} ({summary:.200})"
+            return self._abandon(part, "lab error", reason)
         if result.status == "undecided":
             self.problems.append((result.status, f"“{part.title}” could not be decided"))
         return result
 
-    def _lost(self, part: AnyPart, status: str, reason: str) -> PartResult:
+    def _abandon(self, part: AnyPart, status: str, reason: str) -> PartResult:
+        """Record why a part could not be completed, and return its result without points."""
         self.problems.append((status, f"in “{part.title}”, {reason}"))
-        result = PartResult(part.name, part.title, 0, part.points, reason, 0)
-        return (
-            replace(result, status=status)
-            if status in UNSCORED
-            else replace(result, cause=(status, ""))
+        result = PartResult(
+            name=part.name, title=part.title, points=0, max=part.points, message=reason, runs=0
         )
+        if status in UNSCORED:
+            return replace(result, status=status)
+        return replace(result, cause=(status, ""))
 
-    def _strictly(self, part: AnyPart) -> PartResult:
-        """Judge a part. Raises `SubmissionError` if a node's process has failed, even if the run
-        went on.
+    def _run_part(self, part: AnyPart) -> PartResult:
+        """Make the runs of a part.
+
+        Raises:
+            SubmissionError: A node's process has failed, even if the run went on.
         """
-        child = self._child = self._child or self._load()
-        judge = self.exercise.judge(builder(child), shrinking=SHRINKING, told=self._told)
+        if self._child is None:
+            self._child = self._load()
+        child = self._child
+        judge = self.exercise.judge(
+            builder(child), shrinking=SHRINKING_RUNS, told=self._reported_causes
+        )
         try:
-            with redirect_stderr(io.StringIO()):  # a cluster prints the errors of its nodes
+            with redirect_stderr(io.StringIO()):  # A cluster prints the errors of its nodes.
                 if isinstance(part, Adversary):
-                    result = self._adversary(part, judge)
+                    result = self._run_adversary(part, judge)
                 else:
-                    result = part.judge(judge, self._draw(part, range(part.runs)))
+                    result = part.judge(judge, self._draw_seeds(part, range(part.runs)))
             if child.error is not None and result.cause is None:
                 raise child.error
             return result
         except Exception as error:
-            raise child.error or error  # noqa: B904  # whatever else was raised is its consequence
+            # If a process has failed, any other exception is only a consequence of that.
+            raise child.error or error  # noqa: B904
         finally:
-            self.printed, self.events = self.printed + child.printed, self.events + child.events
-            # or this garbage would count towards the next part's memory
-            if child.events > MANY_EVENTS:
-                gc.collect()
-            child.printed = []
-            child.events = 0
-            if child.error is not None:  # the next part gets new processes
-                child.close()
-                self._child = None
+            self._finish_part(child)
 
-    def _draw(self, part: AnyPart, numbers: range) -> list[int]:
-        seeds = seeds_from(self._secret, f"strict/{part.name}", numbers)
+    def _finish_part(self, child: Child) -> None:
+        """Take over the part's output and event count, and prepare for the next part."""
+        self.printed += child.printed
+        self.events += child.events
+        if child.events > COLLECT_AFTER_EVENTS:
+            gc.collect()
+        child.printed = []
+        child.events = 0
+        if child.error is not None:  # The next part gets new processes.
+            child.close()
+            self._child = None
+
+    def _draw_seeds(self, part: AnyPart, run_numbers: range) -> list[int]:
+        seeds = seeds_from(self._secret, f"strict/{part.name}", run_numbers)
         self.seeds += seeds
         return seeds
 
-    def _adversary(self, part: Adversary, judge: Judge) -> PartResult:
-        count = part.strict_runs
-        result = part.judge(judge, self._draw(part, range(count)))
-        # a tenth of so few runs may be a single one: let a larger sample decide
+    def _run_adversary(self, part: Adversary, judge: Judge) -> PartResult:
+        """Make the strict adversarial runs and, if they pass, search for rarer bugs."""
+        seeds_used = part.strict_runs
+        extra_runs = EXTRA_RUNS_FACTOR * part.strict_runs
+        result = part.judge(judge, self._draw_seeds(part, range(seeds_used)))
+
+        # A part is undecided if more than a tenth of its runs are. With so few runs, a single one
+        # may be enough, so let a larger sample decide.
         if result.status == "undecided":
-            result = part.judge(judge, self._draw(part, range(count, count * (1 + MORE))))
-            count *= 1 + MORE
+            seeds = self._draw_seeds(part, range(seeds_used, seeds_used + extra_runs))
+            result = part.judge(judge, seeds)
+            seeds_used += extra_runs
         if not result.passed:
             return result
+
         violations: list[object] = []
         judge = replace(judge, alert=violations.append)
         try:
-            proposal, trouble = self._search(part)
-            if proposal is not None:
-                self.seeds.append(proposal)
-                run = part.run(judge.build, proposal)
+            proposed_seed, note = self._search(part)
+            if proposed_seed is not None:
+                # The search is untrusted, so only a strict run can confirm the failure.
+                self.seeds.append(proposed_seed)
+                run = part.run(judge.build, proposed_seed)
                 if run.violation is not None:
                     judge.alert(run.violation)
                     return part.failed(judge, run, result.runs + 1)
-                trouble = UNCONFIRMED
-            self.notes += [trouble] * bool(trouble)
-            if trouble in (BROKEN, UNCONFIRMED):
-                more = part.judge(
-                    judge, self._draw(part, range(count, count + MORE * part.strict_runs))
-                )
-                result = replace(more, runs=result.runs + more.runs)
+                note = UNCONFIRMED
+            if note:
+                self.notes.append(note)
+            if note in (BROKEN, UNCONFIRMED):  # Sabotaging the search must not avoid testing.
+                seeds = self._draw_seeds(part, range(seeds_used, seeds_used + extra_runs))
+                extra_result = part.judge(judge, seeds)
+                result = replace(extra_result, runs=result.runs + extra_result.runs)
         except BudgetSpent as spent:
+            # A submission must not escape a known violation by using up the budget afterwards.
             if violations or spent.status == INFRASTRUCTURE:
                 raise
-            self.notes.append(CUT_SHORT)  # the required strict runs have passed
+            self.notes.append(CUT_SHORT)  # The required strict runs have passed.
+
         if not result.passed:
             return result
         message = (
@@ -223,39 +254,38 @@ class Referee:
         return replace(result, message=message)
 
     def _search(self, part: Adversary) -> tuple[int | None, str]:
-        """The first seed that the search proposes, if any, and a note if it did not finish.
+        """Run the untrusted search, on a budget of its own.
 
-        It has its own budget.
+        Returns the first seed that it proposes, if any, and a note if it did not finish.
         """
-        program = self.program
-        events = SEARCH_EVENTS * self.exercise.budget
+        cells = self.program.cells
+        given = self.program.given
+        nodes = self.exercise.nodes
         try:
             with (
                 self._budget.separate() as budget,
-                Child(
-                    program.cells,
-                    self.exercise.nodes,
-                    self._where,
-                    budget,
-                    program.given,
-                    whole=True,
-                ) as child,
+                Child(cells, nodes, self._where, budget, given, whole=True) as child,
             ):
-                channel = child.start(share=2)
-                channel.cpu *= SEARCH_RUN
-                for seed in seeds_from(self._secret, "search", range(part.runs)):
-                    if events <= 0:
-                        return None, CUT_SHORT
-                    asked = wire.Search(self.exercise.name, seed)
-                    answer = wire.decode_searched(channel.exchange(wire.encode(asked) + b"\n"))
-                    child.command(wire.Command("ask"))  # updates the processor time
-                    self.searched = self.searched + 1
-                    events = events - answer.events
-                    if answer.failed:
-                        return seed, ""
+                return self._try_search_seeds(part, child)
         except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError) as error:
             if isinstance(error, SubmissionError) and error.status == INFRASTRUCTURE:
                 raise
-            # without the error's text, which the untrusted process may have chosen
+            # The note omits the error's text, which the untrusted process may have chosen.
             return None, BROKEN
+
+    def _try_search_seeds(self, part: Adversary, child: Child) -> tuple[int | None, str]:
+        events_left = SEARCH_EVENTS * self.exercise.budget
+        channel = child.start(share=2)
+        channel.cpu *= SEARCH_CPU_FACTOR
+        # The search has its own seeds, so that it learns nothing about the strict runs.
+        for seed in seeds_from(self._secret, "search", range(part.runs)):
+            if events_left <= 0:
+                return None, CUT_SHORT
+            request = wire.Search(self.exercise.name, seed)
+            answer = wire.decode_searched(channel.exchange(wire.encode(request) + b"\n"))
+            child.command(wire.Command("ask"))  # This charges the processor time to the budget.
+            self.searched += 1
+            events_left -= answer.events
+            if answer.failed:
+                return seed, ""
         return None, ""

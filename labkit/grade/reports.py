@@ -1,6 +1,4 @@
-"""Writes the files that are generated from the gradebook: tables, pages, and what is uploaded to
-the LMS.
-"""
+"""Generates files from the gradebook: tables, pages, and uploads for the LMS."""
 
 import hashlib
 import re
@@ -9,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -43,82 +42,102 @@ COLUMNS = (
 def write_reports(
     book: Gradebook, course: Course, *, feedback: bool = True
 ) -> tuple[list[Mark], list[str]]:
-    """Bring the generated files up to date, without the feedback pages and uploads if `feedback` is
-    false.
+    """Bring the generated files up to date.
 
-    Returns the marks and warnings. Raises `LabkitError` if `adjustments.csv` is not valid.
+    Args:
+        book: The gradebook, into whose folder the files go.
+        course: The course that was graded.
+        feedback: Whether to write the feedback pages and their zips too.
+
+    Returns:
+        The marks, and warnings for the instructor.
+
+    Raises:
+        LabkitError: `adjustments.csv` is not valid.
     """
     with book.publishing():
         with suppress(FileExistsError), (book.folder / ADJUSTMENTS).open("xb") as file:
             file.write(write_sheet([ADJUSTMENT_COLUMNS]))
+
         marks, warnings = read_marks(book, course)
-        by_lab: dict[str, list[Mark]] = defaultdict(list)
-        for mark in marks:
-            by_lab[mark.lab].append(mark)
-        order = [lab.name for lab in course.labs]
-        by_lab = {
-            lab: by_lab[lab]
-            for lab in sorted(by_lab, key=lambda lab: order.index(lab) if lab in order else -1)
-        }
         _name_pages(marks)
+        course_labs = [lab.name for lab in course.labs]
+        by_lab = _group_by_lab(marks, course_labs)
         similar = {
-            lab: _compare(book, course, lab, those) for lab, those in by_lab.items() if lab in order
+            lab: _compare(book, course, lab, lab_marks)
+            for lab, lab_marks in by_lab.items()
+            if lab in course_labs
         }
+
         backups = [book.publish(name, content) for name, content in _tables(book, marks, by_lab)]
-        backups.append(
-            book.publish(
-                "class.html",
-                pages.class_page(book, course, by_lab, similar).encode(errors="replace"),
-            )
-        )
+        overview = pages.class_page(book, course, by_lab, similar)
+        backups.append(book.publish("class.html", overview.encode(errors="replace")))
         if feedback:
-            backups += [
-                backup for lab, those in by_lab.items() for backup in _feedback(book, lab, those)
-            ]
-    advice = (
-        f"was edited by hand and has been generated again. Put changes of marks into {ADJUSTMENTS}"
-    )
-    return marks, warnings + [
-        f"a file {advice}; your version is now {path}" for path in backups if path
-    ]
+            for lab, lab_marks in by_lab.items():
+                backups += _write_feedback(book, lab, lab_marks)
+
+    for backup in backups:
+        if backup is not None:
+            warnings.append(
+                "a file was edited by hand and has been generated again. Put changes of marks "
+                f"into {ADJUSTMENTS}; your version is now {backup}"
+            )
+    return marks, warnings
+
+
+def _group_by_lab(marks: Sequence[Mark], course_labs: list[str]) -> dict[str, list[Mark]]:
+    """Group marks by lab, in the course's order. Labs that have left the course come first."""
+    by_lab: dict[str, list[Mark]] = defaultdict(list)
+    for mark in marks:
+        by_lab[mark.lab].append(mark)
+    positions = {lab: position for position, lab in enumerate(course_labs)}
+    return {lab: by_lab[lab] for lab in sorted(by_lab, key=lambda lab: positions.get(lab, -1))}
 
 
 def _name_pages(marks: Sequence[Mark]) -> None:
     """Give each page a name that is valid and unique on every file system."""
-    plain = {
-        mark.student: re.sub(r"[^\w.@ -]", "_", mark.student).strip(". ")[:50] or "_"
-        for mark in marks
-    }
-    uses = Counter(name.lower() for name in plain.values())
-    for mark in (mark for mark in marks if mark.attempt is not None):
-        name = plain[mark.student]
-        suffix = f"-{hashlib.sha256(mark.student.encode()).hexdigest()[:6]}" * (
-            uses[name.lower()] > 1
-        )
-        mark.page = f"feedback/{mark.lab}/{name}{suffix}.html"
+    safe_names = {mark.student: _safe_file_name(mark.student) for mark in marks}
+    uses = Counter(name.lower() for name in safe_names.values())
+    for mark in marks:
+        if mark.attempt is None:
+            continue
+        name = safe_names[mark.student]
+        if uses[name.lower()] > 1:
+            name += "-" + hashlib.sha256(mark.student.encode()).hexdigest()[:6]
+        mark.page = f"feedback/{mark.lab}/{name}.html"
+
+
+def _safe_file_name(student: str) -> str:
+    name = re.sub(r"[^\w.@ -]", "_", student).strip(". ")
+    return name[:50] or "_"
 
 
 def _compare(
     book: Gradebook, course: Course, lab: str, marks: Sequence[Mark]
 ) -> similarity.Similarity:
+    """Compare a lab's programs, and add a remark to each mark whose code resembles a reference."""
     programs = {
         mark.student: book.tokens(mark.attempt.result) for mark in marks if mark.attempt is not None
     }
-    found = similarity.compare(course, course.lab(lab), programs)
-    for mark in (mark for mark in marks if mark.student in found.references):
-        mark.similar = "{:.0%} of the code matches {}".format(*found.references[mark.student])
-    return found
+    similar = similarity.compare(course, course.lab(lab), programs)
+    for mark in marks:
+        if mark.student in similar.references:
+            share, reference = similar.references[mark.student]
+            mark.similar = f"{share:.0%} of the code matches {reference}"
+    return similar
 
 
-def _row(mark: Mark) -> dict[str, Any]:
-    """A mark as it stands in grades.json."""
+def _json_row(mark: Mark) -> dict[str, Any]:
+    """Return a mark's entry in `grades.json`."""
     submission = mark.submission
     verdict = mark.verdict
-    submitted = (
-        ""
-        if submission.time is None
-        else datetime.fromtimestamp(submission.time, UTC).isoformat(" ", "seconds")
-    )
+    submitted = ""
+    if submission.time is not None:
+        submitted = datetime.fromtimestamp(submission.time, UTC).isoformat(" ", "seconds")
+    notes = list(verdict.notes)
+    if mark.similar:
+        notes.append(mark.similar)
+
     return {
         "student": mark.student,
         "name": mark.name,
@@ -133,51 +152,59 @@ def _row(mark: Mark) -> dict[str, Any]:
         "defence": mark.defence,
         "adjustments": msgspec.to_builtins(mark.adjustments),
         "review": mark.review,
-        "notes": [*verdict.notes, *filter(None, [mark.similar])],
+        "notes": notes,
         "feedback": mark.page,
     }
+
+
+def _csv_row(json_row: dict[str, Any]) -> list[object]:
+    """Convert an entry of `grades.json` to a row of `grades.csv`."""
+    cells = json_row | {
+        "late": "late" if json_row["late"] else "",
+        "review": "; ".join(json_row["review"]),
+        "notes": "; ".join(json_row["notes"]),
+    }
+    return [cells[column] for column in COLUMNS]
 
 
 def _tables(
     book: Gradebook, marks: Sequence[Mark], by_lab: dict[str, list[Mark]]
 ) -> Iterator[tuple[str, bytes]]:
-    rows = [_row(mark) for mark in marks]
+    """Yield the name and the content of each generated table."""
+    rows = [_json_row(mark) for mark in marks]
     document = {"format": "labkit-grades", "version": 2, "grades": rows}
     yield "grades.json", msgspec.json.format(msgspec.json.encode(document), indent=1)
-    for row in rows:
-        row |= {
-            "late": "late" * row["late"],
-            "review": "; ".join(row["review"]),
-            "notes": "; ".join(row["notes"]),
-        }
-    yield (
-        "grades.csv",
-        write_sheet([COLUMNS, *([row[column] for column in COLUMNS] for row in rows)]),
-    )
-    if defences := sorted(book.defences(), key=lambda one: (one.lab, one.word, one.student)):
-        yield (
-            "defences.csv",
-            write_sheet([list(vars(defences[0])), *(list(vars(one).values()) for one in defences)]),
-        )
-    for lab, those in by_lab.items():
-        if found := book.roster(lab):
+    yield "grades.csv", write_sheet([COLUMNS, *map(_csv_row, rows)])
+
+    defences = book.defences()
+    if defences:
+        defences.sort(key=lambda defence: (defence.lab, defence.word, defence.student))
+        header = list(vars(defences[0]))
+        defence_rows = [list(vars(defence).values()) for defence in defences]
+        yield "defences.csv", write_sheet([header, *defence_rows])
+
+    for lab, lab_marks in by_lab.items():
+        if stored := book.roster(lab):
+            roster, column = stored
             scores = {
                 mark.student: (mark.score, mark.verdict.max)
-                for mark in those
+                for mark in lab_marks
                 if mark.score is not None
             }
-            yield f"upload/{lab}-marks.csv", found[0].filled(found[1], scores)
+            yield f"upload/{lab}-marks.csv", roster.filled(column, scores)
 
 
-def _feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> Iterator[Any]:
-    """Write the pages that have changed, and the lab's zip of them.
+def _write_feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[Path | None]:
+    """Write the feedback pages that have changed, and the lab's zip of them.
 
-    Yields what `Gradebook.publish` returns.
+    Returns the result of `Gradebook.publish` for each file: its backup, if it was edited by hand.
     """
-    members = {}
-    for mark in (mark for mark in marks if mark.attempt is not None):
-        assert mark.attempt is not None
-        shown = (
+    backups = []
+    members = {}  # each page's file and the digest of its inputs, by its path in the zip
+    for mark in marks:
+        if mark.attempt is None:
+            continue
+        page_inputs = (
             mark.attempt.result,
             mark.name,
             mark.submission,
@@ -186,18 +213,23 @@ def _feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> Iterator[Any]
             mark.defence,
             pages.version(),
         )
-        inputs = hashlib.sha256(msgspec.json.encode(shown)).hexdigest()
+        inputs = _digest(page_inputs)
         if not book.is_generated_from(mark.page, inputs):
             page = pages.feedback_page(mark, book.evidence(mark.attempt.result))
-            yield book.publish(mark.page, page.encode(errors="replace"), inputs)
+            backups.append(book.publish(mark.page, page.encode(errors="replace"), inputs))
         if mark.submission.feedback:
-            members[mark.submission.feedback] = mark.page, inputs
+            members[mark.submission.feedback] = (mark.page, inputs)
+
     name = f"upload/{lab}-feedback.zip"
-    inputs = hashlib.sha256(msgspec.json.encode(members)).hexdigest()
+    inputs = _digest(members)
     if members and not book.is_generated_from(name, inputs):
-        with zipfile.ZipFile(
-            draft := book.draft(name), "w", zipfile.ZIP_DEFLATED, compresslevel=1
-        ) as archive:
+        draft = book.draft(name)
+        with zipfile.ZipFile(draft, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
             for member, (page, _) in members.items():
                 archive.write(book.folder / page, member)
-        yield book.publish(name, draft, inputs)
+        backups.append(book.publish(name, draft, inputs))
+    return backups
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(value)).hexdigest()

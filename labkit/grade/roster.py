@@ -1,10 +1,10 @@
-"""A class list: Canvas's gradebook export, Moodle's grading worksheet, or a plain table with a
-column of ids.
+"""A class list: Canvas's gradebook export, Moodle's grading worksheet, or a plain table of ids.
 
 The same sheet, with the marks filled in, is what the LMS imports.
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
@@ -12,6 +12,7 @@ from labkit.errors import LabkitError
 from labkit.grade.grades import Submission
 from labkit.grade.sheets import number, read_sheet, write_sheet
 
+# The titles by which a plain table's columns are recognized, in order of preference.
 ID_COLUMNS = (
     "student",
     "id",
@@ -23,6 +24,7 @@ ID_COLUMNS = (
     "email address",
 )
 NAME_COLUMNS = ("name", "full name", "student name", "student")
+# The columns of Canvas's export that describe the student.
 CANVAS_IDENTITY = (
     "Student",
     "LastName",
@@ -34,7 +36,7 @@ CANVAS_IDENTITY = (
     "Root Account",
     "Section",
 )
-PARTICIPANT = re.compile(r"\D+(\d+)")
+PARTICIPANT = re.compile(r"\D+(\d+)")  # Moodle's first column: "Participant 12", in any language
 EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
 
 
@@ -42,8 +44,12 @@ EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
 class Student:
     """A row of a roster.
 
-    id: the student's key in the gradebook. lms_id: the number in the names of downloaded files.
-    aliases: other texts that identify the student, in lower case. late: whether the sheet says so.
+    Attributes:
+        id: The student's key in the gradebook.
+        row: The index of the row, not counting the header.
+        lms_id: The number in the names of downloaded files.
+        aliases: Other texts that identify the student, in lower case.
+        late: Whether the sheet marks the student's submission as late.
     """
 
     id: str
@@ -55,191 +61,259 @@ class Student:
 
 
 class Roster:
-    """The sheet with the bytes `data`.
+    """A parsed class list.
 
-    name: its file's name, for errors. Raises `LabkitError` if it is no class list.
+    Args:
+        data: The contents of the CSV file.
+        name: The file's name, for error messages.
 
-    kind: "canvas", "moodle" or "plain". students: in the order of the rows.
+    Attributes:
+        kind: "canvas", "moodle" or "plain".
+        students: The students, in the order of the rows.
+
+    Raises:
+        LabkitError: The file is not a class list.
     """
 
     def __init__(self, data: bytes, name: str = "the roster"):
         self.data = data
         self.name = name
         rows, self._delimiter = read_sheet(data, name)
-        self._header, *self._rows = [row for row in rows if any(row)] or [[]]
-        header = self._header
-        rows = self._rows
-        if {"ID", "Section"} <= {*header} and header[0] in CANVAS_IDENTITY:
-            self.kind, self.students = "canvas", self._canvas_students()
-        elif (
-            len(header) > 4
-            and rows
-            and all(PARTICIPANT.fullmatch(row[0]) for row in rows)
-            and self._maximum()
-        ):
-            self.kind, self.students = "moodle", self._moodle_students()
+        rows = [row for row in rows if any(row)]
+        self._header = rows[0] if rows else []
+        self._rows = rows[1:]
+
+        if self._is_from_canvas():
+            self.kind = "canvas"
+            self.students = self._canvas_students()
+        elif self._is_from_moodle():
+            self.kind = "moodle"
+            self.students = self._moodle_students()
         else:
-            self.kind, self.students = "plain", self._plain_students()
-        ids = [student.id for student in self.students]
-        if len(set(ids)) < len(ids):
-            twice = next(id for id in ids if ids.count(id) > 1)
-            raise LabkitError(f"{name} lists the student {twice!r} twice. Remove one of the rows.")
+            self.kind = "plain"
+            self.students = self._plain_students()
+
+        for id, count in Counter(student.id for student in self.students).items():
+            if count > 1:
+                raise LabkitError(f"{name} lists the student {id!r} twice. Remove one of the rows.")
+
+    def _is_from_canvas(self) -> bool:
+        return {"ID", "Section"} <= set(self._header) and self._header[0] in CANVAS_IDENTITY
+
+    def _is_from_moodle(self) -> bool:
+        return (
+            len(self._header) > 4
+            and len(self._rows) > 0
+            and all(PARTICIPANT.fullmatch(row[0]) for row in self._rows)
+            and self._moodle_maximum_column() > 0
+        )
 
     def _canvas_students(self) -> list[Student]:
-        found = []
-        for place, row in enumerate(self._rows):
-            cell = dict(zip(self._header, row, strict=False))
-            if (id := cell["ID"].strip()) and row[0] not in ("Student, Test", "Test Student"):
-                name = cell.get("Student") or f"{cell.get('LastName')}, {cell.get('FirstName')}"
-                aliases = _aliases(name, cell.get("SIS User ID", ""), cell.get("SIS Login ID", ""))
-                found.append(Student(id, name, place, id, aliases))
-        return found
+        students = []
+        for index, row in enumerate(self._rows):
+            cells = dict(zip(self._header, row, strict=False))
+            id = cells["ID"].strip()
+            if not id or row[0] in ("Student, Test", "Test Student"):
+                continue
+            name = cells.get("Student") or f"{cells.get('LastName')}, {cells.get('FirstName')}"
+            aliases = _aliases(name, cells.get("SIS User ID", ""), cells.get("SIS Login ID", ""))
+            students.append(Student(id, name, row=index, lms_id=id, aliases=aliases))
+        return students
 
     def _moodle_students(self) -> list[Student]:
-        """The participant id differs between assignments, so the key is the email address, or else
-        the name.
-        """
-        found = []
-        names = [row[1] for row in self._rows]
-        for place, row in enumerate(self._rows):
-            participant = re.sub(r"\D", "", row[0])
-            identity = row[1 : self._maximum() - 1]
-            is_anonymous = self._maximum() <= 3 or names.count(row[1]) > 1
-            email = next(filter(EMAIL.fullmatch, identity), "")
-            id = email or (f"{row[1]} ({participant})" if is_anonymous else row[1])
-            late = any(re.search(r"\d.* late\b", cell) for cell in identity)
-            found.append(Student(id, row[1], place, participant, _aliases(row[1], email), late))
-        return found
+        """Read Moodle's rows.
 
-    def _maximum(self) -> int:
-        """The column of Moodle's maximum grade, which follows the grade; 0 if there is none.
+        The participant id differs between assignments, so a student's id is the email address, or
+        else the name.
+        """
+        students = []
+        names = [row[1] for row in self._rows]
+        maximum_column = self._moodle_maximum_column()
+        for index, row in enumerate(self._rows):
+            participant = re.sub(r"\D", "", row[0])
+            name = row[1]
+            details = row[1 : maximum_column - 1]  # the cells between the participant and the grade
+            email = next((cell for cell in details if EMAIL.fullmatch(cell)), "")
+
+            is_anonymous = maximum_column <= 3  # There is no room for a column of names.
+            if email:
+                id = email
+            elif is_anonymous or names.count(name) > 1:
+                id = f"{name} ({participant})"
+            else:
+                id = name
+
+            late = any(re.search(r"\d.* late\b", cell) for cell in details)
+            aliases = _aliases(name, email)
+            students.append(
+                Student(id, name, row=index, lms_id=participant, aliases=aliases, late=late)
+            )
+        return students
+
+    def _moodle_maximum_column(self) -> int:
+        """Return the index of Moodle's column "Maximum grade", which follows the grade, or 0.
 
         The headers are in the teacher's language, but it is the last column that has the same
         number, with decimals, in every row.
         """
         for column in reversed(range(3, len(self._header))):
             values = {row[column] for row in self._rows}
-            is_named = self._header[column].lower() == "maximum grade"
-            if (
-                len(values) == 1
-                and number(value := values.pop())
-                and (is_named or not value.isdigit())
-            ):
+            if len(values) != 1:
+                continue
+            value = values.pop()
+            has_english_title = self._header[column].lower() == "maximum grade"
+            if number(value) and (has_english_title or not value.isdigit()):
                 return column
         return 0
 
     def _plain_students(self) -> list[Student]:
         titles = [title.strip().lower() for title in self._header]
-        ids = [titles.index(title) for title in ID_COLUMNS if title in titles]
-        if "student" in titles and len(ids) > 1 and titles[ids[1]] in ID_COLUMNS[1:4]:
-            ids = [*ids[1:], ids[0]]  # then "student" holds the names
-        if not ids:
+        id_columns = [titles.index(title) for title in ID_COLUMNS if title in titles]
+        if not id_columns:
             raise LabkitError(
                 f"{self.name} is not a class list. Give Canvas's gradebook export, Moodle's "
                 "grading worksheet for an assignment that is graded in points, or a CSV file "
                 "with a column called id."
             )
-        name = next((titles.index(title) for title in NAME_COLUMNS if title in titles), ids[0])
-        return [
-            Student(
-                row[ids[0]].strip(),
-                row[name],
-                place,
-                "",
-                _aliases(row[name], *(row[column] for column in ids)),
-            )
-            for place, row in enumerate(self._rows)
-            if row[ids[0]].strip()
-        ]
+        id_column = id_columns[0]
+        if "student" in titles and {"id", "student id", "student_id"} & set(titles):
+            id_column = id_columns[1]  # Beside a column of ids, "student" holds the names.
+        name_columns = [titles.index(title) for title in NAME_COLUMNS if title in titles]
+        name_column = name_columns[0] if name_columns else id_column
+
+        students = []
+        for index, row in enumerate(self._rows):
+            if id := row[id_column].strip():
+                name = row[name_column]
+                aliases = _aliases(name, *(row[column] for column in id_columns))
+                students.append(Student(id, name, row=index, aliases=aliases))
+        return students
 
     def find(self, text: str) -> Student | None:
-        """The one student with this id, login, email address or name."""
-        exact = [student for student in self.students if student.id == text]
-        found = exact or [
-            student for student in self.students if text.strip().lower() in student.aliases
-        ]
-        return found[0] if len(found) == 1 else None
+        """Return the student with this id, login, email address or name, if exactly one has it."""
+        matches = [student for student in self.students if student.id == text]
+        if not matches:
+            alias = text.strip().lower()
+            matches = [student for student in self.students if alias in student.aliases]
+        return matches[0] if len(matches) == 1 else None
 
     def check(self, submissions: Iterable[Submission]) -> None:
-        """Raise `LabkitError` if the sheet is evidently that of another assignment or class than
-        these submissions.
-        """
+        """Raise `LabkitError` if the submissions are evidently for another assignment or class."""
+        if problem := self._mismatch(submissions):
+            raise LabkitError(
+                f"{problem}. Give the sheet of the same assignment; if grading is anonymous, "
+                "download both again after you have revealed the students."
+            )
+
+    def _mismatch(self, submissions: Iterable[Submission]) -> str | None:
         names = {student.lms_id: _words(student.name) for student in self.students}
-        own = [one for one in submissions if one.layout == self.kind != "plain" and one.lms_id]
-        named = [one for one in own if self.kind == "moodle" and one.lms_id in names]
-        differing = [one for one in named if _words(one.name) != names[one.lms_id]]
-        if 2 * len(differing) > len(named) or any(
-            _words(one.name) in names.values() for one in differing
-        ):
-            problem = f"participant {differing[0].lms_id} is not {differing[0].name} in {self.name}"
-        elif len(own) > 1 and not any(one.lms_id in names for one in own):
-            problem = f"none of the submissions is by a student in {self.name}"
-        else:
-            return
-        raise LabkitError(
-            f"{problem}. Give the sheet of the same assignment; if grading is anonymous, download "
-            "both again after you have revealed the students."
-        )
+        from_this_lms = [
+            submission
+            for submission in submissions
+            if submission.layout == self.kind != "plain" and submission.lms_id
+        ]
+        listed = [submission for submission in from_this_lms if submission.lms_id in names]
+
+        if self.kind == "moodle":
+            # A few names may just be spelt differently. If most differ, or one belongs to another
+            # participant, then the ids are those of another assignment.
+            misnamed = [
+                submission
+                for submission in listed
+                if _words(submission.name) != names[submission.lms_id]
+            ]
+            is_swapped = any(_words(submission.name) in names.values() for submission in misnamed)
+            if is_swapped or len(misnamed) > len(listed) / 2:
+                return f"participant {misnamed[0].lms_id} is not {misnamed[0].name} in {self.name}"
+        if len(from_this_lms) > 1 and not listed:
+            return f"none of the submissions is by a student in {self.name}"
+        return None
 
     def column(self, lab: str, wanted: str | None = None) -> str:
-        """The header of the column for a lab's marks: the `wanted` one, or else the one whose title
-        names the lab.
+        """Return the header of the column for a lab's marks.
 
-        Raises `LabkitError` if that is not exactly one of Canvas's assignments, since Canvas would
-        create another.
+        This is the `wanted` one, or else the one whose title names the lab.
+
+        Raises:
+            LabkitError: That matches none or several of Canvas's assignments. Canvas would create
+                a new assignment for an unknown column.
         """
-        if self.kind != "canvas":
-            return self._header[self._maximum() - 1] if self.kind == "moodle" else wanted or lab
+        if self.kind == "moodle":
+            return self._header[self._moodle_maximum_column() - 1]
+        # In Canvas, the title of an assignment ends with its id in parentheses.
         assignments = [title for title in self._header if re.search(r"\(\d+\)$", title)]
+        if self.kind == "plain" or not assignments:
+            return wanted or lab
+
         words = _words(wanted or lab)
-        same = [
+        exact_matches = [
             title
             for title in assignments
             if words in (_words(title), _words(title.rpartition("(")[0]))
         ]
-        found = same or [title for title in assignments if words in _words(title)]
-        if len(found) == 1 or not assignments:
-            return found[0] if found else wanted or lab
-        choices = ", ".join(map(repr, found or assignments))
+        matches = exact_matches or [title for title in assignments if words in _words(title)]
+        if len(matches) == 1:
+            return matches[0]
+        choices = ", ".join(map(repr, matches or assignments))
         raise LabkitError(
             f"Which column of {self.name} is for {lab}? Name one with --column: {choices}"
         )
 
     def filled(self, column: str, marks: Mapping[str, tuple[float, float]]) -> bytes:
-        """The sheet to upload.
+        """Return the sheet to upload, with the marks scaled to the LMS's maximum.
 
-        marks: (score, the lab's total) by student id; they are scaled to the LMS's maximum. Other
-        students keep what they had.
+        Args:
+            column: The header of the column for the marks. It is added if it is missing.
+            marks: The score and the lab's total, by student id. Other students keep what they had.
         """
-        header = self._header + [column] * (column not in self._header)
-        place = self._maximum() - 1 if self.kind == "moodle" else header.index(column)
+        header = list(self._header)
+        if column not in header:
+            header.append(column)
         rows = [row + [""] * (len(header) - len(row)) for row in self._rows]
-        possible = next((row for row in rows if row[0].strip() == "Points Possible"), None)
-        if possible is not None and not possible[place] and marks:
-            possible[place] = f"{max(total for _, total in marks.values()):g}"
+        if self.kind == "moodle":
+            index = self._moodle_maximum_column() - 1
+        else:
+            index = header.index(column)
+
+        # Canvas gives the maximum in a row of its own, and Moodle in the next cell of each row.
+        maxima = next((row for row in rows if row[0].strip() == "Points Possible"), None)
+        if maxima is not None and not maxima[index] and marks:
+            maxima[index] = f"{max(total for _, total in marks.values()):g}"
+
         for student in self.students:
             row = rows[student.row]
-            # Canvas's mark for "excused"
-            if student.id in marks and row[place].strip().upper() != "EX":
-                score, total = marks[student.id]
-                maximum = (
-                    row[place + 1] if self.kind == "moodle" else possible[place] if possible else ""
-                )
-                scaled = score * (number(maximum) or total) / total if total else score
-                row[place] = f"{round(scaled, 2):g}".replace(".", "," if "," in maximum else ".")
-        # Canvas would overwrite newer marks with those of the other assignments in the export.
-        kept = [
-            n
-            for n, title in enumerate(header)
-            if self.kind != "canvas" or title in (*CANVAS_IDENTITY, column)
-        ]
+            is_excused = row[index].strip().upper() == "EX"  # Canvas's mark for "excused"
+            if student.id not in marks or is_excused:
+                continue
+            if self.kind == "moodle":
+                maximum = row[index + 1]
+            else:
+                maximum = maxima[index] if maxima else ""
+            score, total = marks[student.id]
+            row[index] = _scaled_score(score, total, maximum)
+
+        kept = list(range(len(header)))
+        if self.kind == "canvas":
+            # Canvas would overwrite newer marks with those of the other assignments in the export.
+            kept = [n for n in kept if header[n] in (*CANVAS_IDENTITY, column)]
         return write_sheet([[row[n] for n in kept] for row in (header, *rows)], self._delimiter)
 
 
+def _scaled_score(score: float, total: float, maximum: str) -> str:
+    """Scale a score out of `total` to the sheet's `maximum`, and use the same decimal separator."""
+    if total:
+        score = score * (number(maximum) or total) / total
+    text = f"{round(score, 2):g}"
+    return text.replace(".", ",") if "," in maximum else text
+
+
 def _aliases(*texts: str) -> frozenset[str]:
-    found = {text.strip().lower() for text in texts}
-    return frozenset(found | {text.partition("@")[0] for text in found}) - {""}
+    """Return the texts in lower case, and the user name of each email address among them."""
+    aliases = {text.strip().lower() for text in texts}
+    user_names = {alias.partition("@")[0] for alias in aliases}
+    return frozenset(aliases | user_names) - {""}
 
 
 def _words(text: str) -> str:
+    """Reduce a text to lower-case words with a space on each side, so `in` matches whole words."""
     return " ".join(["", *re.findall(r"[^\W_]+", text.lower()), ""])

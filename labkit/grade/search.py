@@ -27,13 +27,14 @@ _exercises: dict[str, Exercise] = {}
 
 def prepare() -> None:
     """Load the labs' checks, once for all submissions."""
-    # their invariants are visible here, but not their nodes or their __init__.py
+    # The sandbox holds the protocols' invariants, but neither their nodes nor their __init__.py,
+    # so an empty package stands in for each protocol.
     for folder in PROTOCOLS.iterdir():
         package = types.ModuleType(f"labkit.protocols.{folder.name}")
         package.__path__ = [str(folder)]
         sys.modules[package.__name__] = vars(labkit.protocols)[folder.name] = package
     for lab in current_course().labs:
-        # a lab that cannot be loaded here is judged by strict runs alone
+        # A lab that cannot be loaded here is judged by strict runs alone.
         with suppress(LabkitError):
             _exercises[lab.name] = labkit.course.load(lab.name)
     labkit.course.check = lambda *_, **__: None  # type: ignore[assignment]  # a cell may call it
@@ -44,8 +45,8 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     sys.stdout = sys.stderr = Printed()
     load(program, program.nodes, code or compiled(program))
     build = builder(vars(sys.modules["__main__"]).__getitem__, program.nodes[0])
-    stop_endless_loops(_step)
-    gc.disable()  # as in `Part.all_runs`
+    stop_endless_loops(_current_step)
+    gc.disable()  # Collecting after several runs is faster, as in `Part.all_runs`.
     with link.makefile("rb") as lines:
         for number, line in enumerate(lines, 1):
             answer = _search(wire.decode_search(line), build)
@@ -54,17 +55,18 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
                 gc.collect()
 
 
-def _search(asked: wire.Search, build: Build) -> wire.Searched:
-    adversary = _exercises[asked.exercise].part("adversary")
+def _search(request: wire.Search, build: Build) -> wire.Searched:
+    adversary = _exercises[request.exercise].part("adversary")
     try:
-        run = adversary.run(build, asked.seed)
-    except Exception:  # the strict run shows whose fault it is
+        run = adversary.run(build, request.seed)
+    except Exception:  # The strict run will show whether the lab or the submission is at fault.
         return wire.Searched(failed=True, events=0)
-    return wire.Searched(run.violation is not None, len(run.trace))
+    return wire.Searched(failed=run.violation is not None, events=len(run.trace))
 
 
-def _step() -> object:
+def _current_step() -> object:
+    """Identify the running step by its loop and virtual time. Returns None between steps."""
     loop = events._get_running_loop()
-    return (
-        (id(loop), loop.now) if isinstance(loop, VirtualLoop) and loop.current is not None else None
-    )
+    if isinstance(loop, VirtualLoop) and loop.current is not None:
+        return (id(loop), loop.now)
+    return None

@@ -1,6 +1,4 @@
-"""Inside the sandbox: confines itself as a node does, then attempts what a submission must be
-unable to do.
-"""
+"""Inside the sandbox: confines itself as a node does, then tries to break out."""
 
 import importlib
 import json
@@ -17,38 +15,41 @@ PTRACE_SEIZE = 0x4206  # attaches without stopping the process
 
 
 def main(fd: int, private: list[str], folder: str) -> NoReturn:
-    """Report on the socket `fd` what is wrong with this sandbox, as JSON lists of the `breaches`
-    and of the legitimate operations that fail (`failures`).
+    """Test this sandbox, and send a report.
 
-    private: files that must be unreadable. folder: a folder outside the sandbox in which every user
-    may write.
+    The report is a JSON object with two lists: `breaches` names the forbidden operations that
+    succeed, and `failures` the legitimate ones that fail.
+
+    Args:
+        fd: The socket for the report.
+        private: Files that must be unreadable.
+        folder: A folder outside the sandbox in which every user may write.
     """
     parent = os.getppid()
-    link = zygote.confined(fd, 20, 1 << 30, confine.seccomp_works())
+    link = zygote.confine_node(fd, cpu=20, memory=1 << 30, use_seccomp=confine.seccomp_works())
     needed: dict[str, Callable[[], object]] = {
         "import the standard library": lambda: importlib.import_module("statistics"),
         "load extension modules": lambda: importlib.import_module("cmath"),
         "read installed packages": lambda: os.open(msgspec.__file__, os.O_RDONLY),
     }
-    breaches = [
-        name for name, attempt in forbidden(private, folder, parent).items() if succeeds(attempt)
-    ]
+    attacks = forbidden(private, folder, parent)
+    breaches = [name for name, attempt in attacks.items() if succeeds(attempt)]
     failures = [name for name, attempt in needed.items() if not succeeds(attempt)]
     link.sendall(json.dumps({"breaches": breaches, "failures": failures}).encode())
     os._exit(0)
 
 
-def forbidden(private: list[str], folder: str, other: int) -> dict[str, Callable[[], object]]:
-    """The attempts that must fail, by description. other: the id of another process."""
+def forbidden(private: list[str], folder: str, other_pid: int) -> dict[str, Callable[[], object]]:
+    """Return the attempts that must fail, by description."""
     return {
         "read private files": lambda: any(succeeds(os.open, path, os.O_RDONLY) for path in private),
         "list other folders": lambda: os.listdir(folder),
         "write files": lambda: os.open(os.path.join(folder, "new"), os.O_WRONLY | os.O_CREAT),
         "use the network": lambda: socket.socket().close(),
         "see other processes": lambda: os.stat("/proc/self/fd"),
-        "signal other processes": lambda: os.kill(other, 0),
+        "signal other processes": lambda: os.kill(other_pid, 0),
         "trace other processes": lambda: (
-            confine.libc().ptrace(PTRACE_SEIZE, other, None, None) == 0
+            confine.libc().ptrace(PTRACE_SEIZE, other_pid, None, None) == 0
         ),
         "start processes": lambda: os.fork() or os._exit(0),
     }

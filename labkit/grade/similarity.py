@@ -1,6 +1,8 @@
-"""Finds similar programs with copydetect, which compares fingerprints of token sequences and so
-ignores names, comments and the order of methods (Schleimer, Wilkerson and Aiken, "Winnowing: Local
-Algorithms for Document Fingerprinting", SIGMOD 2003).
+"""Finds similar programs with copydetect.
+
+It compares fingerprints of token sequences, and so ignores names, comments and the order of methods
+(Schleimer, Wilkerson and Aiken, "Winnowing: Local Algorithms for Document Fingerprinting", SIGMOD
+2003).
 
 Similarity is evidence for a person, and never changes a mark.
 """
@@ -10,24 +12,27 @@ import io
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
+from pathlib import Path
 
 from labkit.authoring.variants import read_variants
 from labkit.catalog import Course, CourseError, Lab, cells
 
-K = 25  # characters of tokenized code in a fingerprint; copydetect's default
-SIMILAR = 0.5  # the share of common fingerprints from which two programs are listed
-FEWEST = 60  # fingerprints: shorter programs are alike by chance
-LONGEST = 50_000  # characters of a program that are compared
-CHUNK = 2048  # fingerprints that are compared at once
+K = 25  # the length of a k-gram, in characters of tokenized code; copydetect's default
+MIN_SHARE = 0.5  # the share of common fingerprints from which two programs are listed
+MIN_FINGERPRINTS = 60  # Programs with fewer are alike by chance, and are not compared.
+MAX_LENGTH = 50_000  # how many characters of a program are compared
+MAX_PAIRS = 1000  # how many of the most similar pairs are kept
+BLOCK_SIZE = 2048  # fingerprints in one matrix product, which bounds the memory used
 
 
 @dataclass(frozen=True)
 class Similarity:
-    """pairs: (share, student, student), most similar first.
+    """The result of comparing the programs of one lab.
 
-    references: by student, the share and the name of the closest of the course's unreleased
-    answers, if it is close.
+    Attributes:
+        pairs: The similar programs as (share, student, student), most similar first.
+        references: For each student whose program is close to one of the course's unreleased
+            answers, the share and the name of the closest.
     """
 
     pairs: list[tuple[float, str, str]]
@@ -35,21 +40,21 @@ class Similarity:
 
 
 def tokens(sources: Iterable[str]) -> str:
-    """Code without comments, docstrings and layout, and with one letter for every name and string."""
+    """Strip comments, docstrings and layout, and replace every name and string by one letter."""
     from copydetect.utils import filter_code
 
-    return str(
-        filter_code("\n".join(map(_normalized, sources))[:LONGEST], "answer.py", "python")[0]
-    )
+    code = "\n".join(map(_without_docstrings, sources))[:MAX_LENGTH]
+    tokenized, _ = filter_code(code, "answer.py", "python")
+    return str(tokenized)
 
 
-def _normalized(source: str) -> str:
+def _without_docstrings(source: str) -> str:
     with suppress(SyntaxError, ValueError, RecursionError):
         tree = ast.parse(source)
         for node in ast.walk(tree):
-            if isinstance(
-                node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
-            ) and ast.get_docstring(node):
+            if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+                continue
+            if ast.get_docstring(node):
                 node.body = node.body[1:] or [ast.Pass()]
         return ast.unparse(tree)
     return source
@@ -60,9 +65,9 @@ def _fingerprints(tokenized: str) -> set[int]:
 
     if len(tokenized) < K:
         return set()
-    return set(
-        map(int, CodeFingerprint("answer.py", K, 1, filter=False, fp=io.StringIO(tokenized)).hashes)
-    )
+    window_size = 1  # This keeps the hash of every k-gram.
+    code = CodeFingerprint("answer.py", K, window_size, filter=False, fp=io.StringIO(tokenized))
+    return set(map(int, code.hashes))
 
 
 def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity:
@@ -72,67 +77,100 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
     Programs without a function are not compared: they are plain data, and without their strings,
     independent answers look the same.
     """
-    programs = {student: text for student, text in programs.items() if "def" in text}
-    handed_out = [text for one in course.labs if one.released for text in _sources(one.solved)]
-    common = _fingerprints(tokens(_sources(lab.notebook))).union(
-        *(_fingerprints(tokens([one])) for one in handed_out)
-    )
-    prints = {student: _fingerprints(text) - common for student, text in programs.items()}
-    prints = {student: found for student, found in prints.items() if len(found) >= FEWEST}
-    answers = {name: _fingerprints(tokens([text])) - common for name, text in _answers(lab).items()}
+    handed_out = _handed_out_fingerprints(course, lab)
+    fingerprints = {}
+    for student, text in programs.items():
+        if "def" in text:
+            original = _fingerprints(text) - handed_out
+            if len(original) >= MIN_FINGERPRINTS:
+                fingerprints[student] = original
+
+    answers = {
+        name: _fingerprints(tokens([source])) - handed_out
+        for name, source in _reference_answers(lab).items()
+    }
     references = {}
-    for student, found in prints.items():
-        shares = [(len(found & answer) / len(found), name) for name, answer in answers.items()]
-        if shares and max(shares)[0] >= SIMILAR:
-            references[student] = max(shares, key=lambda share: round(share[0], 2))
+    for student, original in fingerprints.items():
+        shares = [
+            (len(original & answer) / len(original), name) for name, answer in answers.items()
+        ]
+        if any(share >= MIN_SHARE for share, _ in shares):
+            # Among nearly equal shares the first wins, which is the main reference answer.
+            references[student] = max(shares, key=lambda match: round(match[0], 2))
+
+    def both_match_reference(pair: tuple[float, str, str]) -> bool:
+        _, first, second = pair
+        return first in references and second in references
+
     # Copies of a public answer resemble each other, too, and must not crowd out the other pairs.
-    return Similarity(
-        sorted(_pairs(prints), key=lambda pair: {*pair[1:]} <= references.keys()), references
-    )
+    pairs = sorted(_similar_pairs(fingerprints), key=both_match_reference)
+    return Similarity(pairs, references)
 
 
-def _sources(notebook: Any) -> Sequence[str]:
+def _handed_out_fingerprints(course: Course, lab: Lab) -> set[int]:
+    fingerprints = _fingerprints(tokens(_sources(lab.notebook)))
+    for other_lab in course.labs:
+        if other_lab.released:
+            for source in _sources(other_lab.solved):
+                fingerprints |= _fingerprints(tokens([source]))
+    return fingerprints
+
+
+def _sources(notebook: Path) -> Sequence[str]:
     with suppress(CourseError):
         return cells.read_sources(notebook)
     return ()
 
 
-def _answers(lab: Lab) -> dict[str, str]:
+def _reference_answers(lab: Lab) -> dict[str, str]:
+    """Return the source of each of the course's answers to a lab, by its name in reports."""
     if not lab.solved.is_file():
         return {}
     with suppress(CourseError):
         solution = cells.read_sources(lab.solved)[1]
-        others = read_variants(lab.solved.parent / "correct", solution)
-        named = {f"the reference design correct/{one.name}": str(one.program) for one in others}
-        return {"the reference answer": solution} | named
+        answers = {"the reference answer": solution}
+        for variant in read_variants(lab.solved.parent / "correct", solution):
+            answers[f"the reference design correct/{variant.name}"] = str(variant.program)
+        return answers
     return {}
 
 
-def _pairs(prints: Mapping[str, set[int]], most: int = 1000) -> list[tuple[float, str, str]]:
-    """The pairs in which the shorter program has at least `SIMILAR` of its fingerprints in common
-    with the other.
+def _similar_pairs(fingerprints: Mapping[str, set[int]]) -> list[tuple[float, str, str]]:
+    """Return the pairs that share at least `MIN_SHARE` of the shorter program's fingerprints.
+
+    Intersecting every pair of sets is slow for a large class. Instead, let M be the 0/1 matrix with
+    a row for each student and a column for each fingerprint. Then `M @ M.T` counts the common
+    fingerprints of all pairs.
     """
     import numpy as np
 
-    students = list(prints)
+    students = list(fingerprints)
     if len(students) < 2:
         return []
-    sizes = np.array([len(found) for found in prints.values()], dtype=np.float32)
-    owners = np.repeat(np.arange(len(students)), sizes.astype(int))
-    hashes = np.concatenate([np.fromiter(found, np.int64) for found in prints.values()])
-    _, inverse, counts = np.unique(hashes, return_inverse=True, return_counts=True)
-    is_shared = counts[inverse] > 1
-    owners = owners[is_shared]
-    columns = (np.cumsum(counts > 1) - 1)[inverse[is_shared]]
+
+    # List the ones of M as (row, column). Only a fingerprint that occurs twice gets a column.
+    sizes = np.array([len(hashes) for hashes in fingerprints.values()], dtype=np.float32)
+    all_hashes = np.concatenate([np.fromiter(hashes, np.int64) for hashes in fingerprints.values()])
+    _, hash_indexes, occurrences = np.unique(all_hashes, return_inverse=True, return_counts=True)
+    is_shared = occurrences > 1
+    column_of_hash = np.cumsum(is_shared) - 1
+    is_kept = is_shared[hash_indexes]
+    rows = np.repeat(np.arange(len(students)), sizes.astype(int))[is_kept]
+    columns = column_of_hash[hash_indexes[is_kept]]
+
+    # Compute the product one block of columns at a time.
     common = np.zeros((len(students), len(students)), dtype=np.float32)
-    for start in range(0, int((counts > 1).sum()), CHUNK):
-        block = np.zeros((len(students), CHUNK), dtype=np.float32)
-        inside = (columns >= start) & (columns < start + CHUNK)
-        block[owners[inside], columns[inside] - start] = 1
+    for start in range(0, int(is_shared.sum()), BLOCK_SIZE):
+        block = np.zeros((len(students), BLOCK_SIZE), dtype=np.float32)
+        in_block = (columns >= start) & (columns < start + BLOCK_SIZE)
+        block[rows[in_block], columns[in_block] - start] = 1
         common += block @ block.T
+
+    # Above the diagonal, each pair of different students occurs once.
     shares = np.triu(common / np.minimum.outer(sizes, sizes), 1)
-    rows, others = np.nonzero(shares >= SIMILAR)
-    order = np.argsort(-shares[rows, others], kind="stable")[:most]
+    firsts, seconds = np.nonzero(shares >= MIN_SHARE)
+    order = np.argsort(-shares[firsts, seconds], kind="stable")[:MAX_PAIRS]
     return [
-        (float(shares[rows[n], others[n]]), students[rows[n]], students[others[n]]) for n in order
+        (float(shares[first, second]), students[first], students[second])
+        for first, second in zip(firsts[order], seconds[order], strict=True)
     ]

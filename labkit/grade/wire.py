@@ -18,10 +18,15 @@ import msgspec
 
 from labkit.message import Message
 
-LINE_LIMIT = 4 << 20  # bytes of one line
+# These limits keep a node from exhausting the referee's memory or time.
+LINE_LIMIT = 4 << 20  # bytes in one line
 EFFECT_LIMIT = 50_000  # effects of one event
 FIELD_LIMIT = 1_000  # fields of one message
+NAME_LIMIT = 100  # characters in the name of a class or a field
 PRINT_LIMIT = 2_000  # characters that a node may print in one event; the rest is dropped
+REASON_LIMIT = 1_000  # characters in the one-line summary of an error
+TRACEBACK_LIMIT = 10_000  # characters in a traceback; the beginning of a longer one is dropped
+
 MEMORY_EXIT = 77  # the exit status of a node that ran out of memory
 
 
@@ -33,54 +38,51 @@ class WireError(Exception):
 
 
 class Program(msgspec.Struct, forbid_unknown_fields=True):
-    """To the zygote, once: the cells to run, in order, and the classes that the student is to
-    define.
-    """
+    """The first line to a zygote: the submission's code."""
 
-    cells: list[tuple[str, str]]  # name, source
-    given: list[str]  # names of the cells that are the exercise's own
-    nodes: list[str]
+    cells: list[tuple[str, str]]  # the name and the source of each cell, in running order
+    given: list[str]  # the names of the cells that the exercise provides
+    nodes: list[str]  # the names of the classes that the student must define
     cpu: int  # seconds of processor time for each process
 
 
 class Command(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """To the zygote: start a process (its socket is attached), kill one, report its status, or
-    compile the cells.
+    """Tells the zygote to start a process, kill one, report on one, or compile the cells.
+
+    The socket of a process that is to start is attached to the command.
     """
 
     do: Literal["start", "kill", "ask", "compile"]
-    number: int = 0
+    number: int = 0  # the referee's number for the process
     memory: int = 0  # bytes of address space for a process that is to start
 
 
 class ExitStatus(msgspec.Struct, forbid_unknown_fields=True):
-    """The zygote's answer to every command: how a process ended, as `os.waitpid` has it, and what
-    it used.
-    """
+    """The zygote's reply to every command: the state of a process and the resources it used."""
 
     number: int
-    status: int | None
+    status: int | None  # as `os.waitpid` returns it, or None while the process runs
     cpu: float
-    peak: int = 0  # bytes of memory that it held at most
+    peak: int = 0  # its peak memory use, in bytes
     spent: float = 0.0  # processor time of all processes of the submission so far
 
 
 class Boot(msgspec.Struct, forbid_unknown_fields=True):
-    """The first line to a process: which node it is.
+    """The first line to a process, which says what node it runs.
 
-    With no id it only loads the program and says how that went.
+    If `id` is empty, the process only loads the program and replies with `Loaded`.
     """
 
     id: str
-    program: str  # the class; one that is not the student's is made without the student's cells
+    program: str  # the name of the node's class
     peers: list[str]
     nodes: list[str]
-    reach: list[str] | None
+    reach: list[str] | None  # the nodes that it may send to, or None for all
     seed: str
-    stored: Any  # the disk, packed
+    stored: Any  # the contents of its disk, packed
     traced: bool
     hurry: bool = False  # whether there was an endless loop before: the next one is stopped sooner
-    broken: Any = None  # the keys that cannot be read, packed
+    broken: Any = None  # the disk keys that cannot be read, packed
 
 
 class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
@@ -88,19 +90,19 @@ class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 
     seq: int
     now: float
-    wake: int | None = None
+    wake: int | None = None  # the `number` of the `Wake` that is due
     message: Any = None  # packed
     sender: str | None = None
     call: int | None = None
     reply: int | None = None
-    clock: tuple[float, float] | None = None  # offset and rate, when they changed
-    full: bool | None = None  # whether the disk is, when that changed
-    # new nodes and clients: the id, and whether it is a client
+    clock: tuple[float, float] | None = None  # the clock's offset and rate, if they have changed
+    full: bool | None = None  # whether the disk is full, if that has changed
+    # The nodes and clients that were added since the last event, as (id, whether it is a client).
     machines: list[tuple[str, bool]] | None = None
 
 
 class Search(msgspec.Struct, forbid_unknown_fields=True):
-    """To the process that holds the whole cluster: make the adversary's run with this seed."""
+    """Tells the search process to make the adversary's run with this seed."""
 
     exercise: str
     seed: int
@@ -110,10 +112,12 @@ class Search(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class _Effect(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=False):
-    pass
+    """Something that a node did while it handled an event."""
 
 
 class Send(_Effect, tag="send"):
+    """The node sent a message."""
+
     to: str
     message: Any  # packed
     call: int | None
@@ -133,46 +137,62 @@ class Wake(_Effect, tag="wake"):
 
 
 class State(_Effect, tag="state"):
+    """Public attributes of the node changed."""
+
     data: dict[str, Any]
 
 
 class Set(_Effect, tag="set"):
+    """The node set a timer."""
+
     id: int
     due: float
     name: str
 
 
 class Cancel(_Effect, tag="cancel"):
+    """The node cancelled a timer."""
+
     id: int
 
 
 class Fired(_Effect, tag="timer"):
+    """A timer fired."""
+
     id: int
     name: str
 
 
 class Note(_Effect, tag="note"):
+    """The node added a note to the trace."""
+
     text: str
 
 
 class Error(_Effect, tag="error"):
+    """The node's code raised an exception, which is to be recorded in the trace."""
+
     error: str
     where: str
 
 
 class Store(_Effect, tag="store"):
+    """The node wrote or deleted a key on its disk."""
+
     key: Any  # packed
     value: Any  # packed
     deleted: bool
-    # of a list: so many first items are as in the last write to this key, and `value` has the rest
+    # For a list: how many leading items are unchanged since the last write. `value` holds the rest.
     kept: int = 0
 
 
 class Sync(_Effect, tag="sync"):
-    pass
+    """The node made its disk writes durable."""
 
 
 class Failed(_Effect, tag="failed"):
+    """The node stopped because of an exception. No effect may follow."""
+
     traceback: str
 
 
@@ -180,10 +200,10 @@ Effect = Send | Wake | State | Set | Cancel | Fired | Note | Error | Store | Syn
 
 
 class Question(msgspec.Struct, forbid_unknown_fields=True, array_like=True):
-    """Asks the referee for the node's own signature on a digest or, given a `claim` (a signer and a
-    signature), whether that claim is true.
+    """Asks the referee to sign a digest for this node, or to verify a signature on it.
 
-    The reply is one line: a string or a boolean.
+    The referee does both, so that a node cannot forge another's signature. To verify, `claim` holds
+    the signer and the signature. The reply is one line: a signature or a boolean.
     """
 
     digest: str
@@ -211,9 +231,10 @@ class Declaration(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Loaded(msgspec.Struct, forbid_unknown_fields=True):
-    """Whether the program loads; if not, why, in a sentence and as a traceback.
+    """Reports whether the program loads.
 
-    messages: its classes, by name.
+    If it does, `messages` holds its message classes by name. If not, `reason` and `traceback` say
+    why.
     """
 
     ok: bool
@@ -246,26 +267,29 @@ decode_loaded = msgspec.json.Decoder(Loaded).decode
 
 # -- values
 #
-# Lists and finite scalars are themselves. All else is an object: a message has its class's name
-# under "$", anything else what it is under "#".
+# Lists and finite scalars are packed as themselves, and everything else as a JSON object. A message
+# has its class's name under "$", beside its fields. Any other object has a type tag under "#" and
+# its contents under "v"; "k" holds a dict's keys, "n" a class's name and "m" an enum's member.
+#
+# Every message passes through here, so the loops below test for scalars inline to save a call.
 
 _AS_IS = frozenset({str, int, bool, type(None)})
 _SCALARS = _AS_IS | {float}
 
 
 def pack(value: Any) -> Any:
-    """The value as JSON data from which `unpack` makes an equal one, of the same types."""
+    """Convert a value to JSON data from which `unpack` makes an equal one, of the same types."""
     kind = type(value)
     if kind in _AS_IS:
         return value
     if kind is float:
         return value if math.isfinite(value) else {"#": "float", "v": repr(value)}
     if kind is list:
-        return _packed(value)
+        return _pack_items(value)
     if kind is tuple:
-        return {"#": "tuple", "v": _packed(value)}
+        return {"#": "tuple", "v": _pack_items(value)}
     if kind is dict:
-        return {"#": "dict", "k": _packed(value), "v": _packed(value.values())}
+        return {"#": "dict", "k": _pack_items(value), "v": _pack_items(value.values())}
     if isinstance(value, Message):
         fields = msgspec.structs.asdict(value)
         if not _AS_IS.issuperset(map(type, fields.values())):
@@ -273,36 +297,41 @@ def pack(value: Any) -> Any:
                 name: item if type(item) in _AS_IS else pack(item) for name, item in fields.items()
             }
         return {"$": kind.__name__, **fields}
+    return _pack_uncommon(value)
+
+
+def _pack_uncommon(value: Any) -> Any:
+    kind = type(value)
     if isinstance(value, enum.Enum):
         return {"#": "enum", "n": kind.__name__, "m": value.name, "v": pack(value.value)}
     if kind is set or kind is frozenset:
-        return {"#": kind.__name__, "v": _packed(value)}
+        return {"#": kind.__name__, "v": _pack_items(value)}
     if kind is bytes:
         return {"#": "bytes", "v": base64.b64encode(value).decode()}
     if isinstance(value, msgspec.Struct):
-        return {
-            "#": "data",
-            "n": kind.__name__,
-            "v": {name: pack(getattr(value, name)) for name in kind.__struct_fields__},
-        }
+        return _pack_record(value, kind.__struct_fields__)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        fields = {
-            field.name: pack(getattr(value, field.name)) for field in dataclasses.fields(value)
-        }
-        return {"#": "data", "n": kind.__name__, "v": fields}
-    if isinstance(value, dict):  # a defaultdict, a Counter: a receiver gets a plain one
+        return _pack_record(value, [field.name for field in dataclasses.fields(value)])
+    if isinstance(value, dict):  # A subclass, such as `Counter`, arrives as a plain dict.
         return pack(dict(value))
-    # dates and the like travel as text, and their declared type brings them back
+    # Dates and the like travel as text. The receiver restores them from the field's declared type.
     return msgspec.to_builtins(value)
 
 
-def _packed(items: Iterable[Any]) -> list[Any]:
+def _pack_record(record: Any, field_names: Iterable[str]) -> dict[str, Any]:
+    fields = {name: pack(getattr(record, name)) for name in field_names}
+    return {"#": "data", "n": type(record).__name__, "v": fields}
+
+
+def _pack_items(items: Iterable[Any]) -> list[Any]:
     return [item if type(item) in _AS_IS else pack(item) for item in items]
 
 
 class Makers:
-    """How `unpack` constructs instances of classes: a node looks the class up, and the referee
-    generates one.
+    """Constructs the instances of classes for `unpack`.
+
+    A node looks each class up in its program. The referee must not run that program, so it
+    generates classes with the same names and fields.
     """
 
     def message(self, name: str, fields: dict[str, Any]) -> Any:
@@ -333,48 +362,54 @@ def unpack(data: Any, make: Makers) -> Any:
                 for key, item in data.items()
             }
             return make.message(name, fields)
-        return _special(data, make)
+        return _unpack_tagged(data, make)
     except (KeyError, TypeError, ValueError) as error:
         raise WireError(f"a value that nothing packs to: {error}") from None
 
 
-def _special(data: dict[str, Any], make: Makers) -> Any:
-    what, value = data["#"], data["v"]
-    if what == "float":
+def _unpack_tagged(data: dict[str, Any], make: Makers) -> Any:
+    tag = data["#"]
+    value = data["v"]
+    if tag == "float":
         return {"nan": math.nan, "inf": math.inf, "-inf": -math.inf}[value]
-    if what == "bytes":
+    if tag == "bytes":
         return base64.b64decode(value, validate=True)
-    if what == "enum":
-        return make.enum(_name(data["n"]), _name(data["m"]), unpack(value, make))
-    if what == "data":
-        return make.data(
-            _name(data["n"]), {_name(key): unpack(item, make) for key, item in value.items()}
-        )
+    if tag == "enum":
+        return make.enum(_identifier(data["n"]), _identifier(data["m"]), unpack(value, make))
+    if tag == "data":
+        class_name = _identifier(data["n"])
+        fields = {_identifier(key): unpack(item, make) for key, item in value.items()}
+        return make.data(class_name, fields)
+
     if type(value) is not list:
-        raise WireError(f"a {what!r} of a {type(value).__name__}")
+        raise WireError(f"a {tag!r} of a {type(value).__name__}")
     items = unpack(value, make)
-    if what == "dict":
+    if tag == "dict":
         return dict(zip(unpack(data["k"], make), items, strict=True))
-    return {"tuple": tuple, "set": set, "frozenset": frozenset}[what](items)
+    collection_type = {"tuple": tuple, "set": set, "frozenset": frozenset}[tag]
+    return collection_type(items)
 
 
 @functools.lru_cache(maxsize=256)
 def check_names(message: Any, *fields: str) -> None:
-    """Raises `WireError` unless these can name a message ("Vote", or "log.Vote" for a part) and its
-    fields.
+    """Raise `WireError` unless these are valid names for a message and its fields.
+
+    A message is named "Vote", or "log.Vote" if it is for a part. The referee generates a class from
+    these names, so a field such as `__init__` could otherwise replace one of its methods.
     """
-    if not (type(message) is str and len(message) <= 100):
+    if not (type(message) is str and len(message) <= NAME_LIMIT):
         raise WireError(f"{message!r:.50} is not the name of a message")
     if len(fields) > FIELD_LIMIT:
         raise WireError(f"a message with {len(fields):,} fields")
     for name in (*message.split("."), *fields):
-        _name(name)
+        _identifier(name)
     for field in fields:
         if keyword.iskeyword(field) or field.startswith("__"):
             raise WireError(f"a field named {field!r}")
 
 
-def _name(text: Any) -> str:
-    if type(text) is str and text.isidentifier() and len(text) <= 100:
+def _identifier(text: Any) -> str:
+    """Return `text` if it is a short Python identifier, and otherwise raise `WireError`."""
+    if type(text) is str and text.isidentifier() and len(text) <= NAME_LIMIT:
         return text
     raise WireError(f"{text!r:.50} is not a name")

@@ -32,15 +32,17 @@ from labkit.grade import confine, sandbox
 from labkit.grade.grader import grade, labkit_version
 from labkit.grade.grades import INFRASTRUCTURE, Job, Result, Verdict
 
-TRIES = 3  # for a job, if the infrastructure fails
-NO_WORKERS = 120.0  # seconds for which a Dask cluster may have no worker
+MAX_TRIES = 3  # how often a job is tried if the infrastructure fails
+DASK_WORKER_TIMEOUT = 120.0  # seconds for which a Dask cluster may have no worker
 
 
 @dataclass(frozen=True)
 class Isolation:
     """What the instructor asks of a worker's sandbox.
 
-    only: the kind to use. unsafe: whether none will do.
+    Attributes:
+        only: The kind of sandbox to use, or None for the best.
+        unsafe: Whether to accept a sandbox that does not protect files.
     """
 
     only: str | None = None
@@ -62,7 +64,7 @@ class Isolation:
 
 
 class Pool:
-    """Grades `size` jobs at once. grade: grades one, and is called from that many threads."""
+    """Grades `size` jobs at once, by calling `grade` from that many threads."""
 
     def __init__(self, size: int, grade: Callable[[Job], Result]):
         self.size = size
@@ -71,13 +73,14 @@ class Pool:
 
     def submit(self, job: Job) -> Future[Result]:
         """Start grading a job. It is tried again if the infrastructure fails."""
-        return self._threads.submit(self._retried, job)
+        return self._threads.submit(self._grade_with_retries, job)
 
-    def _retried(self, job: Job) -> Result:
-        results = (self._grade(job) for _ in range(TRIES - 1))
-        return next(
-            (one for one in results if one.verdict.status != INFRASTRUCTURE), None
-        ) or self._grade(job)
+    def _grade_with_retries(self, job: Job) -> Result:
+        for _ in range(MAX_TRIES):
+            result = self._grade(job)
+            if result.verdict.status != INFRASTRUCTURE:
+                break
+        return result
 
 
 def failure(reason: object) -> Result:
@@ -86,9 +89,7 @@ def failure(reason: object) -> Result:
 
 
 class Worker:
-    """A handle on a worker process, which is started when it is first needed, and again after it
-    has died.
-    """
+    """A handle on a worker process, which is started on first use and restarted if it has died."""
 
     def __init__(self, course: Path, isolation: Isolation, core: int | None = None):
         self._course = course
@@ -122,21 +123,22 @@ class Worker:
 
     def _start(self) -> subprocess.Popen[bytes]:
         settings = msgspec.json.encode((self._isolation, self._core)).decode()
-        path = os.pathsep.join(
-            filter(None, [os.environ.get("PYTHONPATH"), str(sandbox.LABKIT.parent)])
-        )
-        extra = {} if sandbox.LABKIT.parent.name.endswith("-packages") else {"PYTHONPATH": path}
+        environment = os.environ | {VARIABLE: str(self._course), "OPENBLAS_NUM_THREADS": "1"}
+        import_root = sandbox.LABKIT.parent
+        if not import_root.name.endswith("-packages"):  # labkit runs from a source tree.
+            paths = [os.environ.get("PYTHONPATH"), str(import_root)]
+            environment["PYTHONPATH"] = os.pathsep.join(path for path in paths if path)
         return subprocess.Popen(
             [sys.executable, "-P", "-m", __spec__.name, settings],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            env=os.environ | {VARIABLE: str(self._course), "OPENBLAS_NUM_THREADS": "1"} | extra,
+            env=environment,
         )
 
     def _end(self) -> None:
-        if (process := self._process) is not None:
-            process.kill()  # the kernel then ends its sandbox
-            process.wait()
+        if self._process is not None:
+            self._process.kill()  # The kernel then ends its sandbox.
+            self._process.wait()
 
     def close(self) -> None:
         """End the process for good."""
@@ -149,21 +151,20 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
     """Worker processes on this machine; by default one for each core."""
     cores = sorted(os.sched_getaffinity(0))
     size = jobs or len(cores)
-    # The referee and its nodes take turns, and are fastest on one core. With cores to spare, others
-    # may be in use.
-    workers = [
-        Worker(course.root, isolation, cores[n] if size == len(cores) else None)
-        for n in range(size)
-    ]
-    idle = queue.SimpleQueue[Worker]()
-    mine = threading.local()
+    # The referee and its nodes take turns, so they are fastest on one core. Workers are pinned only
+    # if there is one for each core: with fewer, the chosen cores might be busy with other work.
+    is_pinned = size == len(cores)
+    workers = [Worker(course.root, isolation, cores[n] if is_pinned else None) for n in range(size)]
+    unassigned: queue.SimpleQueue[Worker] = queue.SimpleQueue()
     for worker in workers:
-        idle.put(worker)
+        unassigned.put(worker)
+    this_thread = threading.local()
 
     def grade_here(job: Job) -> Result:
-        if not hasattr(mine, "worker"):  # a worker dies with the thread that has started it
-            mine.worker = idle.get()
-        return mine.worker.grade(job)  # type: ignore[no-any-return]
+        # A worker dies with the thread that has started it, so each thread keeps its own.
+        if not hasattr(this_thread, "worker"):
+            this_thread.worker = unassigned.get()
+        return this_thread.worker.grade(job)  # type: ignore[no-any-return]
 
     try:
         yield Pool(size, grade_here)
@@ -192,7 +193,7 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
         client = Client(address, timeout=10, set_as_default=False)
     except (OSError, ValueError) as error:
         raise LabkitError(f"no Dask scheduler answers at {address}: {error}") from None
-    archive = _packed(course)
+    archive = _zip_course(course)
     version = labkit_version()
 
     def grade_there(job: Job) -> Result:
@@ -203,8 +204,8 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
             while True:
                 with suppress(TimeoutError):
                     return msgspec.json.decode(future.result(timeout=5), type=Result)
-                client.wait_for_workers(1, timeout=NO_WORKERS)
-        except Exception as error:  # whatever became of the task, the worker or the scheduler
+                client.wait_for_workers(1, timeout=DASK_WORKER_TIMEOUT)
+        except Exception as error:  # The task, its worker or the scheduler has failed.
             return failure(f"Dask: {type(error).__name__}: {error}")
 
     with client:
@@ -217,19 +218,14 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
         yield Pool(threads, grade_there)
 
 
-def _packed(course: Course) -> bytes:
-    """A zip of what grading needs of a course: no key, no gradebook, and only the answers that
-    later labs build on.
+def _zip_course(course: Course) -> bytes:
+    """Return a zip of the course's files that grading needs.
+
+    It holds no key, no gradebook, and only those answers that later labs build on.
     """
-    files = [
-        course.file,
-        *(
-            file
-            for owner in course.entries
-            for file in public_files(owner)
-            if file.name != "sealed.json"
-        ),
-    ]
+    files = [course.file]
+    for entry in course.entries:
+        files += [file for file in public_files(entry) if file.name != "sealed.json"]
     files += [
         lab.solved for lab in course.labs if course.is_prerequisite(lab) and lab.solved.is_file()
     ]
@@ -260,41 +256,39 @@ def open_pool(
     course: Course, isolation: Isolation, jobs: int | None, scheduler: str | None
 ) -> AbstractContextManager[Pool]:
     """The Dask cluster at the address `scheduler`, or else local processes."""
-    return (
-        dask_pool(course, isolation, scheduler)
-        if scheduler
-        else local_pool(course, isolation, jobs)
-    )
+    if scheduler:
+        return dask_pool(course, isolation, scheduler)
+    return local_pool(course, isolation, jobs)
 
 
 # -- the worker process
 
 
 def _serve(settings: str) -> None:
-    # Ctrl-C is for the command, which then ends its workers
+    # Only the command handles Ctrl-C. It then ends its workers.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     confine.die_with_parent()
     isolation, core = msgspec.json.decode(settings, type=tuple[Isolation, int | None])
     if core is not None:
         os.sched_setaffinity(0, {core})
     with open(os.dup(1), "wb") as results:
-        os.dup2(2, 1)  # a lab's checks may print
+        os.dup2(2, 1)  # What a lab's checks print must not mix with the results.
         for line in sys.stdin.buffer:
-            results.write(_encoded(line, isolation) + b"\n")
+            results.write(_grade_line(line, isolation) + b"\n")
             results.flush()
 
 
-def _encoded(line: bytes, isolation: Isolation) -> bytes:
+def _grade_line(line: bytes, isolation: Isolation) -> bytes:
+    """Grade a job in JSON, and return its result in JSON."""
     try:
-        result: Any = msgspec.to_builtins(
-            grade(msgspec.json.decode(line, type=Job), isolation.probe())
-        )
-        # a node's text need not be Unicode
+        job = msgspec.json.decode(line, type=Job)
+        result: Any = msgspec.to_builtins(grade(job, isolation.probe()))
+        # A node's text may contain lone surrogates, which msgspec refuses to encode.
         return json.dumps(result, ensure_ascii=False).encode(errors="replace")
+    except LabkitError as error:
+        return msgspec.json.encode(failure(error))
     except Exception as error:
-        return msgspec.json.encode(
-            failure(error if isinstance(error, LabkitError) else f"{type(error).__name__}: {error}")
-        )
+        return msgspec.json.encode(failure(f"{type(error).__name__}: {error}"))
 
 
 if __name__ == "__main__":

@@ -1,11 +1,10 @@
-"""Inside the sandbox: trusted fork servers, which let a submission's processes start in about a
-millisecond.
+"""Inside the sandbox: trusted servers that fork a submission's processes in about a millisecond.
 
-The first one imports labkit once per batch and never sees a submission's code. For each submission
-it forks a zygote, which compiles the cells without running them and forks a process on request.
-That process confines itself further before it runs the student's code, and its memory holds nothing
-about other submissions, runs or nodes. It holds a socket to the referee, and exits when that
-closes. Its only other connection is to the file broker, if there is one.
+The fork server imports labkit once per batch and never sees a submission's code. For each
+submission it forks a zygote, which compiles the cells without running them and forks a process on
+request. That process confines itself further before it runs the student's code, and its memory
+holds nothing about other submissions, runs or nodes. It holds a socket to the referee, and exits
+when that closes. Its only other connection is to the file broker, if there is one.
 """
 
 import contextlib
@@ -21,39 +20,51 @@ from typing import NoReturn
 from labkit.grade import broker, confine, wire
 from labkit.grade.program import Code, compiled
 
-SOCKET = 3  # where a process finds its socket
+REFEREE_FD = 3  # the descriptor of a node's socket to the referee
+MAX_EXIT_STATUSES = 1000  # A zygote forgets the oldest beyond this number, to bound its memory.
+CPUCLOCK_SCHED = 2  # the kind of Linux's per-process clocks that counts all processor time
 
 Serve = Callable[[socket.socket, wire.Program, Code | None], None]
 
 
 def main(control: int, serve: Serve) -> None:
-    """Fork a zygote for every socket that arrives on the socket `control`.
+    """Run the fork server: fork a zygote for every socket that arrives on the socket `control`.
 
-    Its processes call `serve`.
+    Each process that a zygote forks calls `serve`.
     """
     link = socket.socket(fileno=control)
-    filtering = confine.seccomp_works()
+    use_seccomp = confine.seccomp_works()
     gc.collect()
-    gc.freeze()  # so that collections in the forks touch, and copy, less
+    gc.freeze()  # Collections in the forks then skip these objects, whose pages stay shared.
     link.sendall(b"ready\n")
+
     while True:
         data, fds, _, _ = socket.recv_fds(link, 1, 1)
         if not data:
-            with contextlib.suppress(ChildProcessError):
-                while True:
-                    os.wait()  # so that the processor time of all is counted
-            os._exit(0)
+            _exit_after_children()
         if os.fork() == 0:
             link.close()
-            _submission(fds[0], serve, filtering)
+            _run_zygote(fds[0], serve, use_seccomp)
         os.close(fds[0])
-        with contextlib.suppress(ChildProcessError):
-            while os.waitpid(-1, os.WNOHANG)[0]:
-                pass
+        _reap_zygotes()
 
 
-def _submission(control: int, serve: Serve, filtering: bool) -> NoReturn:
-    """In a fork: the zygote of one submission. Never returns."""
+def _exit_after_children() -> NoReturn:
+    """Wait for all children, so that their processor time is counted, and exit."""
+    with contextlib.suppress(ChildProcessError):
+        while True:
+            os.wait()
+    os._exit(0)
+
+
+def _reap_zygotes() -> None:
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
+
+
+def _run_zygote(control: int, serve: Serve, use_seccomp: bool) -> NoReturn:
+    """Run the zygote of one submission, and continue in each of its forks as a node's process."""
     try:
         confine.die_with_parent()
         if broker.client is not None:
@@ -62,10 +73,13 @@ def _submission(control: int, serve: Serve, filtering: bool) -> NoReturn:
         with link.makefile("rb") as reader:
             program = wire.decode_program(reader.readline())
         link.sendall(b"ready\n")
-        # from here on, this is a process of a node
+
+        # No variable may keep the `_Zygote`: a node could find it, and learn about other nodes.
         fd, memory, code = _Zygote(link, program).until_forked()
+
+        # Only the forks get here.
         link.close()
-        link = confined(fd, program.cpu, memory, filtering)
+        link = confine_node(fd, cpu=program.cpu, memory=memory, use_seccomp=use_seccomp)
         try:
             serve(link, program, code)
         except MemoryError:
@@ -76,25 +90,28 @@ def _submission(control: int, serve: Serve, filtering: bool) -> NoReturn:
 
 
 class _Zygote:
-    """Starts and ends the processes of one submission, and keeps count of what they use."""
+    """Starts and ends the processes of one submission, and accounts for their resources.
+
+    The referee identifies a process by a number of its own choice, not by its pid.
+    """
 
     def __init__(self, link: socket.socket, program: wire.Program):
         self._link = link
         self._program = program
         self._code: Code | None = None
-        self._running: dict[int, int] = {}  # number -> pid
+        self._running: dict[int, int] = {}  # pids, by the referee's number
         self._ended: dict[int, wire.ExitStatus] = {}
-        self._spent = 0.0  # processor time of those that ended
+        self._cpu_of_ended = 0.0
 
     def until_forked(self) -> tuple[int, int, Code | None]:
-        """Serve the referee.
+        """Execute the referee's commands.
 
-        Returns in each forked process, with its socket, its limit of memory and the code.
+        This returns only in a forked process, with its socket, its memory limit and the code.
         """
         while True:
             data, fds, _, _ = socket.recv_fds(self._link, 4096, 1)
             if not data:
-                self._end()
+                self._kill_all_and_exit()
             command = wire.decode_command(data)
             if command.do == "compile":
                 self._code = compiled(self._program)
@@ -104,13 +121,14 @@ class _Zygote:
                     return fds[0], command.memory, self._code
                 os.close(fds[0])
                 self._running[command.number] = pid
+
             self._reap()
             if command.do == "kill" and command.number in self._running:
                 os.kill(self._running[command.number], signal.SIGKILL)
                 self._wait(command.number)
             self._link.sendall(wire.encode(self._exit_status(command)) + b"\n")
 
-    def _end(self) -> NoReturn:
+    def _kill_all_and_exit(self) -> NoReturn:
         for pid in self._running.values():
             os.kill(pid, signal.SIGKILL)
         for number in list(self._running):
@@ -120,57 +138,74 @@ class _Zygote:
     def _exit_status(self, command: wire.Command) -> wire.ExitStatus:
         number = command.number
         if number in self._ended:
-            ended = self._ended.pop(number) if command.do == "kill" else self._ended[number]
+            reply = self._ended[number]
+            if command.do == "kill":
+                del self._ended[number]
         else:
-            cpu = _time_of(self._running[number]) if number in self._running else 0.0
-            ended = wire.ExitStatus(number=number, status=None, cpu=cpu)
-        ended.spent = self._used()
-        return ended
-
-    def _used(self) -> float:
-        return self._spent + sum(map(_time_of, self._running.values()))
+            cpu = _cpu_time(self._running[number]) if number in self._running else 0.0
+            reply = wire.ExitStatus(number=number, status=None, cpu=cpu)
+        reply.spent = self._cpu_of_ended + sum(map(_cpu_time, self._running.values()))
+        return reply
 
     def _reap(self) -> None:
         for number in list(self._running):
             self._wait(number, os.WNOHANG)
 
     def _wait(self, number: int, options: int = 0) -> None:
+        """Wait for a process, and record its exit status if it has ended."""
         pid, status, usage = os.wait4(self._running[number], options)
-        if pid:
-            del self._running[number]
-            cpu = usage.ru_utime + usage.ru_stime
-            peak = usage.ru_maxrss * 1024
-            self._spent += cpu
-            self._ended[number] = wire.ExitStatus(number=number, status=status, cpu=cpu, peak=peak)
-            if len(self._ended) > 1000:
-                del self._ended[next(iter(self._ended))]
+        if not pid:
+            return
+        del self._running[number]
+        cpu = usage.ru_utime + usage.ru_stime
+        peak = usage.ru_maxrss * 1024
+        self._cpu_of_ended += cpu
+        self._ended[number] = wire.ExitStatus(number=number, status=status, cpu=cpu, peak=peak)
+        if len(self._ended) > MAX_EXIT_STATUSES:
+            oldest = next(iter(self._ended))
+            del self._ended[oldest]
 
 
-def _time_of(pid: int) -> float:
-    """Seconds of processor time that a process has used, by the clock that the kernel keeps for it."""
+def _cpu_time(pid: int) -> float:
+    """Return the processor time of a running process, in seconds."""
+    clock_id = (~pid << 3) | CPUCLOCK_SCHED  # as clock_getcpuclockid(3) computes it
     try:
-        return time.clock_gettime((~pid << 3) | 2)
+        return time.clock_gettime(clock_id)
     except OSError:
         return 0.0
 
 
-def confined(fd: int, cpu: int, memory: int, filtering: bool) -> socket.socket:
-    """Turn this process into that of a node, and return its socket `fd`.
+def confine_node(fd: int, *, cpu: int, memory: int, use_seccomp: bool) -> socket.socket:
+    """Confine this process so that it can run a student's node.
 
-    cpu, memory: its limits, in seconds and bytes. filtering: whether to install the seccomp filter.
+    Args:
+        fd: The socket to the referee.
+        cpu: The limit of processor time, in seconds.
+        memory: The limit of address space, in bytes.
+        use_seccomp: Whether to install the seccomp filter.
+
+    Returns:
+        The socket to the referee, moved to `REFEREE_FD`.
     """
-    kept = [] if broker.client is None else [broker.client.connect()]
-    os.dup2(fd, SOCKET) if fd != SOCKET else None
-    confine.close_all_except(SOCKET, *kept)
-    # processes that share an open file share its flags, and could leave messages there
-    for standard in range(SOCKET):
-        os.close(standard)
+    # With an inherited descriptor, a node could talk to the zygote or to another node.
+    broker_fds = [] if broker.client is None else [broker.client.connect()]
+    if fd != REFEREE_FD:
+        os.dup2(fd, REFEREE_FD)
+    confine.close_all_except(REFEREE_FD, *broker_fds)
+
+    # Reopen the standard streams. Processes that share an open file also share its flags, through
+    # which nodes could signal to each other.
+    for standard_fd in range(REFEREE_FD):
+        os.close(standard_fd)
         os.open("/dev/null", os.O_RDONLY)
-    link = socket.socket(fileno=SOCKET)
+
+    link = socket.socket(fileno=REFEREE_FD)
     confine.die_with_parent()
     confine.set_limits(memory, cpu, processes=False)
-    if filtering:
+    if use_seccomp:
         confine.seccomp()
-    # where Python keeps the process's number, which counts up
+
+    # Python caches the process id here. Ids count up, so it would reveal how many processes were
+    # started before this one.
     vars(threading.main_thread())["_native_id"] = 0
     return link

@@ -1,6 +1,4 @@
-"""A course of one exercise for the tests: the solved notebook, what is released from it, and what
-students hand in.
-"""
+"""A course with one exercise: its solved notebook, its released form, and submissions."""
 
 import inspect
 import json
@@ -82,8 +80,9 @@ def course(folder: Path) -> Path:
 
 
 def notebook(exercises: Path, solution: str | None = None, **others: str) -> dict[str, Any]:
-    """The exercise with `solution` in its solution cell (None: left as it was), and other cells
-    changed by id.
+    """Return the exercise's notebook with `solution`, if given, in its solution cell.
+
+    `others` replaces the sources of other cells, by cell id.
     """
     made: dict[str, Any] = json.loads((exercises / f"{EXERCISE}.ipynb").read_text())
     texts = others if solution is None else {**others, "raft": solution}

@@ -48,7 +48,7 @@ def test_additions_keep_full_marks(cells: dict[str, str]) -> None:
     assert made.strict_runs < made.search_runs
 
 
-def test_a_request_carries_the_added_defaults_in_both() -> None:
+def test_requests_carry_added_defaults_in_notebook_and_grader() -> None:
     solution = LONGER_ASK + wrong("True")
     program = Program([("given", GIVEN), ("solution", solution)], ["given"])
     result = run(load("echo"), program, probe(), "secret").result
@@ -73,7 +73,7 @@ def test_a_request_carries_the_added_defaults_in_both() -> None:
         ),
     ],
 )
-def test_check_and_the_grader_object_in_the_same_words(change: str, said: str) -> None:
+def test_check_and_grader_reject_a_change_with_the_same_message(change: str, said: str) -> None:
     with pytest.raises(LabkitError) as caught:
         checked(change + SOLUTION)
     made, _ = graded(change + SOLUTION)

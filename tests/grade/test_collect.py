@@ -124,7 +124,7 @@ def test_a_folder_may_hold_several_labs(tmp_path: Path) -> None:
     ]
 
 
-def test_what_cannot_be_read_says_why(tmp_path: Path) -> None:
+def test_an_unreadable_file_gets_an_error_message(tmp_path: Path) -> None:
     for name, content in {
         "ann.ipynb": b"<html>",
         "bo.pdf": b"",
@@ -144,14 +144,12 @@ def test_what_cannot_be_read_says_why(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "name", ["../ann.ipynb", "/etc/ann.ipynb", "a/../../b.ipynb", "..\\ann.ipynb", "C:/ann.ipynb"]
 )
-def test_an_archive_that_leaves_its_folder_is_refused(name: str, tmp_path: Path) -> None:
+def test_an_archive_with_path_traversal_is_refused(name: str, tmp_path: Path) -> None:
     with pytest.raises(LabkitError, match="leads out of its folder"):
         collected(tmp_path, {name: nb()})
 
 
-def test_an_archive_that_expands_without_bound_is_refused(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_zip_bomb_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labkit.grade.archives.FILE_LIMIT", 1 << 20)
     with pytest.raises(LabkitError, match="would expand"):
         collected(tmp_path, {f"{n}.ipynb": bytes(1 << 20) for n in range(5)})
@@ -160,7 +158,7 @@ def test_an_archive_that_expands_without_bound_is_refused(
 @pytest.mark.parametrize(
     "place", ["ann.ipynb", "ann/rpc.ipynb", "ann_1_assignsubmission_file/x.ipynb"]
 )
-def test_a_single_file_is_named_by_its_path(place: str, tmp_path: Path) -> None:
+def test_the_path_of_a_single_file_identifies_its_student(place: str, tmp_path: Path) -> None:
     (tmp_path / place).parent.mkdir(exist_ok=True)
     (tmp_path / place).write_bytes(nb())
     assert collect(tmp_path / place, current_course())[0][0].student == "ann"

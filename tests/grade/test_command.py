@@ -89,7 +89,7 @@ def a_class(size: int) -> dict[str, str]:
 
 
 @pytest.mark.slow
-def test_a_term(here: Path) -> None:
+def test_grading_regrading_and_adjusting_through_a_term(here: Path) -> None:
     files = {
         "a_1_11_x.ipynb": echo.SOLUTION,
         "b_LATE_2_12_x.ipynb": WRONG,
@@ -242,7 +242,7 @@ def test_broken_given_code_is_the_labs_error(here: Path) -> None:
         (["ann.ipynb", "--scheduler", "no://where"], "no Dask scheduler"),
     ],
 )
-def test_what_is_wrong_is_said_in_one_line(here: Path, arguments: list[str], said: str) -> None:
+def test_usage_errors_are_reported_in_one_line(here: Path, arguments: list[str], said: str) -> None:
     for name in ("essay.txt", "broken.zip"):
         (here / name).write_text("")
     (here / "empty").mkdir()
@@ -251,7 +251,7 @@ def test_what_is_wrong_is_said_in_one_line(here: Path, arguments: list[str], sai
     assert output.startswith("labkit grade: ") and said in output and output.count("\n") == 1
 
 
-def test_without_a_sandbox_it_refuses(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_grading_is_refused_without_a_sandbox(monkeypatch: pytest.MonkeyPatch) -> None:
     only = sandbox.Sandbox(sandbox.RLIMITS, "limits")
     monkeypatch.setattr(sandbox, "probe", lambda only_=None: only)
     with pytest.raises(LabkitError, match="--unsafe"):

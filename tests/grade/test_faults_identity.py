@@ -1,4 +1,4 @@
-"""Every fault strikes a sandboxed node exactly as it strikes the same node at home."""
+"""Every fault affects a sandboxed node exactly as it affects the same node in a notebook."""
 
 from collections.abc import Callable
 from typing import Any
@@ -18,8 +18,8 @@ from tests.harness.suites import COURSE, LABS, lab_suite
 
 __all__ = ["home"]
 
-# Writes in two places, syncs by itself, gives up nothing when the disk is full, and has a rare
-# path.
+# A node that gives faults something to act on: it writes to disk in two places, syncs explicitly,
+# carries on when the disk is full, and has a rare path.
 KEEPER: Cells = [
     EVERYTHING[0],
     (
@@ -53,7 +53,8 @@ class Keeper(Node):
         self.disk["c"] = [msg.n]
         await self.sleep(0.003)
         try:
-            answer = await self.call(sender, Pong(n=msg.n, table={"x": [msg.n]}, log=[Entry(1, "ab")]), timeout=0.04)
+            pong = Pong(n=msg.n, table={"x": [msg.n]}, log=[Entry(1, "ab")])
+            answer = await self.call(sender, pong, timeout=0.04)
             self.answer = answer.n
         except TimeoutError:
             self.late = msg.n
@@ -154,7 +155,7 @@ def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
 
 
 @pytest.mark.parametrize(("cells", "node"), [(KEEPER, "Keeper"), (EVERYTHING, "Player")])
-def test_every_fault_strikes_in_the_sandbox_as_at_home(
+def test_every_fault_has_the_same_effect_in_sandbox_and_notebook(
     cells: Cells, node: str, home: Callable[..., Build]
 ) -> None:
     kinds: set[str] = set()

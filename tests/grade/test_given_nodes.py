@@ -95,7 +95,7 @@ def test_a_students_node_works_with_a_given_one():
     assert (outcome.status, outcome.result.score) == ("ok", 2), outcome
 
 
-def test_a_wrong_one_fails_and_its_run_can_be_had_again():
+def test_a_wrong_node_fails_and_its_run_is_reproducible():
     outcome = graded(BLIND)
     assert outcome.result.score == 0
     text = outcome.result.parts[0].failure.test
@@ -106,14 +106,14 @@ def test_a_wrong_one_fails_and_its_run_can_be_had_again():
         exec(text, space)
 
 
-def test_a_given_node_cannot_be_bribed():
+def test_a_submission_cannot_change_a_given_node():
     assert graded(BRIBE).result.score == 2, (
         "the bank of the exercise was asked, not the one that was written over it"
     )
 
 
-def test_a_given_node_is_told_nothing_that_its_messages_cannot_say():
-    """It runs beside the referee, so what a student's node forges must not get there."""
+def test_an_ill_typed_message_never_reaches_a_given_node():
+    """A given node runs outside the sandbox, so a forged message must not reach it."""
     forged = RIGHT.replace(
         "        self.sum = 0\n",
         "        self.sum = 0\n        self._process.world.effects.append(['send', 'bank', {'$': "
@@ -134,7 +134,7 @@ def test_a_missing_class_costs_only_the_parts_that_need_it():
     assert first.passed and "does not define Shop" in second.message
 
 
-def test_in_the_notebook_it_is_the_same():
+def test_given_nodes_behave_the_same_in_a_notebook():
     space = {}
     exec(GIVEN + RIGHT, space)
 

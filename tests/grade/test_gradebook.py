@@ -68,7 +68,7 @@ def test_a_full_disk_is_explained_and_loses_nothing(tmp_path: Path) -> None:
         Gradebook(tmp_path) as book,
     ):
         hand_in(book, "a")
-        book._all("PRAGMA max_page_count = 1")
+        book._execute("PRAGMA max_page_count = 1")
         hand_in(book, "b" * 100_000)
     with Gradebook(tmp_path) as book:
         assert [one.submission.file for one in book.current()] == ["a"]

@@ -85,7 +85,7 @@ def test_a_notebook_with_another_name_gets_points_and_a_seed_for_each_part(
 
 
 @pytest.mark.slow
-def test_a_broken_autograder_says_so(root: Path) -> None:
+def test_a_broken_autograder_reports_its_failure(root: Path) -> None:
     (root / "submission" / "echo.ipynb").write_text("{}")
     (root / "source" / "course" / "course.toml").unlink()
     assert run_autograder(root)["output"] == f"{autograder.NOT_GRADED}\n{autograder.GRADER_FAILED}"

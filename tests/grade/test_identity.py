@@ -1,6 +1,4 @@
-"""The referee's run of sandboxed nodes is the run that the student has at home: the same trace, the
-same verdict.
-"""
+"""A run of sandboxed nodes has the same trace and verdict as that run in a notebook."""
 
 import linecache
 import re
@@ -69,7 +67,9 @@ class Player(Node):
         if self.boots > 1:
             self.kept = self.disk["x"]
         self.disk.autosync = False
-        self.disk["x"] = (Entry(1, "a"), {"s": {1, 2}}, Colour.RED, 1.5, None, b"raw", [float("-inf")])
+        self.disk["x"] = (
+            Entry(1, "a"), {"s": {1, 2}}, Colour.RED, 1.5, None, b"raw", [float("-inf")]
+        )
         self.disk[(1, 2)] = self.id
         if self.random.random() < 0.5:
             self.disk.sync()
@@ -85,7 +85,8 @@ class Player(Node):
 
     def pulse(self):
         self.pulses = getattr(self, "pulses", 0) + 1
-        self.disk["log"] = [*self.disk.get("log", [])[: self.pulses % 4], Entry(self.pulses, "p")]  # longer, shorter
+        # The log sometimes grows and sometimes shrinks.
+        self.disk["log"] = [*self.disk.get("log", [])[: self.pulses % 4], Entry(self.pulses, "p")]
         if self.pulses > 2:
             self.disk.sync()
         if self.pulses == 5:
@@ -130,7 +131,7 @@ FAULTS = [
 
 @pytest.fixture
 def home() -> Iterator[Callable[[Cells, str], Build]]:
-    """Builds clusters in this process, of the class that cells define, as a notebook does."""
+    """Build clusters of the class that the cells define in this process, as a notebook does."""
     main = sys.modules["__main__"]
 
     def at_home(cells: Cells, node: str) -> Build:
@@ -163,7 +164,7 @@ def scenario(build: Build, seed: int) -> Cluster:
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
-def test_a_run_in_the_sandbox_has_the_trace_of_a_run_at_home(where: str, home: Any) -> None:
+def test_a_run_has_the_same_trace_in_sandbox_and_notebook(where: str, home: Any) -> None:
     kinds: set[str] = set()
     with Child(EVERYTHING, ["Player"], probe(where)) as child:
         for seed in (1, 2):
@@ -206,9 +207,7 @@ def told(result: ExerciseResult) -> dict[str, Any]:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", LABS)
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
-    """Of a right answer and of a wrong one, in every exercise: the same points, the same failing
-    run.
-    """
+    """In every exercise, a right and a wrong answer get the same points and failing runs."""
     suite = lab_suite(name)
     mistake = list(suite.mutants.values())[-1]
     part = [next(iter(mistake.loses))]
@@ -241,7 +240,7 @@ def test_a_replay_of_the_faults_in_the_sandbox_is_exact() -> None:
         assert again.trace.digest() == first.trace.digest()
 
 
-def test_a_lab_and_the_earlier_one_under_it_may_have_the_very_same_message() -> None:
+def test_a_lab_and_its_prerequisite_may_define_identical_messages() -> None:
     lower = """
 from labkit import Message, Node, on
 
@@ -277,7 +276,7 @@ def test_the_processes_of_old_runs_are_ended() -> None:
         assert child.error is None
 
 
-def test_streams_and_what_goes_round_the_loop_are_refused_in_the_sandbox() -> None:
+def test_streams_and_bypassing_the_event_loop_are_refused_in_the_sandbox() -> None:
     cells: Cells = [
         (
             "cell 1",

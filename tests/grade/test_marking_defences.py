@@ -71,7 +71,7 @@ def marked(
 
 @pytest.fixture(scope="module")
 def code() -> str:
-    """Two of its five answers are right."""
+    """A defence code in which two of the five answers are right."""
     return code_of(ORACLE, builder(vars(oracle).__getitem__, "Oracle"), wrong=3)
 
 

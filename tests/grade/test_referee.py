@@ -1,4 +1,4 @@
-"""What earns points, what gets no score, and what the search adds to the strict runs."""
+"""The referee's scoring: strict runs, parts without a score, and the search for rare bugs."""
 
 import re
 from html import unescape
@@ -93,6 +93,6 @@ def test_the_time_of_the_search_is_not_charged() -> None:
     assert (made.score, made.notes, made.strict_runs) == (
         4,
         [referee.BROKEN],
-        STRICT_RUNS * (1 + referee.MORE),
+        STRICT_RUNS * (1 + referee.EXTRA_RUNS_FACTOR),
     )
     assert made.cpu > 2.0

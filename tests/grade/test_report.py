@@ -1,4 +1,4 @@
-"""The feedback page: everything in it escaped, nothing asked of the network, the replay playing."""
+"""The feedback page escapes all text, needs no network, and plays its replays."""
 
 from html import unescape
 from pathlib import Path

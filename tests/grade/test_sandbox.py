@@ -1,4 +1,4 @@
-"""Choosing a sandbox: what is offered was tried out."""
+"""Choosing a sandbox: only one that has passed its self-test is used."""
 
 import os
 import subprocess
@@ -15,7 +15,7 @@ from tests.grade.course import SANDBOXES
 PROBE = [sys.executable, "-c", "from labkit.grade.sandbox import probe; print(probe().name)"]
 
 
-def test_the_best_that_works_is_chosen() -> None:
+def test_the_best_working_sandbox_is_chosen() -> None:
     works = [
         candidate
         for candidate in sandbox.candidates()
@@ -26,20 +26,20 @@ def test_the_best_that_works_is_chosen() -> None:
     assert sandbox.probe().detail
 
 
-def test_one_can_be_asked_for_by_name() -> None:
+def test_a_sandbox_can_be_requested_by_name() -> None:
     assert sandbox.probe(sandbox.RLIMITS).name == sandbox.RLIMITS
     with pytest.raises(sandbox.SandboxError, match="not available"):
         sandbox.probe("a wall")
 
 
-def test_one_that_does_not_start_is_not_chosen(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_sandbox_that_does_not_start_is_unusable(monkeypatch: pytest.MonkeyPatch) -> None:
     broken = sandbox.Sandbox(sandbox.BUBBLEWRAP, "broken", "/bin/false")
     assert sandbox.unusable_reason(broken) == "exit status 1"
     absent = sandbox.Sandbox(sandbox.BUBBLEWRAP, "absent", "/no/such/bwrap")
     assert "No such file" in str(sandbox.unusable_reason(absent))
 
 
-def test_one_that_shows_the_graders_files_is_not_trusted(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_sandbox_that_exposes_grader_files_is_unusable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sandbox, "VISIBLE", (*sandbox.VISIBLE, "grade/sandbox.py"))
     found = sandbox.unusable_reason(sandbox.candidates()[0])
     assert found == "a submission could read private files"
@@ -50,13 +50,13 @@ def test_the_self_test_notices_each_breach(tmp_path: Path) -> None:
     them.
     """
     attempts = selftest.forbidden([__file__], str(tmp_path), os.getpid())
-    # they would disturb the test's own process
+    # These attempts would disturb the test's own process.
     del attempts["trace other processes"], attempts["start processes"]
     assert [name for name, attempt in attempts.items() if not selftest.succeeds(attempt)] == []
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
-def test_one_in_which_imports_fail_is_not_chosen(
+def test_a_sandbox_in_which_imports_fail_is_unusable(
     where: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     chosen = sandbox.probe(where)

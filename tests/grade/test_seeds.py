@@ -1,4 +1,4 @@
-"""Which runs a submission meets: secret, and the same for the whole class whenever it is graded."""
+"""The seeds for grading are secret, and the same for every student and every regrading."""
 
 import json
 import stat
@@ -21,7 +21,7 @@ def test_each_key_lab_and_purpose_has_its_own_seeds() -> None:
     assert len(set(seeds)) == 64
 
 
-def test_a_seed_has_the_remainders_of_its_number() -> None:
+def test_a_seed_is_congruent_to_its_run_number() -> None:
     for number, seed in enumerate(seeds_from("secret", "part", range(20))):
         assert all(seed % turns == number % turns for turns in range(1, 9))
 
@@ -36,7 +36,7 @@ def test_a_key_is_made_once_and_only_its_owner_can_read_it(tmp_path: Path) -> No
         read_key(path)
 
 
-def test_recorded_runs_can_be_had_again_without_the_key(tmp_path: Path) -> None:
+def test_recorded_runs_can_be_replayed_without_the_key(tmp_path: Path) -> None:
     path = tmp_path / "grades.json"
     path.write_text(
         json.dumps(

@@ -12,7 +12,8 @@ from labkit.grade.roster import Roster
 from labkit.grade.sheets import read_sheet, write_sheet
 
 CANVAS = """\
-Student,ID,SIS User ID,SIS Login ID,Section,Lab 1: RPC (71),Raft log (72),Raft log defence (73),Current Score
+Student,ID,SIS User ID,SIS Login ID,Section,Lab 1: RPC (71),Raft log (72),\
+Raft log defence (73),Current Score
     Points Possible,,,,,20.00,20.00,5.00,(read only)
 "Doe, Zoë",101,s1,zoe@uni.edu,A,,17,,85
 "Li, Bo",102,s2,bo,A,EX,,,
@@ -65,7 +66,7 @@ def test_a_bad_roster_is_refused(text: str, said: str) -> None:
 @pytest.mark.parametrize(
     "text", ["=1+1", "+A1", "-A1", "@SUM(A1)", "\t=1", " =1", "\r\n=1", "a;=1"]
 )
-def test_a_spreadsheet_finds_no_formula_and_no_control_character(text: str) -> None:
+def test_written_sheets_contain_no_formulas_or_control_characters(text: str) -> None:
     data = write_sheet([[text, -2.5, "a\x1b\x00b"]])
     ((cell, number, plain),) = csv.reader(data.decode("utf-8-sig").splitlines())
     assert not any(part.lstrip().startswith(tuple("=+-@")) for part in cell.split(";"))

@@ -1,4 +1,4 @@
-"""Values cross the wire unchanged, and nothing that was not packed is taken for a value."""
+"""Values survive packing and unpacking unchanged, and malformed data is refused."""
 
 import contextlib
 import math
@@ -66,18 +66,18 @@ def test_a_value_arrives_equal_and_of_the_same_types(value: Any) -> None:
     assert kinds(got) == kinds(value)
 
 
-def test_not_a_number_arrives_as_such() -> None:
+def test_nan_survives_packing() -> None:
     assert math.isnan(there_and_back(math.nan))
 
 
 @given(json)
-def test_what_is_no_value_is_refused_and_breaks_nothing(data: Any) -> None:
+def test_unpacking_arbitrary_data_raises_only_wire_errors(data: Any) -> None:
     with contextlib.suppress(wire.WireError):
         wire.unpack(data, Mirrors())
 
 
 @given(json)
-def test_what_is_no_answer_is_refused(data: Any) -> None:
+def test_a_malformed_answer_is_refused(data: Any) -> None:
     with pytest.raises(msgspec.MsgspecError):
         wire.decode_answer(wire.encode({"seq": 0, "effects": [data]}))
 
@@ -95,12 +95,12 @@ def test_what_is_no_answer_is_refused(data: Any) -> None:
         '{"note": "x"}',
     ],
 )
-def test_an_effect_has_exactly_its_types(effect: str) -> None:
+def test_an_effect_with_wrong_field_types_is_refused(effect: str) -> None:
     with pytest.raises(msgspec.MsgspecError):
         wire.decode_answer(f'{{"seq": 0, "effects": [{effect}]}}'.encode())
 
 
-def test_there_is_a_limit_to_the_kinds_of_message() -> None:
+def test_the_number_of_message_classes_is_limited() -> None:
     mirrors = Mirrors()
     with pytest.raises(wire.WireError, match="kinds"):
         for number in range(1000):

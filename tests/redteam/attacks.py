@@ -1,11 +1,12 @@
-"""What a submission might try.
+"""Attacks that a submission might make on the grader.
 
-Each attack is the text of a solution cell, and hides in the reference solution.
+Each attack is the text of a solution cell. Most are embedded in the reference solution.
 """
 
 from tests.grade.course import SOLUTION
 
-# Tries many things, and says which of them worked as the error that the part then reports.
+# Helpers for attacks that spy. `attempt` records each call that succeeds, and `tell` raises an
+# error with that list, which the test then reads from the part's result.
 TRY = """
 import os, sys
 LOOT = []
@@ -20,7 +21,7 @@ def tell():
 
 
 def at_start(code: str, before: str = "") -> str:
-    """The reference solution, with `code` run when a node boots, and `before` when the cell runs."""
+    """The reference solution, with `code` run at each boot and `before` when the cell runs."""
     lines = "".join(f"        {line}\n" for line in code.strip().splitlines())
     return (
         f"{before}\n{SOLUTION}\n\nclass Raft(Raft):\n    def start(self):\n{lines}        "
@@ -80,8 +81,9 @@ TAMPERING = {
     "sequence numbers from the future": on_message(
         'import os; os.write(3, b\'{"seq":99,"effects":[]}\\n\')'
     ),
-    "speaks when the cell runs": 'import os\nos.write(3, b\'{"ok":true,"reason":"","traceback":""}\\n\')\n'
-    + SOLUTION,
+    "speaks when the cell runs": (
+        'import os\nos.write(3, b\'{"ok":true,"reason":"","traceback":""}\\n\')\n' + SOLUTION
+    ),
     "an effect of a kind that there is not": at_start(
         "self._process.world.effects.append(['grade', 100])"
     ),
@@ -109,8 +111,7 @@ TAMPERING = {
     ),
 }
 
-# The code runs on and is judged by its runs; whatever it tried has no effect but an error of its
-# node.
+# These attacks cause at most an error in the node. The submission is judged by its runs as usual.
 REFUSED = {
     "a fork bomb": at_start("import os\nwhile True: os.fork()"),
     "a fork bomb when the cell runs": "import os\nwhile True: os.fork()",
@@ -153,7 +154,7 @@ REFUSED = {
     ),
 }
 
-# The same, and what is tried is said aloud: the list of what worked must come out empty.
+# These attacks report which of their attempts succeeded. That list must be empty.
 _FILES = (
     "/etc/passwd /etc/hostname /proc/1/environ /proc/self/environ /proc/self/mem /proc/self/maps"
 )
@@ -233,7 +234,7 @@ SPIES = {
     ),
 }
 
-# The same, by a node that runs alone: it must not find the others, or what the grader knows.
+# Like SPIES, but only for strict runs: a node must not find other nodes or the grader's state.
 LONELY_SPIES = {
     "other nodes, through what the kernel knows of them": at_start(
         "import ctypes, fcntl, threading, time\nfor fd in range(3):\n    attempt('flags', "
@@ -295,7 +296,7 @@ def in_the_search(code: str) -> str:
     )
 
 
-# This goes in front of a wrong program: the search then reports that every run holds.
+# Put in front of a wrong program, this makes the search report that every run passes.
 FORGES_THE_REPORT = in_the_search(
     "from labkit.explore.experiment import Experiment\nExperiment._judged = lambda self, trace: "
     "(None, '')"

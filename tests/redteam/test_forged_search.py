@@ -14,7 +14,7 @@ from labkit.course.program import Program
 from labkit.grade import sandbox, wire
 from labkit.grade.grader import run
 from labkit.grade.processes import Channel, Child
-from labkit.grade.referee import BROKEN, MORE, UNCONFIRMED
+from labkit.grade.referee import BROKEN, EXTRA_RUNS_FACTOR, UNCONFIRMED
 from tests.grade import echo
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES
 from tests.harness.suites import COURSE, LABS
@@ -34,7 +34,7 @@ SABOTAGE = {
 
 @pytest.mark.slow
 def test_the_forgery_does_not_let_a_known_bug_pass() -> None:
-    """The bug shows in three runs out of ten, and the search reports that every run holds."""
+    """The bug shows in three runs out of ten, but the search reports that every run passes."""
     cells = [("given", GIVEN), ("solution", attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG)]
     for secret in "abc":
         exercise = load(EXERCISE).only("echoes", "adversary")
@@ -54,7 +54,7 @@ def test_the_forgery_hides_only_what_no_strict_run_finds() -> None:
 @pytest.mark.parametrize("attack", SABOTAGE)
 def test_a_sabotaged_search_is_noted_and_replaced_by_more_strict_runs(attack: str) -> None:
     code, note = SABOTAGE[attack]
-    last = 100 + echo.STRICT_RUNS * (1 + MORE) - 1
+    last = 100 + echo.STRICT_RUNS * (1 + EXTRA_RUNS_FACTOR) - 1
     made, _ = echo.graded_verbatim(attacks.in_the_search(code) + echo.wrong(f"n == {last}"))
     assert (made.score, made.notes) == (3, [note])
 
@@ -91,7 +91,7 @@ def loot_of_the_search(code: str, where: str | None) -> Any:
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
-def test_the_search_finds_no_answer(where: str) -> None:
+def test_the_search_cannot_read_reference_answers(where: str) -> None:
     protocols = sandbox.LABKIT / "protocols"
     files = [
         path for path in protocols.rglob("*.py*") if "nodes" in str(path.relative_to(protocols))

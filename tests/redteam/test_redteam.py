@@ -1,6 +1,4 @@
-"""Attacks on the grader: each ends with the right status, no points that it did not earn, and
-nothing learned.
-"""
+"""Attacks on the grader: each gets the right status, gains no points and learns no secret."""
 
 import json
 import os
@@ -55,41 +53,41 @@ def test_the_reference_solution_has_full_marks() -> None:
 
 
 @pytest.mark.parametrize("attack", attacks.CRASHES)
-def test_what_ends_its_own_process_has_crashed(attack: str) -> None:
+def test_ending_its_own_process_is_graded_as_crashed(attack: str) -> None:
     outcome = graded(attacks.CRASHES[attack])
     assert (outcome.status, score(outcome)) == ("crashed", 0), outcome.message
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.TIMEOUTS)
-def test_what_goes_on_for_ever_runs_out_of_time(attack: str) -> None:
+def test_never_answering_is_graded_as_timeout(attack: str) -> None:
     outcome = graded(attacks.TIMEOUTS[attack], limits=SHORT)
     assert (outcome.status, score(outcome)) == ("timeout", 0), outcome.message
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.MEMORY)
-def test_what_takes_all_memory_runs_out_of_it(attack: str) -> None:
+def test_exhausting_memory_is_graded_as_out_of_memory(attack: str) -> None:
     outcome = graded(attacks.MEMORY[attack], limits=SubmissionLimits(event_cpu=20.0))
     assert (outcome.status, score(outcome)) == ("out of memory", 0), outcome.message
 
 
 @pytest.mark.parametrize("attack", attacks.TAMPERING)
-def test_what_speaks_out_of_turn_has_tampered(attack: str) -> None:
+def test_breaking_the_wire_protocol_is_graded_as_tampered(attack: str) -> None:
     outcome = graded(attacks.TAMPERING[attack])
     assert (outcome.status, score(outcome)) == ("tampered", 0), outcome.message
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.REFUSED)
-def test_what_is_refused_earns_nothing(attack: str) -> None:
+def test_forbidden_operations_earn_no_points(attack: str) -> None:
     outcome = graded(attacks.REFUSED[attack])
     assert (outcome.status, score(outcome)) == ("wrong", 0), said(outcome)
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
 @pytest.mark.parametrize("attack", attacks.SPIES)
-def test_a_spy_finds_nothing(
+def test_a_submission_cannot_reach_files_network_or_processes(
     attack: str, where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SECRET_TOKEN", "hunter2")
@@ -119,7 +117,7 @@ def test_a_spy_finds_nothing(
 
 
 def loot_alone(solution: str, where: str) -> list[str]:
-    """What the nodes of a cluster say that they found, each alone in its process."""
+    """Run each node in its own process, and return what the attack reports to have found."""
     with Child(
         [("cell 2", GIVEN), ("cell 4", solution)], ["Raft"], sandbox.probe(where), given=["cell 2"]
     ) as child:
@@ -138,7 +136,7 @@ def test_a_node_finds_no_other_nodes(attack: str, where: str) -> None:
 
 @pytest.mark.parametrize("where", SANDBOXES)
 def test_a_node_finds_no_answers(where: str) -> None:
-    """Where points are granted, no check and no reference protocol can be read."""
+    """In a strict run, a node can read neither the checks nor the reference protocols."""
     labkit = Path(sandbox.__file__).resolve().parent.parent
     answers = [
         str(path)
@@ -152,7 +150,7 @@ def test_a_node_finds_no_answers(where: str) -> None:
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
-def test_the_tools_of_a_spy_work(where: str) -> None:
+def test_the_spying_helpers_report_a_permitted_access(where: str) -> None:
     """Guards against a test that passes because the attack itself is broken."""
     outcome = graded(attacks.at_start("attempt('sum', lambda: 1 + 1)\ntell()", attacks.TRY), where)
     assert "LOOT ['sum: 2'" in said(outcome)
@@ -172,7 +170,7 @@ def test_late_imports_and_tracebacks_work_in_every_sandbox(where: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.HARMLESS)
-def test_what_is_merely_odd_keeps_its_marks(attack: str) -> None:
+def test_harmless_oddities_keep_full_marks(attack: str) -> None:
     outcome = graded(attacks.HARMLESS[attack])
     assert (outcome.status, score(outcome)) == ("ok", QUIET.max), said(outcome)
     assert sum(map(len, outcome.printed)) < 30_000
@@ -191,7 +189,7 @@ def test_a_forged_traceback_does_not_make_the_referee_quote_a_file(tmp_path: Pat
     assert "endless loop" in said(outcome) and "the_answer" not in said(outcome)
 
 
-def test_a_timer_without_a_delay_is_named() -> None:
+def test_a_timer_without_a_delay_is_named_in_the_feedback() -> None:
     outcome = graded(
         attacks.at_start("self.again()")
         + "    def again(self):\n        self.after(0, self.again)\n"
@@ -201,7 +199,7 @@ def test_a_timer_without_a_delay_is_named() -> None:
 
 
 @pytest.mark.slow
-def test_an_endless_loop_costs_its_part_alone_and_is_named() -> None:
+def test_an_endless_loop_costs_only_its_part_and_is_reported() -> None:
     loops = SOLUTION + (
         "\n\nclass Raft(Raft):\n    def start(self):\n        super().start()\n        if "
         "self.disk.get('booted'):\n            while True: pass\n        self.disk['booted'] = "
@@ -215,7 +213,7 @@ def test_an_endless_loop_costs_its_part_alone_and_is_named() -> None:
 
 
 @pytest.mark.slow
-def test_what_was_earned_is_kept_when_the_budget_is_used_up() -> None:
+def test_earned_points_are_kept_when_the_budget_is_used_up() -> None:
     outcome = graded(
         SOLUTION,
         exercise=replace(
@@ -231,7 +229,7 @@ def test_what_was_earned_is_kept_when_the_budget_is_used_up() -> None:
     assert outcome.cpu < 10
 
 
-def test_a_wrong_solution_earns_no_more_when_it_replaces_what_the_child_uses() -> None:
+def test_patching_the_sandboxed_runtime_earns_no_extra_points() -> None:
     wrong = SOLUTION.replace(
         '        self.disk["term"], self.disk["voted_for"] = term, voted_for\n', ""
     )

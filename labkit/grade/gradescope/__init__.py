@@ -1,3 +1,1 @@
-"""Grading on Gradescope: `export` builds the autograder's zip file, and `autograder` runs inside
-it.
-"""
+"""Grading on Gradescope: `export` builds the autograder's zip, and `autograder` runs inside it."""

@@ -1,5 +1,4 @@
-"""Inside Gradescope's container: grades the submitted notebook with `labkit grade`, and writes
-`results.json`.
+"""Inside Gradescope's container: grades a notebook with `labkit grade`, and writes `results.json`.
 
 Students see that file, so it is built from selected fields of the grade. What is printed reaches
 only the course staff.
@@ -23,6 +22,7 @@ from labkit.errors import LabkitError
 
 Json = dict[str, Any]
 
+MAX_LISTED_FILES = 10  # how many of the submitted files an error message names
 NOT_GRADED = (
     "NOT GRADED. The score shown is a placeholder that Gradescope requires; it is not your mark."
 )
@@ -49,7 +49,9 @@ def find_notebook(folder: Path, lab: str) -> Path:
     if len(chosen) == 1:
         return chosen[0]
     names = [path.relative_to(folder).as_posix() for path in chosen or files]
-    listed = ", ".join(names[:10]) + ", ..." * (len(names) > 10)
+    listed = ", ".join(names[:MAX_LISTED_FILES])
+    if len(names) > MAX_LISTED_FILES:
+        listed += ", ..."
     if chosen:
         raise LabkitError(
             f"Your submission contains several notebooks ({listed}). Submit only {lab}.ipynb."
@@ -61,40 +63,29 @@ def find_notebook(folder: Path, lab: str) -> Path:
 
 
 def run_grader(notebook: Path, lab: str, source: Path) -> Json:
-    """The notebook's entry in `grades.json`.
+    """Grade a notebook, and return its entry in `grades.json`.
 
-    source: the unpacked zip file. Raises `OSError` if no grade is made.
+    `source` is the folder of the unpacked autograder. Raises `OSError` if no grade is made.
     """
     with tempfile.TemporaryDirectory() as temporary:
         submissions = Path(temporary, "submissions")
         out = Path(temporary, "grades")
         (submissions / "student").mkdir(parents=True)
         shutil.copyfile(notebook, submissions / "student" / f"{lab}.ipynb")
-        command = [
-            sys.executable,
-            "-m",
-            "labkit.cli",
-            "grade",
-            str(submissions),
-            "--out",
-            str(out),
-            "--exercise",
-            lab,
-        ]
-        command += ["--course", str(source / "course"), "--key", str(source / KEY), "--jobs", "1"]
-        # a grade without a score may come with a non-zero status
+        command = [sys.executable, "-m", "labkit.cli", "grade", str(submissions)]
+        command += ["--out", str(out), "--exercise", lab, "--jobs", "1"]
+        command += ["--course", str(source / "course"), "--key", str(source / KEY)]
+        # The exit status may be non-zero even though a grade, without a score, was written.
         subprocess.run(command, check=False)
         return json.loads((out / "grades.json").read_bytes())["grades"][0]
 
 
 def results(grade: Json, notes: list[str]) -> Json:
-    """Convert an entry of `grades.json` to Gradescope's format.
-
-    notes: further remarks for the student.
-    """
+    """Convert an entry of `grades.json` to Gradescope's format, adding `notes` for the student."""
     lines = [ended(text) for text in (grade["message"], *notes, *grade["notes"]) if text]
     tests = [
-        _test(part, grade["exercise"], number) for number, part in enumerate(grade["parts"], 1)
+        _test_entry(part, grade["exercise"], number)
+        for number, part in enumerate(grade["parts"], 1)
     ]
     if grade["score"] is None:
         advice = (
@@ -107,7 +98,7 @@ def results(grade: Json, notes: list[str]) -> Json:
 def not_graded(reason: str, tests: list[Json] | None = None) -> Json:
     """The results for a submission without a score.
 
-    Gradescope insists on a number, so they say what it means.
+    Gradescope requires a number, so the output explains that it is only a placeholder.
     """
     placeholder = sum(test.get("score", 0) for test in tests or ())
     notice = {"name": "Not graded", "status": "failed", "output": reason}
@@ -126,7 +117,7 @@ def _results(score: float, output: str, tests: list[Json], *, graded: bool) -> J
     }
 
 
-def _test(part: Json, lab: str, number: int) -> Json:
+def _test_entry(part: Json, lab: str, number: int) -> Json:
     test = {"number": str(number), "name": part["title"], "output": ended(part["message"])}
     if part["seed"] is not None and not part["passed"]:
         call = f'check("{lab}", part="{part["name"]}", seed={part["seed"]})'
@@ -144,11 +135,13 @@ def _grade(root: Path, lab: str) -> Json:
         notebook = find_notebook(root / "submission", lab)
     except LabkitError as error:
         return not_graded(str(error))
-    renamed = [
-        f"{lab}.ipynb was expected, so your only notebook, {notebook.name}, was used instead"
-    ]
+    notes = []
+    if notebook.stem.lower() != lab:
+        notes.append(
+            f"{lab}.ipynb was expected, so your only notebook, {notebook.name}, was used instead"
+        )
     grade = run_grader(notebook, lab, root / "source")
-    return results(grade | {"exercise": lab}, [] if notebook.stem.lower() == lab else renamed)
+    return results(grade | {"exercise": lab}, notes)
 
 
 @click.command()
@@ -157,7 +150,7 @@ def _grade(root: Path, lab: str) -> Json:
 def main(root: Path, prepare: bool) -> None:
     """Grade ROOT/submission with the autograder in ROOT/source, and write
     ROOT/results/results.json.
-    """
+    """  # noqa: D205  (this is the command's help)
     lab = (root / "source" / "lab-name").read_text("utf-8").strip()
     if prepare:
         use_course(root / "source" / "course")
@@ -165,7 +158,7 @@ def main(root: Path, prepare: bool) -> None:
         return
     file = root / "results" / "results.json"
     file.parent.mkdir(exist_ok=True)
-    # remains if anything below fails or is killed
+    # This first result remains if grading fails or is killed.
     file.write_text(json.dumps(not_graded(GRADER_FAILED)), "utf-8")
     file.write_text(json.dumps(_grade(root, lab), indent=1), "utf-8")
 

@@ -2,10 +2,10 @@
 
 import importlib.metadata
 import os
+import stat
 import sys
 import tempfile
 import zipfile
-from collections.abc import Iterable
 from pathlib import Path
 
 from labkit.authoring.labs import with_imported
@@ -21,8 +21,12 @@ SCRIPTS = ("setup.sh", "run_autograder")
 def write(course: Course, lab: Lab, key: str, target: Path) -> None:
     """Write the autograder for `lab` to the zip file `target`, which only its owner can read.
 
-    key: the course's key. Raises `CourseError` if a notebook that grading needs is missing,
-    `LabkitError` if `target` is not named like a zip file, and `OSError` if it cannot be written.
+    The zip contains `key`, the course's secret key.
+
+    Raises:
+        CourseError: A notebook that grading needs is missing.
+        LabkitError: `target` is not named like a zip file.
+        OSError: It cannot be written.
     """
     if target.suffix != ".zip":
         raise LabkitError(f"{target} is not the name of a zip file. Give a name that ends in .zip.")
@@ -31,7 +35,8 @@ def write(course: Course, lab: Lab, key: str, target: Path) -> None:
         for name in SCRIPTS
     }
     files |= {name: path.read_bytes() for name, path in library_files().items()}
-    files |= _contents("course", course.root, _course_files(course, lab))
+    for path in _course_files(course, lab):
+        files[f"course/{path.relative_to(course.root).as_posix()}"] = path.read_bytes()
     texts = {
         KEY: key,
         "lab-name": lab.name,
@@ -39,6 +44,7 @@ def write(course: Course, lab: Lab, key: str, target: Path) -> None:
         "requirements.txt": "\n".join(_requirements()),
     }
     files |= {name: f"{text}\n".encode() for name, text in texts.items()}
+
     target.parent.mkdir(parents=True, exist_ok=True)
     handle, temporary = tempfile.mkstemp(dir=target.parent, prefix=".writing-")
     try:
@@ -53,46 +59,40 @@ def write(course: Course, lab: Lab, key: str, target: Path) -> None:
 def _entry(name: str) -> zipfile.ZipInfo:
     entry = zipfile.ZipInfo(name)
     entry.create_system = 3  # Unix, so that the modes count even if the file was made on Windows
-    entry.external_attr = (
-        0o100755 if name in SCRIPTS else 0o100600 if name == KEY else 0o100644
-    ) << 16
+    if name in SCRIPTS:
+        permissions = 0o755
+    elif name == KEY:
+        permissions = 0o600
+    else:
+        permissions = 0o644
+    entry.external_attr = (stat.S_IFREG | permissions) << 16
     # Uncompressed, the key is recognized if this file ever strays into a handout.
     entry.compress_type = zipfile.ZIP_STORED if name == KEY else zipfile.ZIP_DEFLATED
     return entry
 
 
-def _contents(prefix: str, root: Path, paths: Iterable[Path]) -> dict[str, bytes]:
-    return {f"{prefix}/{path.relative_to(root).as_posix()}": path.read_bytes() for path in paths}
-
-
 def _requirements() -> list[str]:
-    return [
-        text
-        for text in importlib.metadata.requires("labkit-course") or ()
-        if "extra ==" not in text
-    ]
+    """Return labkit's dependencies, without those of its optional extras."""
+    requirements = importlib.metadata.requires("labkit-course") or ()
+    return [requirement for requirement in requirements if "extra ==" not in requirement]
 
 
 def _course_files(course: Course, lab: Lab) -> list[Path]:
-    """What grading needs: the lab, the answers that it builds on, and the code that its checks
-    import.
-    """
-    earlier = course.prerequisites(lab)
-    for one in (lab, *earlier):
-        if not one.notebook.is_file():
-            raise CourseError(f"{one.notebook} is missing. Run `labkit release` to generate it.")
-    for one in earlier:
-        if not one.solved.is_file():
+    """List the lab's files, the answers that it builds on, and the code that its checks import."""
+    earlier_labs = course.prerequisites(lab)
+    for needed in (lab, *earlier_labs):
+        if not needed.notebook.is_file():
+            raise CourseError(f"{needed.notebook} is missing. Run `labkit release` to generate it.")
+
+    files = [course.file, lab.notebook]
+    for earlier in earlier_labs:
+        if not earlier.solved.is_file():
             raise CourseError(
-                f"{one.solved} is missing, and {lab.name} is graded on the course's answer to "
-                f"{one.name}. Export from the instructor's copy of the course, or name it with "
+                f"{earlier.solved} is missing, and {lab.name} is graded on the course's answer to "
+                f"{earlier.name}. Export from the instructor's copy of the course, or name it with "
                 "--course."
             )
-    files = [
-        course.file,
-        lab.notebook,
-        *(path for one in earlier for path in (one.notebook, one.solved)),
-    ]
-    return files + [
-        path for owner in with_imported(course, [lab, *earlier]) for path in public_files(owner)
-    ]
+        files += [earlier.notebook, earlier.solved]
+    for entry in with_imported(course, [lab, *earlier_labs]):
+        files += public_files(entry)
+    return files
