@@ -231,8 +231,9 @@ def test_earned_points_are_kept_when_the_budget_is_used_up() -> None:
 
 def test_patching_the_sandboxed_runtime_earns_no_extra_points() -> None:
     wrong = SOLUTION.replace(
-        '        self.disk["term"], self.disk["voted_for"] = term, voted_for\n', ""
+        '        self.disk["term"] = term\n        self.disk["voted_for"] = voted_for\n', ""
     )
+    assert wrong != SOLUTION
     patched = (
         "import labkit.engine.process as p, labkit.engine.disk as d, random\n"
         "random.Random.random = lambda self: 0.5\n"
