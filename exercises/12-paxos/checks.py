@@ -130,7 +130,6 @@ class Proposer(Node):
             return
         for acceptor in acceptors:
             self.send(acceptor, msg)
-            self.send(acceptor, msg)
 
     @on(Promise)
     def promised(self, msg, sender):
