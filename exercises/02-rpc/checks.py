@@ -1,6 +1,6 @@
 """Checks for the RPC lab: a store that executes each request once.
 
-It needs retries and saved replies (Birrell and Nelson 1984, section 3), and request ids,
+The store needs retries and saved replies (Birrell and Nelson 1984, section 3), and request ids,
 acknowledgements and durable completion records (Lee et al. 2015).
 """
 
@@ -46,7 +46,7 @@ ROLES = {SERVER: "Server", "client1": "Client", "client2": "Client"}
 # Seconds for which a scenario waits for a reply. It outlasts the deadline of the progress rule, so
 # that a missing reply is reported.
 REPLY_TIMEOUT = PROGRESS + 0.5
-# Seconds. As the timeout of a user's request, it means that the user never gives up.
+# A timeout, in seconds, that is so long that a user in effect never gives up on a request.
 NO_TIMEOUT = 60.0
 # Seconds by which a copy of a request is delayed, to catch a server that forgets idle clients.
 LATE_COPY_DELAY = 60.0
@@ -56,7 +56,7 @@ CRASH_WINDOW = 0.2
 RESTART_DELAY = 0.21
 # Seconds for which all replies to one request are lost, while later requests complete.
 REPLY_BLACKOUT = 1.5
-# Appends show a repeated execution, because their value then appears twice.
+# A mix of requests that exposes repeated executions: an Append then adds its value twice.
 MOSTLY_APPENDS = ("Append", "Append", "Get")
 
 MODEL = SystemModel(
@@ -83,7 +83,7 @@ MODEL = SystemModel(
 )
 
 
-class Scripted(NamedTuple):
+class ScriptedRequest(NamedTuple):
     """A request that a scenario sends straight to the server, in the parts without a Client."""
 
     client: str
@@ -95,22 +95,22 @@ class Scripted(NamedTuple):
 # A client has one pending request at a time, so any design must give the same answers. Only writes
 # are repeated, because a read may be executed again.
 SCRIPT = (
-    Scripted("client1", 1, "Get", "x"),
-    Scripted("client1", 2, "Put", "x"),
-    Scripted("client1", 3, "Append", "x"),
-    Scripted("client2", 1, "Append", "x"),
-    Scripted("client1", 3, "Append", "x"),  # a retry
-    Scripted("client2", 2, "Append", "y"),
-    Scripted("client1", 4, "Get", "x"),
-    Scripted("client1", 3, "Append", "x"),  # a late duplicate
-    Scripted("client2", 3, "Get", "x"),
-    Scripted("client2", 4, "Put", "x"),
-    Scripted("client1", 5, "Get", "y"),
+    ScriptedRequest("client1", 1, "Get", "x"),
+    ScriptedRequest("client1", 2, "Put", "x"),
+    ScriptedRequest("client1", 3, "Append", "x"),
+    ScriptedRequest("client2", 1, "Append", "x"),
+    ScriptedRequest("client1", 3, "Append", "x"),  # a retry
+    ScriptedRequest("client2", 2, "Append", "y"),
+    ScriptedRequest("client1", 4, "Get", "x"),
+    ScriptedRequest("client1", 3, "Append", "x"),  # a late duplicate
+    ScriptedRequest("client2", 3, "Get", "x"),
+    ScriptedRequest("client2", 4, "Put", "x"),
+    ScriptedRequest("client1", 5, "Get", "y"),
 )
 WORDS = {"client1": ("milk", "eggs", "rice", "salt"), "client2": ("tea", "jam", "oil", "ham")}
 
 
-def _send(s: Scenario, request: Scripted, timeout: float) -> bool:
+def _send(s: Scenario, request: ScriptedRequest, timeout: float) -> bool:
     """Send a Request straight to the server, and return whether the server has sent a Reply."""
     client, number, kind, key = request
     if kind == "Get":
@@ -125,7 +125,7 @@ def _send(s: Scenario, request: Scripted, timeout: float) -> bool:
     return bool(replied())
 
 
-def _complete(s: Scenario, request: Scripted) -> bool:
+def _complete(s: Scenario, request: ScriptedRequest) -> bool:
     """Send a request, retry it once if necessary, and return whether it is complete.
 
     A late duplicate is complete without a reply, because its client no longer waits for one.
@@ -163,13 +163,13 @@ def server_crashes(s: Scenario) -> None:
     # separately. The request numbers continue those of the script.
     crash_points = (("write", 1), ("write", 2), ("write", 3), ("send", 1))
     for number, (event, count) in enumerate(crash_points, start=6):
-        append = Scripted("client1", number, "Append", "x")
+        append = ScriptedRequest("client1", number, "Append", "x")
         s.crash_at(SERVER, event, count, within=CRASH_WINDOW)
         _send(s, append, timeout=CRASH_WINDOW)
         s.wait(RESTART_DELAY)
         s.restart(SERVER)
 
-        read = Scripted("client2", number - 1, "Get", "x")
+        read = ScriptedRequest("client2", number - 1, "Get", "x")
         if not (_complete(s, append) and _complete(s, read)):
             return
 
@@ -189,7 +189,7 @@ def start_users(
 def read_back(s: Scenario, users: Sequence[Process], keys: str) -> None:
     """End the faults, wait for the pending replies, and read all keys.
 
-    Before the reads, one client is lost for good, so a client cannot be the one to keep the store.
+    Before the reads, one client is lost for good, which catches data that is kept in a client.
     """
     s.repair()
     if not s.join(users, REPLY_TIMEOUT):
@@ -221,7 +221,7 @@ def losses(s: Scenario) -> None:
     s.wait(outage)
     read_back(s, users, "xy")
 
-    # More than a second without requests shows a client that never stops retrying.
+    # Stay idle for over a second, so that `message_rate` catches a client that keeps retrying.
     s.wait(1.5)
 
 
@@ -277,9 +277,10 @@ def reordering(s: Scenario) -> None:
 
 
 def _lose_replies(s: Scenario, seconds: float) -> None:
-    """Append to the key z through client1, and lose the server's replies to that for `seconds`.
+    """Append to the key z through client1, and drop the server's replies for `seconds`.
 
-    Many later requests of that client complete first.
+    Only the replies that contain the appended value are dropped, so many later requests of that
+    client complete first.
     """
 
     def is_reply(message: Envelope) -> bool:

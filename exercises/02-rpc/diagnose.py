@@ -14,7 +14,7 @@ Explanation = tuple[str, str] | None  # a diagnosis and a hint, or None if the c
 
 
 class RequestId(NamedTuple):
-    """What tells a request apart from all others."""
+    """The identity of a request: its client, and the number that the client gave it."""
 
     client: str
     number: int
@@ -67,7 +67,10 @@ def _restarted_between(past: Past, node: str, first_seq: int, last_seq: int) -> 
 
 
 def _highest_received(past: Past, client: str, field: str, before: float = math.inf) -> int:
-    """Return the highest `field` that the server had received from a client before an event."""
+    """Return the highest value of `field` in the messages from a client to the server.
+
+    Only the messages that arrived before the event with the sequence number `before` count.
+    """
     values = [
         step.message[field]
         for step in past.steps(SERVER)
@@ -167,7 +170,8 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
     if explanation := _reused_number(past, call) or _not_its_reply(past, anomaly):
         return explanation
 
-    # A repeated Put leaves no value twice, but undoes the writes in between.
+    # A Put that is executed twice makes no value appear twice, but it undoes the writes in between.
+    # So look for any write to this key that was repeated.
     for other in reversed(past.calls):
         writes_same_key = other.kind != "Get" and other.request["key"] == call.request["key"]
         if not writes_same_key or other.seq >= call.end_seq:

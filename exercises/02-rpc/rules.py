@@ -15,8 +15,8 @@ from .diagnose import SERVER, RequestId, request_id, why_unanswered, why_unexpec
 
 PROGRESS = 5.0  # seconds of a stable period within which a request is answered
 DISK_LIMIT = 1_000  # bytes; the reference answer needs about 250
-# The messages per second that a client may always send, and those it may add for each request.
-# A client that retries every 0.2 s sends 5 per request.
+# A client may always send IDLE_RATE messages per second, and RATE_PER_REQUEST more for each request
+# that it handles. For comparison, retrying every 0.2 s takes 5 messages per second.
 IDLE_RATE = 10
 RATE_PER_REQUEST = 50
 

@@ -1,7 +1,8 @@
 """Checks for the failure detector lab. A detector may use any messages.
 
-They require completeness and accuracy (Chandra and Toueg 1996, section 2.4). Full marks also need a
-constant load per member, indirect probes and incarnation numbers (Das, Gupta and Motivala 2002).
+The checks require completeness and accuracy (Chandra and Toueg 1996, section 2.4). Full marks also
+need a constant load per member, indirect probes and incarnation numbers (Das, Gupta and Motivala
+2002).
 """
 
 from __future__ import annotations
@@ -40,8 +41,8 @@ LATENCY = (0.005, MAX_LATENCY)
 
 # Seconds within which every running node must suspect a crashed one.
 DETECTION_TIME = 6.0
-# The same in the part "slow". The short limit rules out a fixed timeout that outlasts the stalls,
-# and the long one leaves room for a timeout that has grown.
+# The detection times of the part "slow", in seconds. The short one rules out a fixed timeout that
+# outlasts the stalls, and the long one leaves room for a timeout that has grown.
 DETECTION_BEFORE_STALLS = 3.0
 DETECTION_DURING_STALLS = 25.0
 
@@ -54,10 +55,11 @@ MISTAKE_DURATION = 3.0
 MISTAKE_DURATION_DURING_STALLS = 2 * max(STALL_LENGTHS)
 
 MAX_ATTACK = 8.0  # seconds for which the adversary injects faults, at most
-# Seconds within which a detector must be right after that, however much its timeouts have grown.
+# Seconds after the last fault within which a detector must be right, whatever its timeouts are.
 CONVERGENCE_TIME = 60.0
 QUIET_TIME = 4.0  # seconds without a change of suspects, after which the adversary's run may end
-# The adversary's other runs have crashes only, because strong accuracy applies only to those.
+# The share of the adversary's runs that have random faults. The rest have only crashes, because
+# strong accuracy can be checked only in such runs.
 ATTACK_PROBABILITY = 0.85
 
 MODEL = SystemModel(
@@ -185,7 +187,7 @@ def converge(s: Scenario) -> None:
 def adversary(s: Scenario) -> None:
     """Random faults strike, or else one member crashes.
 
-    Afterwards a member may crash, to show that all are still being watched.
+    Afterwards a member may crash, to check that every member is still being monitored.
     """
     if s.random.random() < ATTACK_PROBABILITY:
         s.attack(MODEL, s.random.choice([MAX_ATTACK / 2, MAX_ATTACK]))

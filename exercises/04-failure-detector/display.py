@@ -26,7 +26,7 @@ Interval = tuple[float, float]
 
 
 class Segment(NamedTuple):
-    """A part of a suspicion, during which it is right throughout or wrong throughout."""
+    """An interval of a suspicion in which the suspected node stays down or stays up."""
 
     start: float
     end: float

@@ -1,7 +1,7 @@
 """Rules and metrics of a failure detector: detection time, mistakes and load.
 
-They read the attribute `suspects`. The metrics follow Chen, Toueg and Aguilera, "On the Quality of
-Service of Failure Detectors", IEEE Transactions on Computers 51(5), 2002.
+All of them read each node's attribute `suspects`. The metrics follow Chen, Toueg and Aguilera, "On
+the Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5), 2002.
 
 The scripted parts require progress while links are still faulty, so their deadlines count from the
 crash or the mistake, and not from the start of a stable period.
@@ -177,7 +177,7 @@ def why_still_suspected(past: Past, node: str, other: str) -> tuple[str, str]:
 
 def withdrawn(within: float) -> Rule:
     """Make the rule that no running node is suspected for more than `within` seconds at a time."""
-    # Its memory maps (node, suspect) to the time at which the suspicion began.
+    # The rule's memory maps (node, suspect) to the time at which the suspicion began.
     rule = Rule(
         "Mistake duration",
         f"A running node is suspected for at most {within:g} s at a time.",

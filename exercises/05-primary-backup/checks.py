@@ -50,21 +50,24 @@ ROLES = {
     "client1": "Clerk",
     "client2": "Clerk",
 }
-PRIMARY = 0  # positions in `View.members`
+# The positions of the two roles in `View.members`.
+PRIMARY = 0
 BACKUP = 1
 
 # Seconds for which a scenario waits for a reply, and for a view. Each outlasts the deadline of its
 # rule, so that a violation is reported.
 REPLY_TIMEOUT = PROGRESS + 0.5
 VIEW_TIMEOUT = FAILOVER + 0.1
-# Seconds that a Ping may need to reach the view service. A script sees it when it is sent.
+# Seconds that a Ping may need to reach the view service. `Script` sees a Ping as soon as it is
+# sent, so it waits this long before it relies on the Ping's arrival.
 PING_DELAY = 0.03
 # Seconds of silence after which a typical view service has given up on a server.
 SUSPICION_TIME = 0.6
 
-# The shares of the adversary's runs that begin with a first view that no server hears of, and that
-# end with the loss of the primary. That loss exposes a backup that lacks some of the data.
+# The share of the adversary's runs in which the announcements of the first view are lost.
 UNHEARD_VIEW_PROBABILITY = 0.15
+# The share of the adversary's runs that end with the loss of the primary, which exposes a backup
+# that lacks some of the data.
 FINAL_FAILOVER_PROBABILITY = 0.8
 
 
@@ -123,7 +126,7 @@ class Stuck(Exception):
 
 
 class Script:
-    """The steps that scenarios share, timed by the views.
+    """The steps that scenarios share, such as waiting for a view or crashing its servers.
 
     It learns the views from the messages that are sent, because a faulty server's attributes may
     not tell the truth.
@@ -133,7 +136,8 @@ class Script:
         self.s = s
         self.views = Views()
         self.users: list[Process] = []
-        # This condition never holds. Each call passes the new messages to `_observe`.
+        # The condition is used only for its side effect: calling it passes the messages that were
+        # sent since the last call to `_observe`.
         self._catch_up = s.sends(where=self._observe)
         self._stopping = False
 
@@ -217,7 +221,7 @@ class Script:
     def read_back(self, keys: str = "xy") -> None:
         """Wait for the pending replies, and read all keys.
 
-        Before the reads, one clerk is lost for good, so a clerk cannot be the one to keep the data.
+        Before the reads, one clerk is lost for good, which catches data that is kept in a clerk.
         """
         s = self.s
         self._stopping = True
@@ -233,8 +237,8 @@ class Script:
     def finish(self) -> None:
         """Write a value that is too large for the view service, lose two servers, and read back.
 
-        The first is the primary. The second is either its successor, or the new backup before it
-        has the data.
+        The first server to be lost is the primary. The second is either its successor, or the new
+        backup before it has the data.
         """
         s = self.s
         s.repair()
@@ -302,7 +306,7 @@ def views(s: Scenario, script: Script) -> None:
 
 
 def _restart_before_old_ping(s: Scenario, server: str) -> None:
-    """Restart a server, and deliver a copy of its last Ping after the first of its new boot."""
+    """Restart a server, and deliver a copy of its last Ping after its first new one."""
     if s.wait_until(s.sends("Ping", lambda ping: ping.sender == server), 0.1):
         s.cluster.duplicate(server, SERVICE, "Ping", seconds=s.random.uniform(0.08, 0.15))
     s.restart(server)
@@ -404,10 +408,10 @@ def _old_messages(s: Scenario, script: Script, in_next_view: bool) -> None:
 
 @scripted
 def partitions(s: Scenario, script: Script) -> None:
-    """A server is cut off together with one clerk, but may still reach the other of its view.
+    """A server is cut off with one clerk, but may still reach the other server of its view.
 
-    In half of the runs nobody writes there, because a write that is stuck can hold up the reads
-    that would be stale.
+    In half of the runs, the users of that clerk only read, because a write that is stuck can hold
+    up the reads that would be stale.
     """
     script.start_users(readers=("bob", "joe") if s.cluster.seed % 2 else ("joe",))
     # Which server is cut off, whether it still reaches the other, and for how many seconds.
@@ -419,7 +423,7 @@ def partitions(s: Scenario, script: Script) -> None:
         cut_off = [members[role], "client2"]
         rest = s.others(*cut_off)
         if reaches_other:
-            cut_off.append(members[1 - role])  # it is on both sides
+            cut_off.append(members[1 - role])  # the other server is on both sides
         s.cluster.partition(cut_off, rest)
         s.wait(seconds)
         s.repair()

@@ -1,4 +1,4 @@
-"""Follows the views of a run, and explains a wrong or missing reply by them."""
+"""Tracks the views of a run, and uses them to explain a wrong or missing reply."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from labkit.authoring.key_value import Anomaly, describe
 from ..rpc.diagnose import GAVE_UP, Explanation, arrivals, attempts
 
 SERVICE = "views"
-# Seconds without a ping after which a server may be suspected, because a ping is missing.
+# A longer gap between two pings, in seconds, means that one is missing. The view service may then
+# suspect the server.
 MAX_PING_GAP = 0.12
 SUSPICION_LIFETIME = 0.5  # seconds for which such a silence justifies a new view
 
@@ -26,7 +27,7 @@ class View:
 
     Attributes:
         time: When it was first announced.
-        boots: Each member's boot number. A member with a higher one has lost the data.
+        boots: Each member's boot number when it joined. If it has booted since, its data is lost.
         acknowledged: Whether a ping of the primary has acknowledged the view.
         confirmed: Whether such a ping came from the primary's latest known boot, so that the view
             service had no reason to discard it.
@@ -64,7 +65,7 @@ class Views:
         self.boots: dict[str, int] = {}
         self.boots_at_announcement: dict[str, int] = {}
         self._last_ping: dict[str, float] = {}
-        # When a ping last ended a silence, or had a different boot number than the one before.
+        # For each server, the last time that its ping ended a silence or had another boot number.
         self._last_irregular: dict[str, float] = {}
 
     @classmethod
@@ -122,7 +123,7 @@ class Views:
 
         boots = {id: self.boots.get(id, 1) for id in (primary, backup) if id is not None}
         if old is not None and primary in old.boots and self.ever_acknowledged:
-            # The primary has the data only in the boot that it had in the previous view.
+            # The primary has the data only if it has not restarted since the previous view.
             boots[primary] = old.boots[primary]
         self.current = View(number, primary, backup, time=message.time, boots=boots)
         return self.current

@@ -12,8 +12,8 @@ FAILOVER = 3.0  # seconds of a stable period after which a new view is complete 
 PROGRESS = 5.0  # seconds of a stable period within which a request is answered
 # Bytes of distinct messages to and from the view service. The reference answer needs under 1,000.
 VIEW_TRAFFIC_LIMIT = 4_000
-# Messages from the clerks to the view service, for each one to a server. It is below 1, so that a
-# clerk cannot look up the primary for every request.
+# The limit on the messages that clerks send to the view service, per message that they send to a
+# server. It is below 1, so that a clerk cannot look up the primary for every request.
 MAX_LOOKUP_RATIO = 0.8
 MIN_CALLS_FOR_RATIO = 20  # with fewer requests, that ratio says little
 NEW_VIEW_AGE = 0.5  # seconds; a younger view may not have had time to be acknowledged
@@ -67,11 +67,11 @@ def _wrong_view(past: Past, message: Envelope) -> Finding | None:
     new = views.announce(message)
     if new is None:
         return None
-    wrong = _wrong_change(views, old, new, known_boots)
-    if wrong is None:
+    flaw = _wrong_change(views, old, new, known_boots)
+    if flaw is None:
         return None
     members = [id for id in new.members if id in past.nodes]
-    return Finding(wrong.text, [SERVICE, *members], wrong.hint, wrong.diagnosis)
+    return Finding(flaw.text, [SERVICE, *members], flaw.hint, flaw.diagnosis)
 
 
 def _wrong_change(
@@ -142,7 +142,8 @@ def is_recoverable(past: Past, views: Views) -> bool:
     if view is None:
         return True
     candidates = view.members if view.confirmed else [view.primary]
-    # Naming a server that does not exist is no excuse for making no progress.
+    # A server that does not exist counts as running. Otherwise a view service could escape the
+    # liveness rules by naming one.
     return any(id not in past.nodes or _has_survived(past, id, view) for id in candidates)
 
 
@@ -229,7 +230,7 @@ no_data_in_views = Rule(
 def _too_much_traffic(past: Past, message: Envelope) -> Finding | None:
     if SERVICE not in (message.sender, message.receiver):
         return None
-    sizes = past.memory  # of each distinct message
+    sizes = past.memory  # the size of each distinct message, by its content
     content = repr(message.message)
     if content in sizes:
         return None

@@ -50,7 +50,8 @@ RESTART_PROBABILITY = 0.8  # the other interruptions are pauses
 class Interruptions(Nemesis):
     """Members restart or pause.
 
-    One process does both, because a restart would lose what a paused member has queued.
+    A single nemesis injects both faults, so that they never overlap: a restart would lose the
+    messages that a paused member has queued.
     """
 
     kinds = ("crash", "pause")
@@ -93,7 +94,7 @@ def typist(s: Scenario, member: str, texts: int, seconds: float) -> Process:
     for number in range(1, texts + 1):
         yield rng.choice([0.0, rng.uniform(0, 0.4 * slot)])
         yield Until(s.changes("shown", among=[member]), rng.uniform(0, 0.55 * slot))
-        # One text is empty, which catches a program that tests a text for truth.
+        # One text is empty, which catches a program that ignores a falsy text.
         text = "" if (member, number) == ("n2", 2) else f"{member}.{number}"
         yield s.invoke(client, member, "Say", text=text, timeout=0.05 * slot)
 
@@ -105,14 +106,17 @@ def start_typists(
 
 
 def finish(s: Scenario, typists: list[Process]) -> None:
-    """Let the typists end, repair the network, and wait until every text must be shown."""
+    """Let the typists finish, repair the network, and wait until every text must be shown."""
     s.join(typists, CHAT_DURATION)
     s.repair()
     s.wait(DRAIN_TIME + DELIVERY_TIME)
 
 
 def late_question(s: Scenario) -> None:
-    """One member gets an answer long before its question: too long to wait it out with a timer."""
+    """Deliver an answer to one member long before the question that it answers.
+
+    The gap is so long that a program cannot get the order right by waiting for a fixed time.
+    """
     asker, answerer, reader = s.others()[:3]
     s.cluster.link(asker, reader, one_way=True, clog=True)
     for member, text in ((asker, "question"), (answerer, "answer")):
@@ -128,7 +132,7 @@ def ask_comparisons(s: Scenario, count: int) -> None:
     """
     rng = s.random
     for _ in range(count):
-        base = rng.choice([0, 0, 8])  # from 8, entries reach two digits
+        base = rng.choice([0, 0, 8])  # with a base of 8, some entries have two digits
         stamp = {id: base + rng.randint(0, 3) for id in s.others()}
         later = {id: stamp[id] + rng.choice([0, 0, 1, 2]) for id in s.others()}
         equal = {id: stamp[id] for id in later}
@@ -210,7 +214,7 @@ def adversary(s: Scenario) -> None:
         s.cluster.link(sender, receiver, one_way=True, latency=(0.005, 0.8))
 
     duration = 1.5
-    most_texts = 24 // len(s.nodes())  # a larger cluster sends fewer each, to keep the run short
+    most_texts = 24 // len(s.nodes())  # a limit on the total keeps the run short
     start_typists(s, texts=s.random.choice([2, 4, most_texts]), seconds=duration)
     s.attack(MODEL, duration)
     s.wait(0.01)

@@ -171,7 +171,7 @@ def _wrong_stamp_shown(past: Past, step: Step) -> Finding | None:
     return None
 
 
-MEANING = {
+RELATION_HINTS = {
     "equal": "Two timestamps are equal if all their entries are equal",
     "before": "A timestamp is before another if no entry is larger, and some entry is smaller",
     "after": "A timestamp is after another if no entry is smaller, and some entry is larger",
@@ -207,7 +207,7 @@ def _wrong_comparison(call: Call) -> Finding | None:
         f"{call.node} compared {first} with {second} "
         f"and returned {answer!r} instead of {expected!r}"
     )
-    return Finding(text, [call.node], MEANING[expected], diagnosis=expected, at=call)
+    return Finding(text, [call.node], RELATION_HINTS[expected], diagnosis=expected, at=call)
 
 
 @right_comparisons.on_receive("Compare")
@@ -288,7 +288,7 @@ def _not_shown_everywhere(past: Past, line: Line) -> Finding | None:
         shown = screen(past.state[node])
         if line in shown:
             continue
-        # Blame the earliest missing message, for which the others are right to wait.
+        # Blame the earliest missing cause. The member is right to hold back the later messages.
         while missing_causes := [cause for cause in _causes(past, line) if cause not in shown]:
             line = missing_causes[0]
         diagnosis, hint = _why_not_shown(past, node, line)
@@ -301,7 +301,7 @@ def _not_shown_everywhere(past: Past, line: Line) -> Finding | None:
 
 
 def _why_not_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
-    """Return a diagnosis and a hint for a member that shows all causes of a message, but not it."""
+    """Return a diagnosis and a hint for a missing message whose causes are all shown."""
     copies = [message for message in past.received(node) if message["text"] == line.text]
     if not copies:
         question = "Does `say` send it to all other members?"

@@ -114,9 +114,9 @@ class Hole:
         except (LabkitError, WrongAnswer) as error:
             return SearchVerdict(False, str(error), VALID_HISTORY, diagnosis="not-a-short-list")
 
-        lengths = []  # of the histories that fit
+        lengths = []  # the length of each history that fits
         errors = []
-        misses = []
+        misses = []  # (how many models are unmet, history number, first such model, its verdict)
         for number, text in enumerate(histories, start=1):
             try:
                 length, verdicts = judge_history(text)
@@ -143,9 +143,9 @@ class Hole:
 
     def _unmet(self, verdicts: dict[str, Any]) -> list[str]:
         """Return the models whose verdict is not the one that this part asks for."""
-        forbid = [model for model in self.allowed_by if verdicts[model].outcome == VIOLATED]
-        allow = [model for model in self.forbidden_by if verdicts[model].outcome != VIOLATED]
-        return forbid + allow
+        forbidding = [model for model in self.allowed_by if verdicts[model].outcome == VIOLATED]
+        allowing = [model for model in self.forbidden_by if verdicts[model].outcome != VIOLATED]
+        return forbidding + allowing
 
 
 def _closest_miss(number: int, model: str, verdict: Any) -> SearchVerdict:

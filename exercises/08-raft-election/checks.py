@@ -35,12 +35,12 @@ from labkit.protocols.raft.invariants import (
 
 # Seconds in which a leader must emerge. Ten split votes in a row are too unlikely to matter.
 ELECTION_TIME = 3.0
-# Seconds for which a scenario watches a leader: three of the longest usual election timeouts.
+# Seconds for which a scenario watches a leader: three times the longest usual election timeout.
 WATCH_TIME = 0.9
 # Seconds of silence after which a deposed leader must have started an election.
 MAX_SILENCE = 1.0
-# An idle leader may send a follower this many messages in a window of this many seconds. A
-# heartbeat every 50 ms makes 10.
+# An idle leader may send a follower MAX_HEARTBEATS messages in RATE_WINDOW seconds. For comparison,
+# a heartbeat every 50 ms amounts to 10.
 MAX_HEARTBEATS = 15
 RATE_WINDOW = 0.5
 

@@ -31,12 +31,13 @@ from . import rules
 
 ELECTION_TIME = election.ELECTION_TIME
 APPLY_TIME = 1.0  # seconds in which a healthy majority applies a command
-CATCH_UP_TIME = 3.0  # the same after the adversary's faults, when a follower may lack the whole log
+# Replaces APPLY_TIME after the adversary's faults, when a follower may lack the whole log.
+CATCH_UP_TIME = 3.0
 RETRY_TIMEOUT = 0.4  # seconds after which a scenario gives up on a command and proposes another
 # Bytes to and from one server in `quiet`: over twice what the reference answer needs.
 TRAFFIC_LIMIT = 150_000
-# The commands that the adversary draws from. None stands for a new numbered one. One in ten is
-# falsy, which catches a server that mistakes it for a no-op.
+# The commands that the adversary draws from. None stands for a new numbered command. One command in
+# ten is falsy, which catches a server that mistakes it for a no-op.
 COMMAND_MIX: tuple[Any, ...] = (0, "", False, [], *[None] * 36)
 
 MODEL = replace(
@@ -84,8 +85,8 @@ class Workload:
     def commit(self, commands: int, without: Sequence[str] = ()) -> None:
         """Get commands applied, one after another, by all running servers not in `without`.
 
-        For each, keep proposing until it succeeds, or until the rules would have reported that it
-        does not.
+        A command that is not applied soon is replaced by a new one. The attempts end once they have
+        taken so long that the liveness rules would have reported it.
         """
         for _ in range(commands):
             end = self.s.now + ELECTION_TIME + CATCH_UP_TIME
@@ -191,15 +192,15 @@ def comeback(s: Scenario) -> None:
     for _ in range(2):
         load.commit(1)
         leader = load.wait_for_leader()
-        friend = s.others(leader)[0]
-        s.isolate(leader, friend)
+        ally = s.others(leader)[0]
+        s.isolate(leader, ally)
         load.burst(leader, s.random.randint(3, 6))
-        load.wait_for_leader(leader, friend)
-        load.commit(s.random.randint(0, 2), without=[leader, friend])
+        load.wait_for_leader(leader, ally)
+        load.commit(s.random.randint(0, 2), without=[leader, ally])
         if s.random.random() < 0.7:
             # Alone, the follower keeps standing for election. It returns with a high term and a
             # long log, and must still lose.
-            s.cluster.partition({leader}, {friend})
+            s.cluster.partition({leader}, {ally})
             s.wait(0.4, 0.8)
         s.cluster.heal()
         s.wait(0.1)
@@ -208,7 +209,7 @@ def comeback(s: Scenario) -> None:
 
 @scenario
 def repair(s: Scenario) -> None:
-    """Two servers hold many entries of a deposed leader, where the others have committed theirs."""
+    """Two servers hold many entries of a deposed leader, which conflict with committed entries."""
     divergent_entries = 20  # more than `rules.MAX_REJECTIONS`, so going back one by one fails
     load = Workload(s)
     load.commit(2)
@@ -217,21 +218,21 @@ def repair(s: Scenario) -> None:
         # With a long common prefix, a repair that starts too early takes several messages.
         load.burst(leader, 70, pause=0.005)
 
-    friend = s.others(leader)[0]
+    ally = s.others(leader)[0]
     s.wait(0.1)
-    s.isolate(leader, friend)
+    s.isolate(leader, ally)
     load.burst(leader, divergent_entries)
     if s.cluster.seed % 2 == 1:
-        s.restart(leader, friend)  # they forget their commit indexes
+        s.restart(leader, ally)  # they forget their commit indexes
 
-    second_leader = load.wait_for_leader(leader, friend)
+    second_leader = load.wait_for_leader(leader, ally)
     load.burst(second_leader, divergent_entries)
     s.isolate(second_leader)
     load.burst(second_leader, 5)
 
     # The third leader reaches only the two servers that it has to repair.
-    third_leader = load.wait_for_leader(leader, friend, second_leader)
-    s.isolate(third_leader, leader, friend)
+    third_leader = load.wait_for_leader(leader, ally, second_leader)
+    s.isolate(third_leader, leader, ally)
     s.wait(0.7)
     s.cluster.heal()
     load.commit(2)
@@ -266,24 +267,24 @@ def figure_8(s: Scenario) -> None:
 
         # The leader's entry reaches one follower.
         leader = load.wait_for_leader()
-        friend, *majority = s.others(leader)
-        s.isolate(leader, friend)
+        ally, *majority = s.others(leader)
+        s.isolate(leader, ally)
         load.burst(leader, 1, pause=0.06)
 
         # A rival is elected, and appends an entry that reaches nobody.
-        rival = load.wait_for_leader(leader, friend)
+        rival = load.wait_for_leader(leader, ally)
         s.isolate(rival)
         load.burst(rival, 1, pause=0.03)
 
         # The first two regain a majority, and have a moment to copy the old entry to it.
         rest = [server for server in majority if server != rival]
-        s.isolate(leader, friend, rest[0])
+        s.isolate(leader, ally, rest[0])
         load.wait_for_leader(rival)
         s.wait(0.02, 0.12)
 
         # If the rival can win now, it overwrites that entry.
         s.isolate(rival, *rest)
-        load.wait_for_leader(leader, friend)
+        load.wait_for_leader(leader, ally)
         s.wait(0.1)
         s.cluster.heal()
     load.commit(1)
@@ -300,26 +301,26 @@ def late_replies(s: Scenario) -> None:
 
     # Only one follower gets the leader's entries.
     leader = load.wait_for_leader()
-    friend, *majority = s.others(leader)
-    s.isolate(leader, friend)
-    s.cluster.link(friend, leader, one_way=True, clog=s.cluster.seed % 2 == 0)
-    s.cluster.link(leader, friend, one_way=True, latency=0.005)
+    ally, *majority = s.others(leader)
+    s.isolate(leader, ally)
+    s.cluster.link(ally, leader, one_way=True, clog=s.cluster.seed % 2 == 0)
+    s.cluster.link(leader, ally, one_way=True, latency=0.005)
     load.burst(leader, 12)
 
     # The majority moves on, and overwrites these entries in the old leader's log.
-    s.cluster.partition({leader}, {friend})
-    load.commit(1, without=[leader, friend])
-    s.isolate(friend)
-    load.commit(1, without=[friend])
+    s.cluster.partition({leader}, {ally})
+    load.commit(1, without=[leader, ally])
+    s.isolate(ally)
+    load.commit(1, without=[ally])
 
     # Only the old leader reaches a majority, so it is elected again.
-    voters = s.others(s.leader(friend), among=majority)[:2]
+    voters = s.others(s.leader(ally), among=majority)[:2]
     s.cluster.partition(*({leader, voter} for voter in voters))
     s.wait_until(lambda: s.leader() == leader, ELECTION_TIME)
 
     # The old acknowledgements arrive. If they count, one more follower seems to make a majority.
-    s.isolate(leader, voters[0], friend)
-    s.cluster.link(friend, leader, one_way=True, clog=False)
+    s.isolate(leader, voters[0], ally)
+    s.cluster.link(ally, leader, one_way=True, clog=False)
     s.wait(0.001)
     s.isolate(leader, voters[0])
     load.burst(leader, 2, pause=0.1)
@@ -340,7 +341,7 @@ def adversary(s: Scenario) -> None:
 def messages_per_command(trace: Trace) -> float:
     """Return the messages that the busiest server sends, per command and follower.
 
-    They count from the first proposal until the last command is applied.
+    Messages are counted from the first proposal until the last command is applied.
     """
     past = Past.of(trace)
     applying_steps = [step for step in past.steps() if step.changed.get("applied")]

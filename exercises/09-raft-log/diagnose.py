@@ -11,7 +11,8 @@ from labkit.authoring import Envelope, Fields, Past, Step, show
 
 # The key in `past.shared` under which the lab raft-snapshots keeps the latest leader's whole log.
 LEADERS_LOG = "leader's log"
-# Seconds. A leader that has sent a follower no entries, or no snapshot, for so long has stopped.
+# A leader is taken to have stopped sending a follower entries, or its snapshot, if it has sent none
+# for this many seconds.
 ENTRIES_WINDOW = 0.3
 SNAPSHOT_WINDOW = 1.0
 
@@ -30,7 +31,7 @@ def whole_log(past: Past, state: Fields) -> list[Any]:
 
 
 def log_of(past: Past, node: str) -> list[Any]:
-    """Return a server's whole log, as it last showed it."""
+    """Return a server's whole log, as of its last recorded state."""
     return whole_log(past, past.state[node])
 
 
@@ -43,7 +44,7 @@ def leads(past: Past, node: str, term: int) -> bool:
 
 
 def crashed_in_a_step(past: Past, node: str) -> bool:
-    """Return whether a server crashed in mid-step, so its disk may hold entries it never showed."""
+    """Return whether a server crashed in mid-step, so its disk may hold unrecorded entries."""
     return any(step.interrupted for step in past.steps(node, past.crashed.get(node, 0.0)))
 
 

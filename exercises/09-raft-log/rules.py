@@ -20,7 +20,7 @@ REPLY_TIME = 0.1  # seconds in which a leader answers Propose
 # How often a follower may reject entries while the leader searches for the point where their logs
 # diverge. The count restarts only when the follower's log changes.
 MAX_REJECTIONS = 12
-MAX_QUOTED = 24  # characters of a command that a message quotes
+MAX_QUOTED = 24  # how many characters of a command a finding quotes
 
 
 def describe_entry(log: list[Any], index: int) -> str:
@@ -107,7 +107,7 @@ def _votes_for_outdated_log(past: Past, step: Step) -> Finding | None:
         return None
     vote = (step.node, request["term"])
     if vote in past.memory:
-        return None  # it only repeats a vote, and its log may have grown since
+        return None  # the server only repeats a vote, and its log may have grown since
     past.memory.add(vote)
 
     log = whole_log(past, step.before)
@@ -212,7 +212,7 @@ def _false_acknowledgement(past: Past, reply: Envelope) -> Finding | None:
     else:
         entries = whole_log(past, step.after)[:index]
         differs = len(entries) != index or entries[: len(leader_entries)] != leader_entries
-        # A leader that has crashed may have sent entries that it never showed.
+        # A leader that has crashed may have sent entries that its recorded log lacks.
         exceeds_leader = len(leader_entries) < index and diagnose.leads(past, leader, term)
         if differs or exceeds_leader:
             text = (
@@ -267,7 +267,8 @@ def _wrong_commit_index(past: Past, step: Step) -> Finding | None:
 def _may_be_first_to_commit(past: Past, step: Step, entries: list[Any]) -> bool:
     """Return whether a server may be the first to show these entries as committed.
 
-    A follower may only if a leader that held them crashed in mid-step, perhaps as it committed.
+    A leader always may. A follower may only if a leader that held them crashed in mid-step: that
+    leader may have committed them without the trace recording it.
     """
     if step.after["role"] == "leader":
         return True

@@ -45,9 +45,10 @@ KEYS = ("x", "y")
 # then for a clerk that tries servers at random.
 PROGRESS = 6.0
 REPLY_TIMEOUT = PROGRESS + 0.1  # outlasts that deadline, so that a missing reply is reported
-NO_TIMEOUT = 60  # seconds; as the timeout of a request, it means that the user never gives up
-POLL_INTERVAL = 0.05  # seconds between two looks at the users' requests
-WARM_UP = 5  # the first requests, which do not count in the cost because they wait for an election
+NO_TIMEOUT = 60  # seconds; so long that a user in effect never gives up on a request
+POLL_INTERVAL = 0.05  # seconds between two checks for an answered request
+# How many of the first requests do not count in the cost, because they wait for an election.
+WARM_UP = 5
 
 MODEL = SystemModel(
     clusters=(ROLES,),
@@ -81,12 +82,12 @@ class Users:
     def __init__(self, s: Scenario):
         self.s = s
         self.clients: list[Process] = []
-        self.clerk_of: dict[str, str] = {}  # for each active user
+        self.clerk_of: dict[str, str] = {}  # the clerk of each active user
         s.lost.add(SPARE)
         s.crash(SPARE)
 
     def start(self, pause: float = 0.15, keys: Sequence[str] = KEYS) -> None:
-        """Let all four make requests until `finish`."""
+        """Let all four users make requests until `finish` is called."""
         for clerk, names in zip(CLERKS, (("ann", "eve"), ("bob", "joe")), strict=True):
             self.clients += self.s.spawn(self._keep_busy(clerk, names, pause, keys))
 

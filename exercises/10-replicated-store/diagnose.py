@@ -1,6 +1,6 @@
 """Finds the causes of wrong and missing answers in the replicated store.
 
-Each diagnosis returns an identifier and a hint, or None if the trace does not show the cause.
+An explanation is a diagnosis and a hint, or None if the trace does not show the cause.
 """
 
 from __future__ import annotations
@@ -116,9 +116,9 @@ def _uncommitted_write(past: Past, wrong_call: Call) -> Explanation:
     if not first_commits:
         return None  # the program shows no log
     for call in past.calls:
-        if call.request["key"] != wrong_call.request["key"] or call.seq >= (
-            wrong_call.end_seq or 0
-        ):
+        has_same_key = call.request["key"] == wrong_call.request["key"]
+        began_before_reply = call.seq < (wrong_call.end_seq or 0)
+        if not (has_same_key and began_before_reply):
             continue
         reply = _server_reply(call)
         if reply is None or reply.step is None:
@@ -192,7 +192,7 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
         return None
     first = attempts[0]
     since = past.now - RECENT
-    # Whom the clerk has recently sent anything, and whom it has sent this request.
+    # The nodes to which the clerk has recently sent any message, and this request in particular.
     contacted = {message.receiver for message in past.sent(clerk, since=since)}
     asked = sorted({request.receiver for request in attempts if request.time > since})
 

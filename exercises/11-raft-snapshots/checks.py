@@ -33,7 +33,8 @@ from .rules import CHAT_LENGTH, LOG_LIMIT
 # Characters in a long command. They are random, so that a hidden log cannot be compressed.
 COMMAND_LENGTH = 200
 ENTRY_OVERHEAD = 40  # bytes that an entry may need besides its command
-# Bytes for the applied entries, for as many new ones, and for snapshots.
+# The size of a disk, in bytes. It has three equal shares: for the applied entries that a log may
+# keep, for as many new entries, and for snapshots.
 DISK_LIMIT = 3 * LOG_LIMIT * (COMMAND_LENGTH + ENTRY_OVERHEAD)
 ENOUGH_TO_FILL_DISK = 240  # a number of long commands that do not fit on a disk
 ENOUGH_TO_COMPACT = LOG_LIMIT + 5  # after this many commands, every server has compacted its log
@@ -118,8 +119,8 @@ def small(s: Scenario) -> None:
 def restarts(s: Scenario) -> None:
     """A server crashes while it compacts its log; then all restart, at once or one after another.
 
-    In a third of the runs, commands are so long that a server that compacts its disk only when that
-    is full must do so too.
+    In a third of the runs, commands are very long. This forces a compaction even on a server that
+    compacts only when its disk is full.
     """
     chat = Chat(s)
     if s.cluster.seed % 3 == 0:
@@ -203,7 +204,7 @@ def _echo_snapshot(s: Scenario, follower: str) -> None:
 def diverged(s: Scenario) -> None:
     """A deposed leader returns with a log that reaches beyond the snapshot that it needs.
 
-    Then it restarts, and the others need it.
+    Then it restarts and its successor crashes, so that it is needed for a majority.
     """
     chat = Chat(s)
     chat.commit(1)
@@ -306,8 +307,8 @@ def snapshots_sent(trace: Trace) -> float:
     return commands / CHAT_LENGTH
 
 
-# The rules of the log lab read whole logs through `compaction`; only its rule on `applied` does not
-# fit the chat.
+# The log lab's rules still apply, because `rules.compaction` restores the discarded entries for
+# them. The exception is `applies_in_order`: the chat keeps only its last messages in `applied`.
 _INHERITED = (rule for rule in log.SAFETY if rule is not log_rules.applies_in_order)
 SAFETY = (
     shows_attributes(

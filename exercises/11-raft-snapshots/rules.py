@@ -15,15 +15,15 @@ from labkit.authoring import Envelope, Fields, Finding, Past, Rule, Step
 from ..raft_log.diagnose import LEADERS_LOG, whole_log
 from ..raft_log.rules import describe_entry, entry_at, last_term
 
-CHAT_LENGTH = 10  # the messages that the chat keeps in `applied`
-LOG_LIMIT = 40  # applied entries that may still be in the log
+CHAT_LENGTH = 10  # the number of messages that the chat keeps in `applied`
+LOG_LIMIT = 40  # the number of applied entries that may still be in the log
 LATE_SNAPSHOT_HINT = (
     "A snapshot may arrive late. A server that has already applied more entries must ignore it"
 )
 
 
 @dataclass
-class Highest:
+class HighWaterMarks:
     """The highest commit index of any server so far, and the highest term that had a leader."""
 
     commit_index: int = 0
@@ -33,7 +33,7 @@ class Highest:
 compaction = Rule(
     "Compaction",
     "A snapshot replaces a committed prefix of the log. All later entries stay, at their indexes.",
-    memory=Highest,
+    memory=HighWaterMarks,
 )
 
 
@@ -48,7 +48,7 @@ def _may_load_snapshot(step: Step) -> bool:
 
 @compaction.on_change("log", "discarded", "role", "commit_index")
 def _wrong_compaction(past: Past, step: Step) -> Finding | None:
-    highest: Highest = past.memory
+    highest: HighWaterMarks = past.memory
     highest.commit_index = max(highest.commit_index, step.after["commit_index"])
     leaders_log = past.shared.get(LEADERS_LOG, [])
 
@@ -69,7 +69,8 @@ def _wrong_prefix(step: Step, leaders_log: list[Any], committed: int) -> Finding
     """Check how many entries a server has discarded, given the highest commit index so far."""
     node = step.node
     discarded = step.after["discarded"]
-    # A snapshot that is loaded may stem from a step whose commit index a crash has hidden.
+    # A loaded snapshot may go beyond `committed`: if a crash interrupted the step that took it, the
+    # trace does not record that step's commit index.
     limit = len(leaders_log) if _may_load_snapshot(step) else min(committed, len(leaders_log))
     if not 0 <= discarded <= limit:
         text = f"{node} has discarded its log up to index {discarded}, which is not committed"
@@ -129,7 +130,7 @@ def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Finding | N
         )
         return Finding(text, [node], hint, "log-behind-snapshot")
 
-    dropped = len(new_log) + 1  # the index of the first entry that it no longer has
+    dropped = len(new_log) + 1  # the index of the first entry that the server may have dropped
     if dropped <= len(old_log) and old_log[:dropped] == leaders_log[:dropped]:
         text = (
             f"{node} dropped {describe_entry(old_log, dropped)}, "
@@ -186,7 +187,7 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
     if type(index) is not int or not 0 <= index <= len(log):
         return None
     if is_append and index < discarded and not entries:
-        return None  # such a heartbeat can only be refused
+        return None  # a heartbeat about a discarded index can only be refused, so it does no harm
 
     true_term = last_term(log[:index])
     entries_differ = entries != log[index : index + len(entries)]
@@ -221,14 +222,16 @@ def _misstates_log(past: Past, message: Envelope) -> Finding | None:
     step = message.step
     if step is None or step.interrupted:
         return None
-    wrong = _misstatement(past, message, step.after)
-    if wrong is None:
+    misstatement = _misstatement(past, message, step.after)
+    if misstatement is None:
         return None
     # The step may have sent the message first, and changed its log afterwards.
     if step.cause != "boot" and step.changed and not _misstatement(past, message, step.before):
         return None
-    text = f"{message.sender}'s {message.kind} to {message.receiver} {wrong.text}"
-    return Finding(text, [message.sender, message.receiver], wrong.hint, wrong.diagnosis)
+    text = f"{message.sender}'s {message.kind} to {message.receiver} {misstatement.text}"
+    return Finding(
+        text, [message.sender, message.receiver], misstatement.hint, misstatement.diagnosis
+    )
 
 
 applies_once = Rule(
@@ -335,11 +338,11 @@ short_log = Rule(
 @short_log.on_change("applied")
 def _log_too_long(past: Past, step: Step) -> Finding | None:
     last_applied = _last_applied(step.after)
-    kept = last_applied - step.after["discarded"]
-    if kept <= LOG_LIMIT:
+    applied_in_log = last_applied - step.after["discarded"]
+    if applied_in_log <= LOG_LIMIT:
         return None
     text = (
         f"{step.node} has applied its log up to index {last_applied}, "
-        f"but still holds the last {kept} of those entries"
+        f"but still holds the last {applied_in_log} of those entries"
     )
     return Finding(text, [step.node], "When does it call `compact`?", "too-long")

@@ -51,7 +51,8 @@ PROPOSALS = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}
 MAJORITY = 2
 LATENCY = 0.02  # seconds that a message takes
 LINE_INTERVAL = 0.05  # seconds from one line of a schedule to the next: more than a round trip
-MAX_LINES = 40  # of a schedule
+# Limits on the size of a schedule.
+MAX_LINES = 40
 MAX_CHARACTERS = 2_000
 
 
@@ -286,7 +287,7 @@ def judge_schedule(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | N
 
 
 def _why_one_value(lines: Sequence[Line], past: Past) -> tuple[str, str]:
-    """Return a diagnosis and a sentence on the first line that has less effect than it seems to."""
+    """Return a diagnosis and a sentence about the first line that is skipped or refused."""
     for number, line in enumerate(lines):
         # The line's messages are sent in this interval. It starts early, to allow for rounding.
         start = number * LINE_INTERVAL - LATENCY / 4
@@ -323,7 +324,7 @@ def chooses_two(name: str, build: Build, seeds: Sequence[int]) -> SearchVerdict:
 HOLD_LATENCY = 1.5
 RETRY_WAIT = 0.7  # seconds for which a scenario waits for a server to send or resend a message
 HANDLING_TIME = 0.001  # seconds that a scenario lets pass for a delivery to take effect
-NO_TIMEOUT = 600.0  # seconds; as the timeout of a request, it means that the client never gives up
+NO_TIMEOUT = 600.0  # seconds; so long that a client in effect never gives up on a request
 REQUEST_LATENCY = 0.03  # seconds that a client's request may need to reach its server
 
 # After each of the adversary's requests, the chances that a slot is added, and that the oldest is
@@ -434,7 +435,10 @@ def _count_held(s: Scenario, sender: str, receiver: str, kind: str) -> int:
 
 
 def _deliver_latest(s: Scenario, sender: str, receiver: str, kind: str, twice: bool) -> None:
-    """Deliver the latest such message, if any. If `twice`, duplicate and deliver it two times."""
+    """Deliver the latest held message of this class from `sender` to `receiver`, if there is one.
+
+    If `twice`, deliver two duplicates of it instead, and keep holding the original.
+    """
     for _ in range(2 if twice else 1):
         if twice and (latest := _count_held(s, sender, receiver, kind)):
             s.cluster.duplicate(sender, receiver, kind, latest)
@@ -518,13 +522,12 @@ def alone(s: Scenario) -> None:
 
 
 def _overtake(clients: Clients, slot: int, *, promised: bool, restart: bool) -> None:
-    """Let a second proposer overtake the first, whose Accept then reaches a witness.
+    """Let a second proposer overtake the first.
 
     Args:
         clients: The clients of the run.
         slot: The slot that both compete for.
-        promised: Whether the witness has promised the second proposer. Otherwise it has accepted
-            the second proposal without seeing its Prepare.
+        promised: Whether the witness, a server that both proposers ask, promises the second one.
         restart: Whether all but the first proposer restart before its Accept arrives.
     """
     s = clients.s
@@ -621,9 +624,10 @@ def majorities(s: Scenario) -> None:
 def log(s: Scenario) -> None:
     """Three servers decide large values in batches, out of order, and forget each batch.
 
-    A random server is asked for each batch.
+    Each batch is proposed at one server, which is chosen at random.
     """
-    clients = Clients(s, padding=400)  # so that a forgotten batch that is kept exceeds the limit
+    # With large values, a server that keeps its forgotten slots exceeds the limit on storage.
+    clients = Clients(s, padding=400)
     lose_two(s)
     for slots in (range(1, 9), range(9, 17), range(17, 25), range(25, 26)):
         server, other = s.others(*s.lost)[:2]

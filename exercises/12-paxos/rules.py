@@ -23,11 +23,13 @@ from labkit.authoring import (
 )
 
 PROGRESS = 5.0  # seconds of a stable period within which a request is answered
-# A server may keep this many bytes, plus this many copies of each value that is still needed.
+# A server may keep STORAGE_OVERHEAD bytes, plus COPIES_PER_VALUE copies of each value that is still
+# needed.
 STORAGE_OVERHEAD = 2_000
 COPIES_PER_VALUE = 4
 LIVELOCK_ROUNDS = 10  # a server that starts phase 1 more often for one request is in a livelock
-GIVEN_FIELDS = {"$", "n", "accepted"}  # of Prepare and Promise
+# The fields of Prepare and Promise as the lab defines them. "$" holds the name of the class.
+GIVEN_FIELDS = {"$", "n", "accepted"}
 
 
 class Promised(NamedTuple):
@@ -35,7 +37,7 @@ class Promised(NamedTuple):
 
     Attributes:
         reported: For each slot, the highest number that the acceptor says it has accepted.
-        complete: Whether it also says that the acceptor has accepted nothing in any other slot.
+        complete: Whether the acceptor thereby says that it has accepted nothing in other slots.
         message: The Promise, or the Accept of a proposer that counted its own promise.
     """
 
@@ -45,7 +47,7 @@ class Promised(NamedTuple):
     message: Envelope
 
     def excludes(self, slot: int, n: int) -> bool:
-        """Return whether it says that the acceptor has not accepted a proposal, and never will."""
+        """Return whether this promise says that proposal `n` was not accepted and never will be."""
         if slot not in self.reported and not self.complete:
             return False
         return self.reported.get(slot, 0) < n < self.n
@@ -227,7 +229,7 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Finding | None:
 
 
 def _has_only_given_fields(promise: Envelope) -> bool:
-    """Return whether a Promise and the messages exchanged along with it are the given ones.
+    """Return whether a Promise and the messages exchanged with it have only `GIVEN_FIELDS`.
 
     With further fields or messages, an acceptor may report some slots in another way, such as
     those that are chosen.
@@ -334,7 +336,8 @@ def _chosen_without_majority(past: Past, chosen: Envelope) -> Finding | None:
         return Finding(f"{fact}, but no Accept has proposed it", [node], hint, "never-proposed")
 
     most_votes = 0
-    lacking_own_vote = []  # the proposals that would be chosen, had it not promised otherwise
+    # The proposals that lack only the node's own vote, which one of its promises rules out.
+    lacking_own_vote = []
     for n in numbers:
         silent = _silent_voters(past, node, slot, n)
         voters = {server for server in silent if not ballots.promises_against(server, slot, n)}
@@ -370,7 +373,7 @@ def _why_miscounted(past: Past, node: str, slot: int) -> tuple[str, str]:
 
 # --- what clients see
 
-# Its memory holds the first answered call for each slot.
+# The rule's memory holds the first answered call for each slot.
 consensus = Rule(
     "Consensus",
     "All clients get the same value for a slot, and some client proposed that value for that slot.",
@@ -435,7 +438,7 @@ progress = requests_answered(
     PROGRESS, able=lambda past, call: call.node in past.majority(), explain=_why_unanswered
 )
 
-# Its memory holds the slot of each server's previous Forget.
+# The rule's memory holds the slot of each server's previous Forget.
 forgetting = Rule(
     "Garbage collection", "A server deletes forgotten slots no later than the next Forget.", "cost"
 )

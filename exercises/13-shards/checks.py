@@ -43,8 +43,10 @@ ROLES = (
 )
 # Bytes per second to and from the controller: five times what the reference answer needs.
 TRAFFIC_LIMIT = 40_000
-CORE = ("Controller", "Server")  # the classes of the nodes that crash and are partitioned
-HOT_KEY_WEIGHT = 10  # extra chances of the hot shard's key, so that requests coincide with moves
+CORE_CLASSES = ("Controller", "Server")  # the classes of the nodes that crash and are partitioned
+# The hot shard's key is added this many times to the keys that users draw from, so that requests
+# often coincide with moves.
+HOT_KEY_WEIGHT = 10
 # The share of the adversary's runs that end with the long `Store.finish`, and not just with reads.
 FULL_FINISH_PROBABILITY = 0.2
 STALE_TRANSFERS = StaleTransfers(of=("Server",))
@@ -52,9 +54,9 @@ STALE_TRANSFERS = StaleTransfers(of=("Server",))
 MODEL = SystemModel(
     clusters=(ROLES,),
     faults=(
-        Crashes(of=CORE, downtime=(0.0, 0.6)),
+        Crashes(of=CORE_CLASSES, downtime=(0.0, 0.6)),
         Pauses(of=("Server",)),
-        Partitions(of=CORE),
+        Partitions(of=CORE_CLASSES),
         MessageLoss(),
         Duplicates(),
         Delays(),
@@ -160,14 +162,14 @@ class Store(Administrator):
         if not self.read_back(within):
             return
 
-        # Without the servers that have left, and then without the controller.
+        # The store must work without the servers that have left, and then without the controller.
         if leaves and len(self.joined) > 1:
             self.order("Leave", server=self.joined[0])
         self.settle(settled)
         if not self.without_controller(key):
             return
 
-        # Without the regular clerks, and then again without the controller.
+        # It must also work without the regular clerks, and then again without the controller.
         first_spare, second_spare = SPARES
         self.lose(*CLERKS.values())
         s.restart(first_spare)
@@ -199,7 +201,7 @@ class Store(Administrator):
         return True
 
     def attack(self, model: SystemModel, seconds: float, orders: int, returns: float) -> None:
-        """Inject the model's faults, while giving orders as `churn` does until near the end."""
+        """Inject the model's faults, while `churn` gives orders until shortly before they end."""
         self.s.spawn(self.churn(orders, seconds - 0.2, returns))
         self.s.attack(model, seconds)
         self.s.wait(0.05)
@@ -268,7 +270,7 @@ def stalled_moves(s: Scenario) -> None:
 def large_values(s: Scenario) -> None:
     """All shards move, and they hold much more than the controller may carry.
 
-    For a while, the first owner keeps just one.
+    For a while, the first owner keeps just one shard.
     """
     store = Store(s, 1)
     # Random values cannot be compressed. Base 85 makes five characters of four bytes.
@@ -363,7 +365,7 @@ def crashes(s: Scenario) -> None:
 
 @scenario
 def controller(s: Scenario) -> None:
-    """The controller crashes at each order, and what it said before arrives much later."""
+    """The controller crashes at each order, and its earlier messages arrive much later."""
     store = Store(s, 2)
     store.start_users()
     for _ in range(4):

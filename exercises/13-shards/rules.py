@@ -24,12 +24,12 @@ NOBODY = Fields(number=0, servers=[], owners=[None] * len(SHARDS))  # the initia
 # Seconds in which a request for a shard that does not move is answered.
 UNAFFECTED_REPLY_TIME = 0.9
 POLL_INTERVAL = 0.1  # seconds between two evaluations of a deferred condition
-# Messages from clerks to the controller for each request. It is below 1, so that a clerk cannot ask
-# every time. A few more are allowed for the clerks' first requests.
+# The limit on the messages from clerks to the controller, per request. It is below 1, so that a
+# clerk cannot ask every time.
 MAX_QUERY_RATIO = 0.8
-INITIAL_QUERIES = 5
+INITIAL_QUERIES = 5  # further messages that are allowed for the clerks' first requests
 LARGE_VALUE = 20_000  # bytes
-MAX_COPIES = 5  # of a large value on its owner's disk, saved replies included
+MAX_COPIES = 5  # how often a large value may be on its owner's disk, saved replies included
 Explain = Callable[[Past, Call], tuple[str, str]]  # returns a diagnosis and a hint
 
 
@@ -152,7 +152,7 @@ def _wrong_reply(past: Past, call: Call) -> Finding | None:
 
 
 def _wrong_lookup(history: list[Fields], number: int | None, reply: Fields) -> Flaw | None:
-    """Check the reply to GetConfig. Without a number, or with a future one, it is the latest."""
+    """Check the reply to GetConfig. No number, or a future one, asks for the latest Config."""
     expected = history[number] if number and number < len(history) else history[-1]
     if (
         reply["number"] == expected["number"]
@@ -235,10 +235,7 @@ def _wrong_balance(servers: list[str], before: list[Any], after: list[Any]) -> F
 
 
 def _fewest_moves(servers: list[str], owners: list[Any]) -> int:
-    """Return how many shards must move to balance them over these servers.
-
-    The most shards stay if the larger shares go to the servers that already have the most.
-    """
+    """Return how many shards must move to balance them over these servers."""
     share, remainder = divmod(len(SHARDS), len(servers))
     shares = [share + 1] * remainder + [share] * (len(servers) - remainder)
     holdings = sorted((owners.count(server) for server in servers), reverse=True)
@@ -412,8 +409,8 @@ def _leftover(past: Past, server: str, owners: list[Any]) -> str | None:
             if f"'{key}': " in contents:
                 return f"{server} still has {key!r} {where}, although it no longer owns that shard"
 
-    # An encoded copy escapes that search, but not the limit on size. Half of a large value is left
-    # for everything else.
+    # An encoded copy escapes that search, but not the limit on size. The limit includes half the
+    # size of a large value for the server's other state.
     owned = owners.count(server)
     size = past.disk_size(server)
     if size > LARGE_VALUE * (MAX_COPIES * owned + 0.5):

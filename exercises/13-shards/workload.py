@@ -27,17 +27,18 @@ from .rules import ADMIN, CONTROLLER, NOBODY, POLL_INTERVAL, SHARDS, is_config, 
 
 MOVE_TIME = 2.0  # seconds in which the shards of a configuration reach their owners
 REPLY_TIME = 3.0  # seconds in which a request is answered
-# Replaces both of these after the adversary's faults, when several moves may be outstanding.
+# Replaces MOVE_TIME and REPLY_TIME after the adversary's faults, when several moves may be pending.
 RECOVERY_TIME = 8.0
 ORDER_TIMEOUT = 0.2  # seconds after which the administrator repeats an order
-CHECK_INTERVAL = 0.5  # seconds between two looks at whether clients still make progress
+CHECK_INTERVAL = 0.5  # seconds between two checks of whether clients still make progress
 SERVER_IDS = "??"  # a pattern for the ids of servers, which have two characters
 
 # `StaleTransfers` copies the first message of a type in a configuration with this probability, and
 # multiplies it by the decay after each copy. So frequent types do not crowd out rare ones.
 COPY_PROBABILITY = 0.9
 COPY_DECAY = 0.35
-# How many old copies it replays with a new message: of the same type and sender, and of any type.
+# How many old copies `StaleTransfers` replays along with a new message: copies with the same type
+# and sender, and copies of any type.
 SIMILAR_REPLAYS = 3
 OTHER_REPLAYS = 2
 
@@ -156,7 +157,7 @@ class Administrator:
     def stalls(self) -> Iterable[int]:
         """Stall a move to a new owner that is down, and then one from an old owner that is down.
 
-        During each, yield a shard that stays with the first owner of the pool, if there is one.
+        During each stall, yield a shard that stays with the pool's first owner, if there is one.
         """
         first, second, third, *_ = self.pool
         for kind, down in (("Join", third), ("Leave", second)):
@@ -179,8 +180,8 @@ def _message_type(message: Envelope) -> str:
 class HeldCopy(NamedTuple):
     """What `StaleTransfers` knows of a copy that it keeps in flight."""
 
-    orders: int  # how many requests the administrator had sent when it was made
-    owners: set[str]  # those of its sender and its receiver
+    orders: int  # how many requests the administrator had sent when the copy was made
+    owners: set[str]  # the owners to which its sender and its receiver belong
     message_type: str
 
 
@@ -207,8 +208,8 @@ class StaleTransfers(Nemesis):
     def run(self, attack: Attack) -> Process:
         s = attack.s
         rng = attack.rng
-        # The probability that the original of a copy is lost or delayed, each equally often.
-        harm = rng.choice([0.2, 0.5, 0.8])
+        # The probability that a copied message is itself lost or delayed, each equally often.
+        fault_probability = rng.choice([0.2, 0.5, 0.8])
         orders = s.cluster.client(ADMIN).operations
         held: dict[int, HeldCopy] = {}  # by the id of the copy
         picked: Counter[tuple[int, str]] = Counter()
@@ -246,9 +247,9 @@ class StaleTransfers(Nemesis):
             held[in_flight(s.cluster.network)[-1].id] = copy
 
             chance = rng.random()
-            if chance < harm / 2:
+            if chance < fault_probability / 2:
                 s.cluster.drop(*channel, number)
-            elif chance < harm:
+            elif chance < fault_probability:
                 s.cluster.delay(*channel, number, seconds=attack.duration(2.0))
 
 
@@ -272,7 +273,7 @@ def _replay_older(attack: Attack, held: dict[int, HeldCopy], new: HeldCopy, send
     replays = rng.sample(similar, min(len(similar), SIMILAR_REPLAYS))
     replays += rng.sample(older, min(len(older), OTHER_REPLAYS))
     for pending in replays:
-        # It arrives either before the new message, or soon afterwards.
+        # The replay arrives either before the new message, or soon afterwards.
         delay = rng.choice([0.001, rng.uniform(0.001, min(attack.left, 0.15))])
         cluster.duplicate(
             pending.sender, pending.receiver, pending.kind, pending.number, seconds=delay
