@@ -1,7 +1,7 @@
 """The lab paxos: its shortest schedules are minimal, and no schedule breaks correct Paxos."""
 
 import pytest
-from labkit.labs.paxos.checks import BROKEN, exercise
+from labkit.labs.paxos.checks import BROKEN, exercise, judge_schedule
 
 from labkit.authoring.exercise import builder
 
@@ -84,3 +84,8 @@ def test_malformed_schedule_is_rejected_with_a_reason(answer, expected):
         exercise.judge(builder({"schedules": answer}.get, "schedules")), [0]
     )
     assert not part.passed and expected in part.message
+
+
+def test_schedule_sends_each_listed_message_once():
+    _, cluster = judge_schedule("crash", "ann asks alpha and beta")
+    assert len(list(cluster.trace.select("send", node="ann"))) == 2
