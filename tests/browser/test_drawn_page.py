@@ -22,6 +22,8 @@ def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_n
     expect(node.locator(".lk-crown")).to_be_visible()
     expect(node.locator(".lk-badge.lk-own text")).to_be_visible()
     expect(page.locator("[data-view=logs] .lk-is-entry")).to_have_count(6)
+    # The latest step is the start of n3, which sets its journal.
+    expect(page.locator("[data-view=logs] .lk-is-new")).to_have_count(1)
 
 
 class Caller(Node):

@@ -113,6 +113,19 @@ def test_key_c_highlights_the_causes_of_the_event_at_the_cursor(page: Page, tmp_
     expect(words).to_be_hidden()
 
 
+def test_the_note_on_causes_changes_when_playback_starts(page: Page, tmp_path):
+    page.goto(
+        Replay(eventful_run(), at=0.6, views=["spacetime"]).save(tmp_path / "run.html").as_uri()
+    )
+    page.focus(".lk-timeline")
+    page.keyboard.press("c")
+    page.keyboard.press("Home")
+    note = page.locator(".lk-causes")
+    expect(note).to_contain_text("There is no node event here")
+    page.keyboard.press("Space")
+    expect(note).to_contain_text("Pause to see")
+
+
 def test_on_a_phone_the_diagram_buttons_are_visible_and_cover_nothing(browser, guard, tmp_path):
     context = browser.new_context(
         viewport={"width": 390, "height": 800}, has_touch=True, is_mobile=True

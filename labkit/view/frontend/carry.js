@@ -72,7 +72,11 @@ function blocksOf(node, carry) {
   const value = state[String(carry.of)];
 
   if (carry.keys) return Object.keys(value ?? {}).map((key) => ({ text: key, style: SETTLED }));
-  if (carry.kind === "cells") return value === null ? [] : cellBlocks(state, carry, node.changed);
+  if (carry.kind === "cells") {
+    // An attribute that is drawn alone is left out while it is None. One from a list is not.
+    if (typeof carry.of === "string" && value === null) return [];
+    return cellBlocks(state, carry, node.changed);
+  }
   if (carry.kind === "log") return logBlocks(state, carry);
   const length = Math.min(MAX_QUEUE_LENGTH, sizeOf(value));
   return Array.from({ length }, () => ({ text: "", style: SETTLED }));

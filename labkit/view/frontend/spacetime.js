@@ -359,7 +359,7 @@ export class SpaceTime {
     const trace = this._trace;
     const seq = this._showsCauses && !playing ? focusedEvent(trace, scene, selectedMessage) : null;
     this._causesNote.hidden = !this._showsCauses;
-    const key = `${seq} ${trace.length} ${this._showsCauses}`;
+    const key = `${seq} ${trace.length} ${this._showsCauses} ${playing}`;
     if (key === this._coneKey) return;
     this._coneKey = key;
 

@@ -3,7 +3,7 @@
 import { classes, html, setText } from "../dom.js";
 import { commandOf, entriesOf, termOf } from "../entries.js";
 import { HUE_COUNT, joinPresent } from "../format.js";
-import { gather, readAttribute } from "../gather.js";
+import { attributeName, gather, readAttribute } from "../gather.js";
 import { Grid } from "../grid.js";
 import { appendTo, countHappened } from "../indexes.js";
 import { clip, repr } from "../words.js";
@@ -307,13 +307,15 @@ class LogsPanel {
       joinPresent(", ", [status, difference]),
       clip(repr(entry), 300),
     ];
+    const logName = attributeName(this._trace, node.id, node.attributes, "log");
+    const isNew = node.changed.has(logName) && index === entries.length - 1;
     const kind = classes(
       "lk-is-entry",
       isApplied && "lk-is-done",
       `lk-is-hue-${(term ?? 0) % HUE_COUNT}`,
       isCommitted && "lk-is-sure",
       differs && "lk-is-other",
-      node.changed.has("log") && index === entries.length - 1 && "lk-is-new",
+      isNew && "lk-is-new",
     );
     return { sign, text, kind, title: tooltipLines.join("\n"), clickable: true };
   }
