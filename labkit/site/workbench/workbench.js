@@ -5,7 +5,8 @@ import { exportWork, importWork } from "./work.js";
 
 const BOOK = new URL("../../", import.meta.url).href;
 const POLL_MILLISECONDS = 100;
-const NOTIFICATION_MILLISECONDS = 8000; /* long enough to read an error and its advice */
+/* This is long enough to read an error and its advice. */
+const NOTIFICATION_MILLISECONDS = 8000;
 
 /**
  * @template {keyof HTMLElementTagNameMap} Tag
@@ -61,7 +62,7 @@ async function onImport(app, chooser) {
     const advice = "Choose a file from Export work.";
     notify(app, "error", `${file.name} was not imported: ${error.message}. ${advice}`);
   }
-  chooser.value = ""; /* so that choosing the same file again is a change */
+  chooser.value = ""; /* Otherwise, choosing the same file again would fire no event. */
 }
 
 /** @param {JupyterApp} app */
@@ -106,8 +107,8 @@ addEventListener("click", openGuide, true);
 const app = await waitFor(() => Reflect.get(globalThis, "jupyterapp"));
 await app.restored;
 addButtons(app);
-navigator.storage
-  ?.persist?.(); /* otherwise the browser may delete the work when its disk is full */
+/* Without this request, the browser may delete the learner's work when its disk is full. */
+navigator.storage?.persist?.();
 if (new URL(location.href).searchParams.has("path")) {
   await waitFor(() => app.shell.currentWidget?.sessionContext?.session?.kernel?.status === "idle");
 }

@@ -20,8 +20,8 @@ const CENTRAL = {
 };
 const END = { size: 22, directoryOffset: 16 };
 
-const VERSION = 20; /* 2.0 */
-const UTF8_NAMES = 0x800;
+const VERSION = 20; /* Version 2.0 of the format. */
+const UTF8_NAMES = 0x800; /* The flag that says that file names are in UTF-8. */
 const UNCOMPRESSED = 0;
 const CRC_POLYNOMIAL = 0xedb88320;
 
@@ -37,12 +37,12 @@ function crc32(bytes) {
   return ~crc >>> 0;
 }
 
-/** The bytes of some 16-bit numbers. @param {...number} values */
+/** Encodes 16-bit numbers as bytes. @param {...number} values */
 function uint16(...values) {
   return values.flatMap((value) => [value & 255, (value >>> 8) & 255]);
 }
 
-/** The bytes of some 32-bit numbers. @param {...number} values */
+/** Encodes 32-bit numbers as bytes. @param {...number} values */
 function uint32(...values) {
   return values.flatMap((value) => uint16(value, value >>> 16));
 }
@@ -52,7 +52,7 @@ function uint32(...values) {
  * @param {Uint8Array} name @param {Uint8Array} bytes @param {Date} modified
  */
 function commonFields(name, bytes, modified) {
-  /* Both are in the format of MS-DOS. */
+  /* The time and the date are bit fields in the format of MS-DOS. */
   const time = modified.getHours() << 11 | modified.getMinutes() << 5;
   const date = (modified.getFullYear() - 1980) << 9 | (modified.getMonth() + 1) << 5 |
     modified.getDate();
@@ -99,7 +99,7 @@ export async function unzip(blob) {
   const read16 = (/** @type {number} */ offset) => view.getUint16(offset, true);
   const read32 = (/** @type {number} */ offset) => view.getUint32(offset, true);
 
-  /* A comment may follow the end record, so that has to be searched for. */
+  /* A comment may follow the end record, so search backwards for its signature. */
   let end = view.byteLength - END.size;
   while (end >= 0 && read32(end) !== END_SIGNATURE) end -= 1;
   if (end < 0) throw new Error("it is not a zip file");

@@ -14,6 +14,7 @@ const MAX_GUTTER = 116;
 /** While a live run plays, new events are painted at most once in this many milliseconds. */
 export const REPAINT_INTERVAL = 90;
 
+/** One click on a zoom button scales the period shown by this factor. */
 const ZOOM_FACTOR = 1.6;
 const MAX_DECIMALS = 5;
 /** Keeps a quotient that should be a whole number from being rounded down. */
@@ -34,13 +35,13 @@ export function ticks(from, to, maxTicks) {
   const step = roundSteps.find((candidate) => candidate >= minStep);
   const decimals = clamp(-Math.floor(Math.log10(step) + ROUNDING_SLACK), 0, MAX_DECIMALS);
 
-  const result = [];
+  const labelledTimes = [];
   const last = Math.floor(to / step + ROUNDING_SLACK);
   for (let multiple = Math.max(0, Math.ceil(from / step)); multiple <= last; multiple += 1) {
     const time = multiple * step;
-    result.push({ time, text: formatSeconds(time, decimals) });
+    labelledTimes.push({ time, text: formatSeconds(time, decimals) });
   }
-  return result;
+  return labelledTimes;
 }
 
 /**
@@ -64,7 +65,7 @@ export function zoomButtons(onzoom) {
 }
 
 /**
- * Return the width of a gutter for these names.
+ * Return the width, in pixels, of a column that holds these row names.
  * @param {string[]} names
  */
 export function gutterWidth(names) {

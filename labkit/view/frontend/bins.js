@@ -1,13 +1,13 @@
 /* Summarizes a run in a bounded number of time bins of equal length. When the run outgrows them,
    neighbouring bins are merged, so a chart costs the same however long the run is. */
 
-/** A bin is then a few pixels wide, and more would not show. */
+/** With this many bins, each is a few pixels wide, so more would show no further detail. */
 const DEFAULT_MAX_BINS = 240;
 const INITIAL_BIN_SECONDS = 0.001;
 
 /** @template Bin */
 export class Bins {
-  /** The length of each bin. */
+  /** The virtual time that each bin covers. */
   binSeconds = INITIAL_BIN_SECONDS;
   /** @type {Bin[]} */
   all = [];
@@ -48,7 +48,7 @@ export class Bins {
 
 /**
  * A quantity that keeps its value until it is set again, such as the length of a queue. Each bin
- * has the highest value that was set in it, and the last one, which is null if none was.
+ * holds the highest value that was set during it, and the last one (null if none was set).
  * @extends {Bins<{peak: number, last: number | null}>}
  */
 export class Levels extends Bins {

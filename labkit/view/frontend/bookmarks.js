@@ -21,7 +21,7 @@ const MIN_DIGITS_TO_ROUND_UP = 5;
  * Round a time to as few digits as possible without changing which events have happened.
  * @param {Trace} trace
  * @param {number} time
- * @param {number} count The events that have happened.
+ * @param {number} count How many events have happened.
  */
 function shortestEquivalentTime(trace, time, count) {
   for (let digits = MIN_DIGITS; digits <= MAX_DIGITS; digits += 1) {
@@ -38,7 +38,7 @@ function shortestEquivalentTime(trace, time, count) {
 export class Bookmarks {
   /**
    * @param {Player} player
-   * @param {Bookmark[]} bookmarks Those of all runs. The list is modified in place.
+   * @param {Bookmark[]} bookmarks The bookmarks of all runs. The list is modified in place.
    * @param {() => void} [onchange]
    */
   constructor(player, bookmarks, onchange) {
@@ -178,7 +178,7 @@ export class Bookmarks {
     return Math.abs(difference) > TIME_EPSILON ? difference : 0;
   }
 
-  /** Return what leads back to the cursor: a URL in a standalone page, or else Python code. */
+  /** Return a link to the moment at the cursor: a URL in a standalone page, or else Python code. */
   _linkToCursor() {
     const { port, trace, count } = this.player;
     const time = shortestEquivalentTime(trace, this.player.time, count);

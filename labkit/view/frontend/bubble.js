@@ -8,7 +8,7 @@ import { clip } from "./words.js";
 /** @import { Point } from "./types.d.ts" */
 
 const MAX_TEXT_LENGTH = 34;
-// In pixels.
+// Sizes in pixels.
 const LETTER_WIDTH = 6.1;
 const PADDING = 8;
 /** Half the bubble's height, with a small margin. */
@@ -57,19 +57,19 @@ export class Bubble {
 /**
  * Choose the position around a node at which its bubble covers the fewest other nodes.
  * @param {Point} node
- * @param {number} halfWidth Of the bubble.
+ * @param {number} halfWidth Half the bubble's width.
  * @param {Geometry} geometry
  * @returns {Point}
  */
 function bestPosition(node, halfWidth, { size, centres, radius }) {
   /** At this horizontal distance between their centres, the bubble touches a node. */
-  const touching = halfWidth + radius;
+  const touchDistance = halfWidth + radius;
   const above = -radius - 32;
   const offsetsByPreference = [
     [0, above],
     [0, radius + 34],
-    [touching + 10, 0],
-    [-touching - 10, 0],
+    [touchDistance + 10, 0],
+    [-touchDistance - 10, 0],
     [halfWidth * 0.8, above],
     [-halfWidth * 0.8, above],
   ];
@@ -78,11 +78,11 @@ function bestPosition(node, halfWidth, { size, centres, radius }) {
   const candidates = offsetsByPreference.map(([dx, dy]) => {
     const x = clamp(node.x + dx, halfWidth + 2, size.width - halfWidth - 2);
     const y = node.y + dy;
-    const isDetached = Math.abs(x - node.x) > touching + 12;
-    const coversOwnNode = dy === 0 && Math.abs(x - node.x) < touching;
+    const isDetached = Math.abs(x - node.x) > touchDistance + 12;
+    const coversOwnNode = dy === 0 && Math.abs(x - node.x) < touchDistance;
     const isOutside = y < HALF_HEIGHT || y > size.height - HALF_HEIGHT;
     const covered = others.filter((other) =>
-      Math.abs(other.x - x) < touching && Math.abs(other.y - y) < HALF_HEIGHT + radius
+      Math.abs(other.x - x) < touchDistance && Math.abs(other.y - y) < HALF_HEIGHT + radius
     );
     const penalty = isDetached || coversOwnNode || isOutside ? MISFIT_PENALTY : 0;
     return { x, y, cost: covered.length + penalty };

@@ -15,9 +15,9 @@ const MAX_CONSEQUENCES = 4;
 export class CaptionPanel {
   /** @type {Caption | undefined} */
   _drawnCaption;
-  /** Identifies everything else that the last drawing depended on. */
+  /** A cache key for the inputs of the last drawing, other than the caption. */
   _drawnKey = "";
-  /** @type {Caption | undefined} Kept, because `draw` compares captions by identity. */
+  /** @type {Caption | undefined} Cached, because `draw` compares captions by identity. */
   _violationCaption;
 
   /** @param {Player} player */
@@ -39,7 +39,7 @@ export class CaptionPanel {
       kind: "lk-ask",
       onclick: () => player.whatIfLost(this._keyMessage()),
     });
-    /** The answer to either button. */
+    /** Lists the causes or the consequences, after a click on one of the two buttons. */
     this.answerList = html("ol", { class: "lk-causes-list", hidden: true });
     this.problems = html("p", { class: "lk-problems", role: "alert", hidden: true });
     this.element = html(
@@ -158,7 +158,7 @@ export class CaptionPanel {
   /**
    * Choose the message that the "What if" button offers to drop, among the labelled ones in flight:
    * the one that triggers the next caption, or else the first to arrive.
-   * @returns {number} Its send, or -1 if there is none.
+   * @returns {number} The seq of its send, or -1 if there is none.
    */
   _keyMessage() {
     const { trace, film, time, count } = this.player;

@@ -23,7 +23,7 @@ const SQUARE_PITCH = 14;
 /** The width of the number that follows the squares if not all of them fit. */
 const COUNT_WIDTH = 16;
 
-/** That number has room for two digits. */
+/** A queue's length is capped, because the number after its squares has room for two digits. */
 const MAX_QUEUE_LENGTH = 99;
 
 // The CSS classes of blocks.
@@ -51,7 +51,7 @@ export function isFilled(attributes, { of, has }) {
 }
 
 /**
- * Return how many items a value stands for.
+ * Return how many items a value stands for: a number's own value, or a collection's size.
  * @param {Value} value
  */
 function sizeOf(value) {
@@ -155,9 +155,8 @@ export class CarryShape {
    */
   draw(node, carry, { top, width, height, isSmall }) {
     const blocks = blocksOf(node, carry);
-    const key = `${top} ${width} ${height} ${isSmall} ${
-      blocks.map(({ text, style }) => text + style)
-    }`;
+    const blockKeys = blocks.map(({ text, style }) => text + style);
+    const key = `${top} ${width} ${height} ${isSmall} ${blockKeys}`;
     if (key === this._drawnKey) return;
     this._drawnKey = key;
 

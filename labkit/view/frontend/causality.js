@@ -10,7 +10,7 @@ import { upperBound } from "./numbers.js";
 
 /** @import { Trace } from "./trace.js" */
 
-/** These happen in the network or are bookkeeping, so they are not events of a node. */
+/** These kinds of event happen in the network or are bookkeeping, so they have no causal order. */
 const UNORDERED_KINDS = new Set([
   "set",
   "cancel",
@@ -141,7 +141,8 @@ export function vectorClock(trace, past) {
  * @property {Map<string, number>} past For each node, its last event in the causal past.
  * @property {Map<string, number>} future For each node, its first event in the causal future.
  * @property {Map<string, number>} clock The event's vector clock.
- * @property {{past: number, future: number, concurrent: number}} counts Of the other events.
+ * @property {{past: number, future: number, concurrent: number}} counts How many other events
+ *   stand in each relation to it.
  */
 
 /**

@@ -26,7 +26,7 @@ const MIN_SPACING_FOR_LABELS = 2.4;
 /** The style sheet has this many colours for the sides of a partition. */
 const HULL_COLOURS = 4;
 
-// In pixels.
+// Sizes in pixels.
 /** A client's text goes below its box if the clients are further apart than this. */
 const CLIENT_SPACING_FOR_TEXT_BELOW = 56;
 /** The limits of the width available to a node and its blocks. */
@@ -71,9 +71,9 @@ export class Picture {
 
   /** @type {Point | null} Where the pointer went down to draw a line between the nodes. */
   _cutStart = null;
-  /** @type {string[][] | null} The sides of that line, if both have nodes. */
+  /** @type {string[][] | null} The nodes on each side of the drawn line, if both sides have any. */
   _cutSides = null;
-  /** Whether a cut has just ended. The click event that follows it is ignored. */
+  /** Whether the reader has just drawn a partition. The click event that follows is ignored. */
   _hasJustCut = false;
 
   /**
@@ -441,7 +441,7 @@ export class Picture {
     const { x1, y1, x2, y2, ux, uy } = lane(from, to, this.radius);
 
     /**
-     * Return the point at a fraction of the arrow, moved by some pixels backwards and to the side.
+     * Return the point at a fraction of the arrow, shifted `back` and to the `side` in pixels.
      * @param {number} fraction
      */
     const pointAt = (fraction, { back = 0, side = 0 } = {}) => {
@@ -452,9 +452,9 @@ export class Picture {
     };
     const tip = pointAt(1);
     const shaft = `M${pointAt(0)}L${tip}`;
-    const head = `M${pointAt(1, { back: 11, side: 6 })}L${tip}L${
-      pointAt(1, { back: 11, side: -6 })
-    }`;
+    const rightBarb = pointAt(1, { back: 11, side: 6 });
+    const leftBarb = pointAt(1, { back: 11, side: -6 });
+    const head = `M${rightBarb}L${tip}L${leftBarb}`;
     return [
       svg("path", { class: "lk-cause", d: shaft + head }),
       svg(

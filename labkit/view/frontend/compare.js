@@ -23,7 +23,7 @@ export class Comparison {
   _sharedCount = 0;
   /** The seq of the first event in which the runs differ. */
   _firstDifference = 0;
-  /** The lengths of the traces when that was computed. */
+  /** The lengths of the two traces when `_firstDifference` was computed. */
   _lengthsKey = "";
 
   /** @param {Player} player */
@@ -49,7 +49,7 @@ export class Comparison {
 
   /**
    * Return what to draw of the other run at the cursor, or null if there is no comparison.
-   * @param {Emphasis} emphasis That of the player's own run.
+   * @param {Emphasis} emphasis The emphasis of the player's own run.
    * @returns {{scene: Scene, emphasis: Emphasis, over: boolean} | null} `over` is true if the
    *   other run ends before the cursor.
    */

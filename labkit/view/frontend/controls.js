@@ -9,9 +9,9 @@ import { formatGroups, plural } from "./words.js";
 /** @import { Player } from "./player.js" */
 /** @import { Direction } from "./types.d.ts" */
 
-/** The offered multiples of the film's own pace. */
+/** The multiples of the film's own pace that the pace menu offers. */
 const PACE_FACTORS = [0.5, 1, 2, 4];
-/** The offered constant speeds, in virtual seconds per real second. */
+/** The constant speeds that the pace menu offers, in virtual seconds per real second. */
 const CONSTANT_SPEEDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
 
 export class Controls {
@@ -97,7 +97,7 @@ export class Controls {
   }
 
   /**
-   * Choose the next faster (1) or slower (-1) pace of the same kind.
+   * Choose the next faster (1) or slower (-1) option within the pace menu's current group.
    * @param {Direction} direction
    */
   changePace(direction) {

@@ -10,11 +10,12 @@ import { plural } from "./words.js";
 /** @import { Trace } from "./trace.js" */
 /** @import { Emphasis, Glyph, Palette, Point, Scene, SceneNode, Value } from "./types.d.ts" */
 
+/** At most this many messages in flight are drawn. */
 const MAX_MESSAGES = 250;
-/** The length of a message's line, as a fraction of its way. */
+/** The length of a message's line, as a fraction of the distance that it travels. */
 const TRAIL_FRACTION = 0.12;
 
-// In pixels.
+// Sizes in pixels.
 const TOOLBAR_HEIGHT = 34;
 const MIN_CANVAS_HEIGHT = 80;
 const PADDING = 8;
@@ -26,7 +27,7 @@ const MAX_SHADE = 6;
 /** The shade of a node that has no value. */
 const NEUTRAL_SHADE = 2;
 
-/** For each look, a key of the palette. */
+/** The palette's colour for each value of `SceneNode.look`. */
 const LOOK_COLORS = {
   leader: "blue",
   candidate: "amber",
@@ -52,7 +53,7 @@ export class Crowd {
   _grid = { columns: 1, cellSize: 0, left: 0, top: 0 };
   /** Holds only the dots. Few of them change between frames, so the others are not drawn again. */
   _dotLayer = document.createElement("canvas");
-  /** @type {Dot[]} What is on that layer. */
+  /** @type {Dot[]} The dots that are on `_dotLayer` now. */
   _drawnDots = [];
   /** Identifies the size and theme for which the layer was drawn. */
   _dotLayerKey = "";
@@ -169,7 +170,7 @@ export class Crowd {
   }
 
   /**
-   * @param {number} index Of a node.
+   * @param {number} index A node's index in `trace.nodes`.
    * @returns {Point}
    */
   _centreOf(index) {
@@ -234,10 +235,12 @@ export class Crowd {
     const { cellSize } = this._grid;
     context.setTransform(scale, 0, 0, scale, 0, 0);
     for (const [index, dot] of dots.entries()) {
-      const old = this._drawnDots[index];
-      if (old?.look === dot.look && old.shade === dot.shade && old.color === dot.color) continue;
+      const previous = this._drawnDots[index];
+      const isUnchanged = previous?.look === dot.look && previous.shade === dot.shade &&
+        previous.color === dot.color;
+      if (isUnchanged) continue;
       const centre = this._centreOf(index);
-      if (old) {
+      if (previous) {
         context.clearRect(centre.x - cellSize / 2, centre.y - cellSize / 2, cellSize, cellSize);
       }
       this._drawDot(context, centre, dot, palette);

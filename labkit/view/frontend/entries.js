@@ -7,9 +7,8 @@ import { formatArguments, formatCall, messageFields, repr } from "./words.js";
 export const NO_COMMAND = "·";
 
 /**
- * Return the entries of a log. Some programs store a log on disk as a list that begins with the
- * number of discarded entries and ends with the others. That is not a list of entries, so it gives
- * none.
+ * Return the entries of a log. Some programs store a compacted log on disk in the form
+ * [number of discarded entries, ..., remaining entries]. For that form the result is empty.
  * @param {Value} log
  * @returns {Value[]}
  */

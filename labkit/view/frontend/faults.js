@@ -9,7 +9,7 @@ import { button, html } from "./dom.js";
 
 /** The menu of a node's links has at most this many entries. */
 const MAX_LINK_OPTIONS = 200;
-/** In virtual seconds. */
+/** The delay that the "Delay by" button suggests, in virtual seconds. */
 const DEFAULT_MESSAGE_DELAY = 0.1;
 
 /**
@@ -33,7 +33,7 @@ const DEFAULT_MESSAGE_DELAY = 0.1;
  * @property {Field[]} fields
  */
 
-const PROBABILITY = { min: 0, max: 1 };
+const PROBABILITY_RANGE = { min: 0, max: 1 };
 
 /** @type {Form[]} */
 const NODE_FORMS = [
@@ -81,10 +81,10 @@ const NODE_FORMS = [
         label: "after a crash, unsynced writes",
         choices: ["prefix", "subset", "none"],
       },
-      { name: "lost", label: "writes lost", ...PROBABILITY },
-      { name: "torn", label: "torn by a crash", ...PROBABILITY },
-      { name: "misdirect", label: "misdirected", ...PROBABILITY },
-      { name: "rot", label: "bit rot at boot", ...PROBABILITY },
+      { name: "lost", label: "writes lost", ...PROBABILITY_RANGE },
+      { name: "torn", label: "torn by a crash", ...PROBABILITY_RANGE },
+      { name: "misdirect", label: "misdirected", ...PROBABILITY_RANGE },
+      { name: "rot", label: "bit rot at boot", ...PROBABILITY_RANGE },
     ],
   },
 ];
@@ -96,11 +96,11 @@ const LINK_FORM = {
   submitText: "Set the link",
   hint: "probabilities from 0 to 1; empty fields stay unchanged",
   fields: [
-    { name: "loss", label: "loss", ...PROBABILITY },
+    { name: "loss", label: "loss", ...PROBABILITY_RANGE },
     { name: "latency", label: "delay in seconds", min: 0 },
-    { name: "duplicate", label: "duplicated", ...PROBABILITY },
-    { name: "reorder", label: "reordered", ...PROBABILITY },
-    { name: "corrupt", label: "corrupted", ...PROBABILITY },
+    { name: "duplicate", label: "duplicated", ...PROBABILITY_RANGE },
+    { name: "reorder", label: "reordered", ...PROBABILITY_RANGE },
+    { name: "corrupt", label: "corrupted", ...PROBABILITY_RANGE },
   ],
 };
 
@@ -362,8 +362,8 @@ function createInput({ name, choices, min, max }, value) {
 }
 
 /**
- * Convert a setting to the text of an input. One that an input cannot show, such as a range of
- * latencies, gives an empty text.
+ * Convert a setting to the text of an input. The text is empty if an input cannot show the setting,
+ * as with a range of latencies.
  * @param {Value} value
  */
 function formatInput(value) {

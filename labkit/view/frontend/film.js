@@ -172,8 +172,8 @@ export class Film {
 
   /**
    * Group the captions into chapters.
-   * @param {number} [time] Events after this time do not rename a chapter, which would give them
-   *   away.
+   * @param {number} [time] Events after this time do not rename a chapter, so that its name
+   *   does not reveal them early.
    */
   chapters(time = Infinity) {
     /** @type {Chapter[]} */

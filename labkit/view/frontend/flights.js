@@ -10,15 +10,15 @@ import { canvasScale } from "./page.js";
 /** @import { Geometry } from "./layout.js" */
 /** @import { Emphasis, Flight, Glyph, Palette, Point } from "./types.d.ts" */
 
-/** With more messages than this, only those in the story have trails. */
+/** With more messages than this, only those that a caption mentions have trails. */
 const MAX_TRAILS = 100;
 
-// In pixels.
+// Sizes in pixels.
 const TRAIL_LENGTH = 26;
 /** A click selects a message that is closer than this. */
 const CLICK_DISTANCE = 14;
 
-/** The size and opacity of a message outside the story, relative to one in it. */
+/** The size and opacity of a message that no caption mentions, relative to a mentioned one. */
 const BACKGROUND_SIZE = 0.55;
 const BACKGROUND_OPACITY = 0.55;
 const TRAIL_OPACITY = 0.4;
@@ -55,13 +55,13 @@ export class Flights {
   }
 
   /**
-   * Draw the messages. Those that the story is about are large, and the others small and pale.
+   * Draw the messages. Those that a caption mentions are large, and the others small and pale.
    * @param {Flight[]} flights
    * @param {Geometry} geometry
    * @param {Emphasis} emphasis
    * @param {object} sends
-   * @param {Map<number, string>} sends.inStory The sends that the story is about.
-   * @param {Set<number>} sends.labelled Those for which a label is shown instead of the symbol.
+   * @param {Map<number, string>} sends.inStory The sends that a caption mentions.
+   * @param {Set<number>} sends.labelled The sends that have a label instead of a symbol.
    */
   draw(flights, { centres, radius }, emphasis, { inStory, labelled }) {
     const { glyphs, reducedMotion, marked, selected } = emphasis;
@@ -155,7 +155,7 @@ export class Flights {
   }
 
   /**
-   * Draw a message's symbol at the origin. That of a duplicate has a dashed outline.
+   * Draw a message's symbol at the origin. A duplicate gets a dashed outline.
    * @param {Flight} flight
    * @param {Glyph} glyph
    * @param {number} size
@@ -210,7 +210,7 @@ function symbolSize(nodeRadius) {
 }
 
 /**
- * Return where on its way a message stands with reduced motion.
+ * Return the fixed fraction of its way at which a message is drawn when motion is reduced.
  * @param {Flight} flight
  */
 function restingProgress(flight) {

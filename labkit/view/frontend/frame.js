@@ -16,7 +16,7 @@ class ViewBox {
   panel = null;
   /** The trace's length when the view was last asked whether it has something to show. */
   _checkedLength = -1;
-  /** The size of which the panel was last told. */
+  /** The size at the last call of the panel's `resize`. */
   _sizeKey = "";
   /** @type {(() => void) | null} */
   _stopWatchingSize = null;
@@ -63,7 +63,7 @@ class ViewBox {
     this._stopWatchingSize?.();
   }
 
-  /** @param {{force?: boolean}} [options] `force` tells the panel even if its size is unchanged. */
+  /** @param {{force?: boolean}} [options] `force` resizes the panel even if nothing has changed. */
   resize({ force = false } = {}) {
     if (!this.panel) return;
     const { clientWidth: width, clientHeight: height } = this.panel.element;
@@ -127,18 +127,18 @@ function withCodeSpans(text) {
  */
 function heightKeeper() {
   /** @type {WeakMap<Element, {width: number, height: number}>} */
-  const keptSizes = new WeakMap();
+  const minSizes = new WeakMap();
   return new ResizeObserver((entries) => {
     for (const entry of entries) {
       const element = /** @type {HTMLElement} */ (entry.target);
       const { inlineSize: width, blockSize: height } = entry.borderBoxSize[0];
-      const kept = keptSizes.get(element);
-      if (kept && width !== kept.width) {
+      const minSize = minSizes.get(element);
+      if (minSize && width !== minSize.width) {
         element.style.minHeight = "";
-        keptSizes.set(element, { width, height: 0 });
-      } else if (!kept || height > kept.height) {
+        minSizes.set(element, { width, height: 0 });
+      } else if (!minSize || height > minSize.height) {
         element.style.minHeight = `${height}px`;
-        keptSizes.set(element, { width, height });
+        minSizes.set(element, { width, height });
       }
     }
   });
@@ -339,7 +339,7 @@ export class Frame {
   }
 
   /**
-   * Put every view beside its twin.
+   * Put every view beside the same view of the other run.
    * @param {ViewBox | undefined} picture
    * @param {ViewBox[]} others
    */

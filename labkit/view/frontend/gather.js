@@ -66,7 +66,10 @@ export function readAttribute(trace, id, attributes, meaning) {
   return name === null ? undefined : attributes[name];
 }
 
-/** @typedef {{take: (trace: Trace, seq: number) => void}} Index */
+/**
+ * An object that summarizes a trace. Its `take` method is called once for each event, in order.
+ * @typedef {{take: (trace: Trace, seq: number) => void}} Index
+ */
 
 /**
  * For each trace and each class of index, its instance and the number of events that it has taken.

@@ -14,11 +14,11 @@ export const SHAPES = [
 ];
 const COLORS = ["blue", "green", "pink", "sky", "amber", "ink"];
 
-/** The SVG path of a leader's crown, which stands on the origin. */
+/** The SVG path of a leader's crown, whose base is centred on the origin. */
 export const CROWN_PATH = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z";
 
 const REPLY_SUFFIX = /(Reply|Response|Result|Acknowledgement|Acknowledged|Ack|Ok|OK|ed)$/;
-/** A shorter stem would match the beginnings of unrelated names. */
+/** Without its suffix, a reply's name must be this long, or it would match unrelated names. */
 const MIN_STEM_LENGTH = 3;
 
 /**

@@ -8,7 +8,7 @@ import { clamp } from "./numbers.js";
 
 /** @import { Direction } from "./types.d.ts" */
 
-// In pixels.
+// Sizes in pixels.
 /** The column of node names and the margins around the table, together. */
 const RESERVED_WIDTH = 126;
 const COLUMN_GAP = 3;
@@ -16,7 +16,7 @@ const COLUMN_GAP = 3;
 const NARROW_COLUMN = 40;
 
 const MIN_COLUMNS = 2;
-/** A table with more rows than this is drawn with lower rows. */
+/** A table with more rows than this is drawn with compact rows. */
 const MAX_SPACIOUS_ROWS = 12;
 /** The cursor's column stands at about this fraction of the table's width. */
 const CURSOR_ANCHOR = 0.75;
@@ -224,7 +224,7 @@ function drawRowHeader(tableRow, { id, subtitle, kind }) {
 }
 
 /**
- * Set everything of a cell except its text.
+ * Set a cell's classes, tooltip and sign, but not its text.
  * @param {HTMLElement} content
  * @param {Cell} cell
  */

@@ -56,8 +56,8 @@ export class TokenHistory {
   }
 
   /**
-   * Return the first event of the latest instant at which tokens changed. The first such instant
-   * only sets up the ring, and gives null.
+   * Return the first event of the latest instant at which tokens changed. Return null if there
+   * was no change after the initial setup of the ring.
    * @param {Trace} trace
    * @param {number} count How many events have happened.
    */
@@ -134,7 +134,7 @@ export function ownerOf(tokens, position) {
 }
 
 /**
- * Return, for each of some positions, the arc from the previous one to it.
+ * Return, for each position, the arc that leads to it from the previous one.
  * @param {number[]} positions In clockwise order.
  * @param {number} ringSize
  * @returns {Arc[]}

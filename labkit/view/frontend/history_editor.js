@@ -8,14 +8,14 @@ import { classes, focusedElement, html, setChildren } from "./dom.js";
 
 /** @import { WidgetModel } from "./types.d.ts" */
 
-/** The letter, the key, the value, and dashes that lengthen it. A final "?" means "no reply". */
+/** Matches an operation such as "W(x)1---". Dashes lengthen it; a final "?" means "no reply". */
 const OPERATION_PATTERN = /([WR])\((\w+)\)(\w+)(-*\??)(?=\s|$)/gi;
 const CLIENT_NAMES = ["Ann", "Bob", "Cho", "Dan"];
 const USUAL_KEYS = ["x", "y", "z"];
 const MIN_COLUMNS = 40;
 /** The columns of a prefix such as "Ann: ", which the drawing leaves out. */
 const USUAL_PREFIX_COLUMNS = 5;
-/** Dragging a box within this many pixels of one end moves only that end. */
+/** A drag that begins within this many pixels of a box's end moves only that end. */
 const HANDLE_WIDTH = 8;
 /** @type {Record<string, number>} */
 const ARROW_KEY_STEPS = { ArrowLeft: -1, ArrowRight: 1 };

@@ -2,10 +2,9 @@
 import { gather, readAttribute } from "./gather.js";
 import { upperBound } from "./numbers.js";
 
+/** @import { Index } from "./gather.js" */
 /** @import { Trace } from "./trace.js" */
 /** @import { Values } from "./types.d.ts" */
-
-/** @typedef {{take: (trace: Trace, seq: number) => void}} Index */
 
 /**
  * The subclasses that `gatherWith` has made, by base class and argument.
@@ -74,7 +73,7 @@ export function addTo(map, key, amount = 1) {
 }
 
 /**
- * Return how many of some events are among the first `count` events of the trace.
+ * Return how many of the given events are among the first `count` events of the trace.
  * @param {number[]} seqs In ascending order.
  * @param {number} count
  */
@@ -83,7 +82,7 @@ export function countHappened(seqs, count) {
 }
 
 /**
- * Return the last of some changes that is among the first `count` events of the trace, if any.
+ * Return the last change that is among the first `count` events of the trace, if any.
  * @template {{seq: number}} Change
  * @param {Change[]} changes In ascending order.
  * @param {number} count
@@ -95,7 +94,7 @@ export function latestChange(changes, count) {
 
 /**
  * Return the index of the last item, such as a term, that has begun. If none has, return 0.
- * @param {{seq: number}[]} items Each with its first event. They need not begin in order.
+ * @param {{seq: number}[]} items `seq` is an item's first event. They need not begin in order.
  * @param {number} count How many events have happened.
  */
 export function currentIndex(items, count) {

@@ -48,7 +48,7 @@ export class Inspector {
 
   /** The part of a node's panel below its controls. */
   _nodeDetails = html("div");
-  /** @type {Map<string, HTMLElement>} The value cells in it, by the name of their row. */
+  /** @type {Map<string, HTMLElement>} The value cells of `_nodeDetails`, by row name. */
   _nodeCells = new Map();
 
   /** @param {Player} player */
@@ -116,7 +116,7 @@ export class Inspector {
   }
 
   /**
-   * Go to the next message from one node to another, and step by those from now on.
+   * Go to the next message from one node to another, and step by such messages from now on.
    * @param {string} from
    * @param {string} to
    */
@@ -254,9 +254,8 @@ export class Inspector {
     if (form && wasFormOpen) form.open = true;
     if (focusedText) {
       const buttons = [...this.element.querySelectorAll("button")];
-      buttons.find(({ textContent }) => textContent === focusedText)?.focus({
-        preventScroll: true,
-      });
+      const replacement = buttons.find(({ textContent }) => textContent === focusedText);
+      replacement?.focus({ preventScroll: true });
     }
   }
 
@@ -424,7 +423,7 @@ function errorBox({ error }) {
 }
 
 /**
- * Return a row for each attribute, followed by those of the other facts that apply.
+ * Return a row for each of a node's attributes, and then rows for its timers, disk and so on.
  * @param {SceneNode} node
  * @param {Scene} scene
  * @returns {NodeRow[]}

@@ -1,4 +1,4 @@
-/* The labels that fly with messages and say what they contain. Only those in the story have one. */
+/* The labels that say what a message in flight contains, for messages that a caption mentions. */
 import { classes, setAttribute, setText, svg } from "./dom.js";
 import { direction, formatPoint } from "./layout.js";
 import { clamp } from "./numbers.js";
@@ -11,7 +11,7 @@ const MAX_TEXT_LENGTH = 26;
 /** A lost message's label stops at this fraction of the way, so that it does not seem to arrive. */
 const MAX_LOST_PROGRESS = 0.9;
 
-// In pixels.
+// Sizes in pixels.
 const HEIGHT = 27;
 const LETTER_WIDTH = 7.9;
 const PADDING = 24;

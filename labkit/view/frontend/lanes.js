@@ -80,7 +80,7 @@ export class Lanes {
   _contentStart = 0;
   _contentKey = "";
   _traceKey = "";
-  /** In real milliseconds. */
+  /** When the content was last painted, from `performance.now()`. */
   _lastPaintTime = 0;
 
   _content = svg("g");
@@ -272,18 +272,18 @@ export class Lanes {
     const windowEnd = this._windowStart + this._windowSeconds;
     const maxTicks = (this._width - this._gutter) / TICK_SPACING;
     const labels = this._ticks.children;
-    let used = 0;
+    let labelCount = 0;
     for (const { time, text } of ticks(this._windowStart, windowEnd, maxTicks)) {
       const x = this._x(time);
       const fits = x >= this._gutter - 8 && x <= this._width - 26;
       if (!fits) continue;
-      if (used === labels.length) this._ticks.append(svg("text"));
-      setAttribute(labels[used], "x", x);
-      setAttribute(labels[used], "y", this._height - 6);
-      setText(labels[used], text);
-      used += 1;
+      if (labelCount === labels.length) this._ticks.append(svg("text"));
+      setAttribute(labels[labelCount], "x", x);
+      setAttribute(labels[labelCount], "y", this._height - 6);
+      setText(labels[labelCount], text);
+      labelCount += 1;
     }
-    while (labels.length > used) this._ticks.lastChild.remove();
+    while (labels.length > labelCount) this._ticks.lastChild.remove();
   }
 
   /** A click or a drag moves the cursor, unless it begins on something that is clickable itself. */

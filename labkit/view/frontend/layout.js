@@ -11,6 +11,7 @@ export const LARGE_RADIUS = 26;
 const WIDE_PICTURE = 560;
 /** The nodes' arrangement is stretched to at most this many times its height. */
 const MAX_ASPECT_RATIO = 1.9;
+/** However small the picture, one unit of a position is at least this many pixels. */
 const MIN_SCALE = 20;
 /** Clients stand in a column at this x. */
 const CLIENT_X = 34;
@@ -18,9 +19,9 @@ const CLIENT_X = 34;
 /**
  * Where the nodes of a picture are, which is what its parts need to know in order to draw.
  * @typedef {object} Geometry
- * @property {{width: number, height: number}} size Of the picture.
- * @property {Map<string, Point>} centres Of the nodes and clients.
- * @property {number} radius Of a node.
+ * @property {{width: number, height: number}} size The picture's size.
+ * @property {Map<string, Point>} centres The centres of the nodes and clients.
+ * @property {number} radius A node's radius.
  */
 
 /**
@@ -122,7 +123,7 @@ export function direction(from, to) {
  * shifted a little to its right, so that the two directions do not overlap.
  * @param {Point} from
  * @param {Point} to
- * @param {number} radius Of the nodes.
+ * @param {number} radius A node's radius.
  */
 export function lane(from, to, radius) {
   const { length, ux, uy } = direction(from, to);

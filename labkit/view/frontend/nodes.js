@@ -12,8 +12,8 @@ import { brief, formatSeconds, textWidth } from "./words.js";
 /** A node with a smaller radius, in pixels, shows only its name: no status and no timer. */
 const MIN_RADIUS_FOR_DETAILS = 20;
 
-// A watched text goes inside the node if it is short enough and the node large enough. Otherwise
-// it goes below.
+// The text from an animation's `watch` function goes inside the node if it is short enough and the
+// node is large enough. Otherwise it goes below the node.
 const MAX_LETTERS_INSIDE = 11;
 const RADIUS_PER_LETTER = 2.9;
 
@@ -144,8 +144,8 @@ export class NodeShape {
    */
   _drawDescriptions(node, { pendingText, tally, votedFor, appearance }, status) {
     const description = describeNode(node);
-    const extra = pendingText || tally || votedFor ? status : appearance.text;
-    setAttribute(this.body, "aria-label", extra ? `${description}, ${extra}` : description);
+    const activity = pendingText || tally || votedFor ? status : appearance.text;
+    setAttribute(this.body, "aria-label", activity ? `${description}, ${activity}` : description);
 
     const { timer } = node;
     const timerLine = timer ? `\n${timer.name} in ${formatSeconds(timer.left)}` : "";
@@ -153,7 +153,7 @@ export class NodeShape {
   }
 
   /**
-   * Draw the remaining part of the timer as an arc, unless the votes need its place.
+   * Draw the remaining part of the timer as an arc, unless the ring of votes takes its place.
    * @param {SceneNode} node
    * @param {NodeContext} context
    */
@@ -189,7 +189,7 @@ export class NodeShape {
   }
 
   /**
-   * Draw the text inside the node, and either the watched text or the blocks below it.
+   * Draw the text inside the node, and below it either the text from `watch` or the blocks.
    * @param {SceneNode} node
    * @param {NodeContext} context
    * @param {string} status
@@ -201,7 +201,7 @@ export class NodeShape {
       radius >= RADIUS_PER_LETTER * watchedText.length;
     const textBelow = fitsInside ? "" : watchedText;
 
-    // A watched text replaces the node's own label, but not its term.
+    // The text from `watch` replaces the node's own label, but not its term.
     const isLabelReplaced = watchedText && !node.label.startsWith("term");
     const details = [];
     if (status && status !== textBelow) details.push(status);

@@ -65,7 +65,7 @@ export function watchTheme(root, onchange) {
 }
 
 /**
- * Report when an element's size changes by a whole pixel, unless it has no width.
+ * Report when an element's size, rounded to pixels, changes. A width of zero is not reported.
  * @param {HTMLElement} element
  * @param {() => void} onchange
  * @returns {() => void} A function that stops watching.

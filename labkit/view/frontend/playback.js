@@ -8,10 +8,10 @@ import { Steps } from "./steps.js";
 /** @import { Trace } from "./trace.js" */
 
 // A live cluster runs ahead of the cursor, because a caption's pace depends on what happens next.
-// Its lead is the larger of these two.
+// Its lead is the larger of the next two amounts.
 const MIN_LEAD_VIRTUAL_SECONDS = 0.12;
 const MIN_LEAD_REAL_SECONDS = 0.25;
-/** A request asks for more than the lead, so that the next frame does not need another. */
+/** Each request asks for this multiple of the lead, so that the next frame needs no request. */
 const LEAD_OVERSHOOT = 1.5;
 
 /** Playback is this much faster until the cursor reaches a fault that the reader has requested. */
@@ -178,7 +178,7 @@ export class Playback extends Steps {
     const speedup = this.pendingFaults.size ? PENDING_FAULT_SPEEDUP : 1;
     const previousTime = this._smoothTime ?? this.time;
     let targetTime = this._timeAfter(previousTime, elapsed * speedup);
-    // A lagging cluster sends its events in bursts. Playing at its average rate hides them.
+    // A lagging cluster sends its events in bursts. Playing at its average rate evens them out.
     const clusterProgress = elapsed * this._clusterRate;
     if (this.isLagging) targetTime = Math.min(targetTime, previousTime + clusterProgress);
     const smoothTime = Math.min(targetTime, trace.now);

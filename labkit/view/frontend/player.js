@@ -445,7 +445,7 @@ export class Player extends Playback {
   }
 
   _sceneAtCursor() {
-    // The outcome stays on the screen, so notes and crosses must not linger into it.
+    // The outcome stays on the screen, so notes and the crosses of lost messages are cleared.
     const rate = this.film.outcomeAt(this.time) ? 0 : this.rate;
     return scene(this.trace, this.time, {
       count: this.count,

@@ -46,7 +46,7 @@ export class KernelPort {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   _replyTimer;
   _isKernelSilent = false;
-  /** @type {{time: number, stay: boolean} | null} Where to open, once those events have arrived. */
+  /** @type {{time: number, stay: boolean} | null} Where the cursor goes once the events arrive. */
   _opening = null;
 
   /**
@@ -123,8 +123,8 @@ export class KernelPort {
    */
   _request(request) {
     const { trace } = this.player;
-    const known = { have: trace.length, captions: trace.film.captions.length };
-    this.model.send({ run: this.run, ...known, ...request });
+    const alreadyReceived = { have: trace.length, captions: trace.film.captions.length };
+    this.model.send({ run: this.run, ...alreadyReceived, ...request });
     clearTimeout(this._replyTimer);
     this._replyTimer = setTimeout(() => this._setKernelSilent(true), REPLY_TIMEOUT);
   }

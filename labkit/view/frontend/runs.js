@@ -7,7 +7,7 @@ import { formatSeconds } from "./words.js";
 
 const INDENT_PIXELS = 12;
 const MAX_INDENT_DEPTH = 6;
-/** This keeps the bar of a new fork visible. */
+/** The minimum width of a bar, which keeps that of a new fork visible. */
 const MIN_BAR_PERCENT = 0.6;
 
 export class RunStrip {
@@ -24,7 +24,7 @@ export class RunStrip {
     this._tree = tree;
   }
 
-  /** Show the next run, or after the last one the first. */
+  /** Show the next run, wrapping around after the last one. */
   next() {
     const { runs, current } = this._tree;
     if (runs.length > 1) this._tree.show((current + 1) % runs.length);
@@ -102,7 +102,7 @@ export class RunStrip {
   }
 
   /**
-   * Return the button that compares a run with the current one, or a label if it is that one.
+   * Return the button that compares a run with the current one, or a label for the current run.
    * @param {RunEntry} entry
    */
   _compareButton({ run, what }) {

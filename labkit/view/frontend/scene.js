@@ -11,7 +11,7 @@ import { blankNode } from "./world.js";
 /** @import { Flight, NodeRecord, Scene, SceneNode, Values } from "./types.d.ts" */
 /** @import { World } from "./world.js" */
 
-/** Of more messages than this, only a sample is drawn, to keep up the frame rate. */
+/** If more messages than this are in flight, only a sample is drawn, to keep up the frame rate. */
 const MAX_FLIGHTS = 300;
 /** The search for recently lost messages stops once there are this many candidates for drawing. */
 const MAX_FLIGHT_CANDIDATES = 4 * MAX_FLIGHTS;
@@ -35,7 +35,7 @@ const CANDIDATE_ROLES = new Set([
   "campaigning",
 ]);
 
-// For how many real seconds short-lived details stay visible.
+// How long short-lived details stay visible, in real seconds.
 export const LOSS_FADE_SECONDS = 0.4;
 export const CHANGE_HIGHLIGHT_SECONDS = 0.35;
 export const NOTE_SECONDS = 1.3;
@@ -47,9 +47,9 @@ export const NOTE_SECONDS = 1.3;
  * @param {object} [options]
  * @param {number} [options.count] How many events have happened. This tells apart the steps of one
  *   instant; by default all of them have happened.
- * @param {number} [options.fade] For how long the cross of a lost message fades.
- * @param {number} [options.recent] For how long a changed attribute stays highlighted.
- * @param {number} [options.noted] For how long a node's note stays up.
+ * @param {number} [options.fade] The virtual seconds in which a lost message's cross fades.
+ * @param {number} [options.recent] The virtual seconds for which a change stays highlighted.
+ * @param {number} [options.noted] The virtual seconds for which a node's note stays visible.
  * @returns {Scene}
  */
 export function scene(trace, time, options = {}) {
@@ -199,10 +199,8 @@ function timerToDraw(record, time) {
   const candidates = electionTimers.length ? electionTimers : timers;
   if (!candidates.length) return null;
 
-  const { name, set, due } = candidates.reduce((
-    next,
-    timer,
-  ) => (timer.due < next.due ? timer : next));
+  const earliest = candidates.reduce((best, timer) => (timer.due < best.due ? timer : best));
+  const { name, set, due } = earliest;
   if (due == null) return null;
   const left = Math.max(0, due - time);
   const fraction = due > set ? Math.min(1, left / (due - set)) : 0;

@@ -58,7 +58,7 @@ export class Session extends RunTree {
   }
 
   /**
-   * Create a run's trace. That of a fork begins with the events that it shares with its parent.
+   * Create a run's trace. A fork's trace begins with the events that it shares with its parent.
    * @param {number} run
    * @override
    */

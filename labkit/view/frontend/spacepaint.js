@@ -11,7 +11,7 @@ import { isLeaderRole } from "./trace.js";
 /** @import { Trace } from "./trace.js" */
 /** @import { Glyph, Mark, Palette, RoleSpan } from "./types.d.ts" */
 
-/* With more than these in the visible window, symbols and vector clocks would be illegible. */
+/* Beyond these limits, the symbols and vector clocks in the visible window would be illegible. */
 const MAX_EVENT_SYMBOLS = 260;
 const MAX_CLOCK_LABELS = 70;
 const MAX_NODES_FOR_CLOCKS = 7;
@@ -24,7 +24,7 @@ const FULL_CIRCLE = 2 * Math.PI;
 
 /** @type {Record<string, string>} */
 const FAULT_SIGNS = { crash: "×", error: "!", restart: "↑", pause: "‖", resume: "▸" };
-/** @type {Record<Relation, string>} Keys of the palette. */
+/** @type {Record<Relation, string>} The palette's colour for each relation. */
 const RELATION_COLOURS = { here: "fault", past: "blue", future: "green", concurrent: "muted" };
 
 /**
@@ -307,11 +307,11 @@ function messageStyle({ trace, palette, glyphs, cone, isDense }, send) {
  * @returns {Relation}
  */
 function messageRelation(trace, cone, send) {
-  const ofSend = relation(trace, cone, send);
-  if (ofSend === "here" || ofSend === "future") return "future";
+  const sendRelation = relation(trace, cone, send);
+  if (sendRelation === "here" || sendRelation === "future") return "future";
   const arrival = trace.match[send];
   const hasArrived = arrival >= 0 && arrival <= (cone.past.get(trace.peer[send]) ?? -1);
-  return ofSend === "past" && hasArrived ? "past" : "concurrent";
+  return sendRelation === "past" && hasArrived ? "past" : "concurrent";
 }
 
 /**
@@ -323,16 +323,16 @@ function messageRelation(trace, cone, send) {
  */
 function paintEvents(sheet, from, to) {
   const { trace, rowHeight, windowSeconds, cone } = sheet;
-  const windows = (to - from) / windowSeconds;
+  const windowCount = (to - from) / windowSeconds;
   let events = representativeEvents(sheet, from, to);
-  if (events.length > MAX_EVENT_SYMBOLS * windows) {
+  if (events.length > MAX_EVENT_SYMBOLS * windowCount) {
     events = events.filter((seq) => seq === cone.seq);
   }
   for (const seq of events) paintEventSymbol(sheet, seq);
 
   const hasRoomForClocks = trace.nodes.length <= MAX_NODES_FOR_CLOCKS &&
     rowHeight >= MIN_ROW_HEIGHT_FOR_CLOCKS &&
-    events.length <= MAX_CLOCK_LABELS * windows;
+    events.length <= MAX_CLOCK_LABELS * windowCount;
   if (hasRoomForClocks) paintClocks(sheet, events);
 }
 

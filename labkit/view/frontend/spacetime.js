@@ -44,9 +44,9 @@ const LAYER_RESERVE = 0.35;
 /** These events change how an earlier message is drawn. */
 const RETROACTIVE_KINDS = new Set(["retime", "wait"]);
 
-/* Numbers of messages in the window. It is sized so that they can be told apart. If the reader
-   zooms out, they become paler, and finally only a sample of them is drawn. They stay pale until
-   there are clearly fewer, so that the diagram does not flicker. */
+/* Thresholds for the number of messages in the window. Its length is chosen so that they can be
+   told apart. If the reader zooms out, they become paler, and finally only a sample is drawn. They
+   stay pale until there are clearly fewer, so that the diagram does not flicker. */
 const IDEAL_MESSAGES = 220;
 const START_DENSE_MESSAGES = 300;
 const STOP_DENSE_MESSAGES = 180;
@@ -100,7 +100,7 @@ export class SpaceTime {
   _appearanceKey = "";
   _paintedEvents = 0;
   _paintedUntil = 0;
-  /** In real milliseconds. */
+  /** When the layer was last painted, from `performance.now()`. */
   _lastPaintTime = 0;
   _stride = 1;
   _isDense = false;
@@ -262,7 +262,7 @@ export class SpaceTime {
     this._handlers.refresh();
   }
 
-  /** Make the window as long as suits the recent rate of messages, but no longer than the run. */
+  /** Fit the window's length to the recent rate of messages, and to the length of the run. */
   _chooseWindowLength() {
     const { now, sends, time, longestFlight } = this._trace;
     const sample = sends.slice(-RATE_SAMPLE_SIZE);

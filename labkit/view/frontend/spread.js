@@ -130,7 +130,7 @@ export class Spread {
   }
 
   /**
-   * Create the rumour for a number, if it is new. Whoever knew the next higher one knew this too.
+   * Create the rumour for a number, if it is new. A node that knew a higher one knew it too.
    * @param {number} value
    */
   _addNumber(value) {
@@ -253,7 +253,7 @@ export class AttributeUsage {
 }
 
 /**
- * Return the attribute with a given meaning among some attributes, or null if no node has one.
+ * Return the attribute with a given meaning among the given names, or null if no node has one.
  * @param {Trace} trace
  * @param {string[]} names
  * @param {string} meaning Such as "rumour"; see gather.js.

@@ -133,7 +133,7 @@ export class Strip {
   }
 
   /**
-   * Return a path with a symbol, such as a cross, at each of some times.
+   * Return a path with a symbol, such as a cross, at each of the given times.
    * @param {number[]} times
    * @param {(x: number) => string} symbolPath
    */

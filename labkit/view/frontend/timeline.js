@@ -56,9 +56,8 @@ export class Timeline {
    */
   draw(time, { now, revealedUntil, isOpenEnded }) {
     const { film } = this;
-    const key = `${film.captions.length} ${now} ${revealedUntil} ${isOpenEnded} ${
-      film.indexAt(time)
-    }`;
+    const captionIndex = film.indexAt(time);
+    const key = `${film.captions.length} ${now} ${revealedUntil} ${isOpenEnded} ${captionIndex}`;
     if (key !== this._blocksKey) {
       this._blocksKey = key;
       const chapters = film.chapters(Math.max(time, revealedUntil));
@@ -187,7 +186,7 @@ export class Timeline {
       isDragging = false;
     });
     element.addEventListener("pointermove", (event) => {
-      // A finger scrolls the timeline instead.
+      // On a touch screen, a drag scrolls the timeline instead of moving the cursor.
       if (pressedAtX === null || event.pointerType === "touch") return;
       if (!isDragging) {
         if (Math.abs(event.clientX - pressedAtX) < DRAG_THRESHOLD) return;

@@ -202,7 +202,7 @@ export interface Story {
   carries?: Record<string, Carry>;
   /** Errors in the course's caption code, to be shown to the reader. */
   problems?: string[];
-  /** What the last frame says. */
+  /** The conclusion that the last frame shows. */
   outcome?: Outcome | null;
   /** For each node or client, every change in the result of the `watch` function. */
   watched?: Record<string, [time: number, text: string, colour: string | null][]>;
@@ -226,7 +226,7 @@ export interface Caption {
   at?: number;
   /** How many of the real seconds pass before `at`. */
   lead?: number;
-  /** Set on a gap in which so much changes that the previous caption must not stay up. */
+  /** Set on a "quiet" or "same" caption if the previous caption no longer fits the picture. */
   headline?: boolean;
   /** The nodes that it concerns, the most important one first. */
   nodes?: string[];
@@ -397,7 +397,7 @@ export interface SceneNode {
   note: string | null;
   /** The exception that made it crash. */
   error: { error: string; where: string } | null;
-  /** The index of its side in `Scene.groups`, or -1 if there is no partition. */
+  /** The index of its side in `Scene.groups`, or -1 if it is on none. */
   group: number;
   /** Its full state. */
   record: NodeRecord;

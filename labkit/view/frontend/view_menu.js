@@ -7,7 +7,7 @@ import { VIEWS } from "./views.js";
 export class ViewMenu {
   /** @type {string[]} */
   _openViews = [];
-  /** @type {Map<string, HTMLButtonElement>} By the view's name, as are the next two. */
+  /** @type {Map<string, HTMLButtonElement>} This map and the next two are by view name. */
   _buttons = new Map();
   /** @type {Map<string, HTMLInputElement>} */
   _checkboxes = new Map();

@@ -34,5 +34,5 @@ const IN_MENU_ORDER = [
 /** @type {Map<string, View>} */
 export const VIEWS = new Map(IN_MENU_ORDER.map((view) => [view.name, view]));
 
-/** The views that a player opens with if the reader has closed all of them. */
+/** The views that a player opens with if its list of views is empty. */
 export const FALLBACK_VIEWS = [clusterView.name];

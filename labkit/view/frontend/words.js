@@ -1,4 +1,4 @@
-/* Turns values, events and the director's phrases into text. */
+/* Turns values, events and the templates of captions into text. */
 
 /** @import { Trace } from "./trace.js" */
 /** @import { Phrase, Value, Values } from "./types.d.ts" */
@@ -330,7 +330,7 @@ function deservesClause(trace, seq, stepStart) {
       return false;
     case "crash": // After an exception, the clause "n1 fails" has said it already.
       return trace.kind[seq - 1] !== "error";
-    case "drop": // Only a message from an earlier step.
+    case "drop": // A loss is mentioned only if an earlier step sent the message.
       return trace.match[seq] < stepStart;
     default:
       return true;
@@ -338,8 +338,8 @@ function deservesClause(trace, seq, stepStart) {
 }
 
 /**
- * Fill in a phrase of the director. "{}" takes the next value and "{2}" the second. "(s)" becomes
- * "s" unless the value before it is 1. A list becomes "n1, n2 and n3".
+ * Fill in a caption's template. "{}" takes the next value. "(s)" becomes "s" unless the value
+ * before it is 1. A list becomes "n1, n2 and n3".
  * @param {Phrase} phrase
  */
 export function formatPhrase([template = "", ...values]) {

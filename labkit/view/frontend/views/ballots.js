@@ -12,7 +12,9 @@ import { clip, formatSeconds, plural, repr } from "../words.js";
 /** @import { Handlers, Scene, SceneNode, Value, Values, View } from "../types.d.ts" */
 
 const COLUMN_WIDTH = 118;
+/** The description for screen readers mentions this many of the latest ballots. */
 const BALLOTS_IN_TEXT = 3;
+/** The attributes that this view reads, as keys of CONVENTIONAL_NAMES in gather.js. */
 const MEANINGS = ["promised", "accepted", "value", "tried", "chosen"];
 
 /** @typedef {{number: Value, value: Value}} Proposal */
@@ -139,7 +141,7 @@ function format(value) {
 }
 
 class BallotsPanel {
-  /** @type {Ballot[]} Those that have a column now. */
+  /** @type {Ballot[]} The ballots that have a column now. */
   _visible = [];
 
   /**

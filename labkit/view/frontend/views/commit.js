@@ -63,8 +63,9 @@ const MIN_BAR_WIDTH = 3;
 /** A transaction that the reader picked stays picked until this long after its last event. */
 const PICK_LINGER_SECONDS = 0.05;
 const MIN_PERIOD_SECONDS = 0.01;
-/** The time axis is fitted again only when its end has grown by this factor, to keep it calm. */
+/** The time axis is fitted again only when its end has grown by this factor, to avoid jitter. */
 const REFIT_FACTOR = 1.1;
+/** The description for screen readers mentions this many of the latest transactions. */
 const TRANSACTIONS_IN_TEXT = 3;
 const LEGEND = "… collects votes, one tick per vote received · " +
   "? voted yes, in doubt: can neither commit nor abort · ◐ ready to commit · ✓ commit · " +
@@ -289,11 +290,11 @@ function laneHeight(rowCount) {
 }
 
 class CommitPanel {
-  /** @type {Transaction[]} Those that have a column now. */
+  /** @type {Transaction[]} The transactions that have a column now. */
   _visible = [];
-  /** @type {Transaction | null} The one that the reader has clicked on. */
+  /** @type {Transaction | null} The transaction that the reader has clicked on. */
   _picked = null;
-  /** @type {Transaction | null} The one that is drawn over time: the picked one, or the latest. */
+  /** @type {Transaction | null} The transaction in the lanes: the picked one, or the latest. */
   _current = null;
   /** The end of the period to which the time axis was fitted. */
   _fittedUntil = 0;
@@ -316,7 +317,7 @@ class CommitPanel {
       onrow: selectNode,
       onpick: (row, column) => {
         const transaction = this._visible[column];
-        const changes = transaction.changesByNode.get(trace.nodes[row]); // A heading has none.
+        const changes = transaction.changesByNode.get(trace.nodes[row]); // Undefined for a heading.
         goTo(changes?.at(-1).seq ?? transaction.seq);
         this._picked = transaction;
       },

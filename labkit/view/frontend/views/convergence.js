@@ -16,10 +16,11 @@ import { clip, formatSeconds, plural, repr } from "../words.js";
 /** @import { Handlers, Scene, SceneNode, Value, View } from "../types.d.ts" */
 
 const MAX_GROUP_CARDS = 10;
+/** The description for screen readers mentions this many of the largest groups. */
 const GROUPS_IN_TEXT = 5;
 const GROUP_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const STRIP_HEIGHT = 46;
-/** A shorter period of agreement is not drawn. In pixels. */
+/** A period of agreement that is narrower than this many pixels is not drawn. */
 const MIN_AGREEMENT_WIDTH = 0.4;
 const LEGEND = "Same shape and letter: the same value; A is the most common one now. " +
   "Thick line below: all running replicas agree.";
@@ -54,7 +55,10 @@ export const convergenceView = {
 
 /** The values of one attribute at all running nodes, over time. Equal values share a numeric id. */
 class ReplicaHistory {
-  /** @type {Map<string, {seq: number, valueId: number | null}[]>} Null means that it has none. */
+  /**
+   * For each node, the changes of its value. A `valueId` of null means that it has no value.
+   * @type {Map<string, {seq: number, valueId: number | null}[]>}
+   */
   changesByNode = new Map();
   /**
    * The state after each change at any node: the numbers of different values and of replicas that
@@ -64,7 +68,7 @@ class ReplicaHistory {
   totals = [];
   /** The number of different values, for the chart. */
   distinctLevels = new Levels();
-  /** @type {Map<string, number>} By the value's canonical text. */
+  /** @type {Map<string, number>} The id of each value, by its canonical text. */
   _valueIds = new Map();
   /** @type {Map<number, number>} For each value that is held now, how many nodes hold it. */
   _holderCounts = new Map();

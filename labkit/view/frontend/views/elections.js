@@ -14,6 +14,7 @@ import { formatSeconds, plural } from "../words.js";
 /** @import { Handlers, Scene, SceneNode, Values, View } from "../types.d.ts" */
 
 const COLUMN_WIDTH = 92;
+/** The description for screen readers mentions this many of the latest terms. */
 const TERMS_IN_TEXT = 3;
 const LEGEND = "♛ won · ▲ stood for election · → voted for · " +
   "‼ a second vote in one term, or a second winner";
@@ -142,9 +143,9 @@ function describeOutcome({ candidates, votes, winners }) {
 }
 
 class ElectionsPanel {
-  /** @type {Term[]} Those that have a column now. */
+  /** @type {Term[]} The terms that have a column now. */
   _visible = [];
-  /** @type {SceneNode[]} Those that have a row now. */
+  /** @type {SceneNode[]} The nodes that have a row now. */
   _members = [];
 
   /**

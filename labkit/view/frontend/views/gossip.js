@@ -17,6 +17,7 @@ import { clip, formatSeconds, plural } from "../words.js";
 const MAX_OFFERED_RUMOURS = 60;
 /** A curve with more changes than this has no dots on them. */
 const MAX_DOTS = 80;
+/** The description for screen readers mentions at most this many nodes. */
 const NODES_IN_TEXT = 12;
 const CURVE_HEIGHT = 84;
 /** The part of the view's width, in pixels, that the curve cannot use. */
@@ -277,7 +278,7 @@ class GossipPanel {
   }
 
   /**
-   * Group the nodes by the round in which they learnt the rumour. Those that have not come last.
+   * Group the nodes by the round in which they learnt the rumour. The unreached nodes come last.
    * @param {Scene} scene
    * @returns {{name: string, chips: Chip[]}[]}
    */

@@ -14,6 +14,7 @@ import { clip, formatArguments, formatCall, formatSeconds, plural } from "../wor
 
 /** More operations than this in one window would be slow to draw, and illegible. */
 const MAX_DRAWN_OPERATIONS = 400;
+/** The description for screen readers mentions this many of the latest operations. */
 const OPERATIONS_IN_TEXT = 4;
 
 /* The window is chosen so that an average operation is this many pixels wide, but a narrow window
@@ -24,7 +25,7 @@ const MIN_BAR_WIDTH = 3;
 
 /** An operation without a reply has no deadline, so its effect is drawn within this period. */
 const UNANSWERED_SECONDS = 0.02;
-/** These tell apart the lines that connect the operations of each key. */
+/** Dash patterns, which tell apart the lines that connect each key's operations. */
 const ORDER_DASHES = ["2 3", "6 3", "1 4", "8 2 2 2"];
 /** @type {Record<string, string>} */
 const OUTCOME_PREFIXES = { holds: "✓ ", violated: "✗ not ", unknown: "? " };
@@ -335,7 +336,9 @@ class HistoryPanel {
     ];
     if (status === "ok") {
       parts.push(`answered after ${formatSeconds(time[completed] - time[invoked])}`);
-    } else parts.push(status === "info" ? "outcome unknown" : "no answer yet");
+    } else {
+      parts.push(status === "info" ? "outcome unknown" : "no answer yet");
+    }
 
     const { points, culprit } = this._linearization;
     if (operation === culprit) {

@@ -15,7 +15,7 @@ import { plural } from "../words.js";
 
 /** If any server's load ever exceeds this, loads are drawn as bars instead of a box per request. */
 const MAX_BOXES = 10;
-/** With more servers than this, the rows are lower. */
+/** With more servers than this, the rows are compact. */
 const MAX_TALL_ROWS = 12;
 const TALL_STRIP_HEIGHT = 28;
 const LOW_STRIP_HEIGHT = 17;
@@ -54,7 +54,7 @@ class Server {
   /** Whether it has ever had attributes for its load. */
   declaresLoad = false;
 
-  /** @type {Partial<Load>} What its attributes say. */
+  /** @type {Partial<Load>} The load according to its attributes. */
   declared = {};
   /** @type {Set<number>} The sends of the messages that have reached it but are not delivered. */
   undelivered = new Set();
@@ -209,7 +209,7 @@ function isNode(trace, id) {
 
 /**
  * Return the key by which a reply is matched with a request. A client sends only requests and
- * receives only replies, so there the type does not matter.
+ * receives only replies, so for a client the type does not matter.
  * @param {Trace} trace
  * @param {string} requester
  * @param {string | undefined} requestType

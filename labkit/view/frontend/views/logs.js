@@ -12,7 +12,7 @@ import { clip, repr } from "../words.js";
 /** @import { Trace } from "../trace.js" */
 /** @import { Handlers, Scene, SceneNode, Value, View } from "../types.d.ts" */
 
-/* In pixels. If the logs are too long for wide boxes, compact ones show only the term. */
+/* Widths in pixels. If the logs are too long for wide boxes, compact ones show only the term. */
 const WIDE_COLUMN = 92;
 const COMPACT_COLUMN = 27;
 
@@ -94,7 +94,7 @@ function compareAuthority(log, other) {
 }
 
 /**
- * Compare entries deeply. A missing entry equals none, and a discarded one equals any other.
+ * Compare entries deeply. A missing entry matches nothing, and a discarded one matches any entry.
  * @param {Value} entry
  * @param {Value} other
  * @returns {boolean}

@@ -15,7 +15,7 @@ import { clip, formatSeconds, plural } from "../words.js";
 
 /** Only the most frequent types of messages get a row. */
 const MAX_TYPE_ROWS = 8;
-/** This is enough to see the course of a run, and leaves enough messages in each bin to count. */
+/** This many bins show the course of a run, and each still holds enough messages for a rate. */
 const MAX_BINS = 80;
 const PERCENTS = [50, 95, 99];
 const RATE_STRIP_HEIGHT = 22;
@@ -26,7 +26,7 @@ const LATENCY_STRIP_HEIGHT = 54;
 const LATENCY_KINDS = ["flights", "operations"];
 
 /**
- * A row for the messages that something happened to.
+ * A row for the messages that were lost, or for those that were duplicated.
  * @typedef {object} MishapRow
  * @property {"lost" | "duplicated"} name Also the name of their list in `Traffic`.
  * @property {string} sign
@@ -71,7 +71,7 @@ class Latencies {
   seqs = [];
   /** @type {number[]} */
   seconds = [];
-  /** @type {{sampleSize: number, values: number[]} | null} Sorting is slow, so this is kept. */
+  /** @type {{sampleSize: number, values: number[]} | null} Cached, because sorting is slow. */
   _lastResult = null;
 
   /**

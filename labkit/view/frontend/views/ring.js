@@ -19,7 +19,7 @@ import { clip, formatSeconds, plural } from "../words.js";
 /** @import { Emphasis, Handlers, NodeRecord, Point } from "../types.d.ts" */
 /** @import { Scene, SceneNode, View } from "../types.d.ts" */
 
-/* Lengths in the picture's own units. A label takes the first of its radii at which it is free. */
+/* Lengths in the picture's own units. A label takes the first radius at which it has room. */
 const RING_RADIUS = 100;
 const TRANSFER_RADIUS = 114;
 const NODE_LABEL_RADII = [123, 134, 145];
@@ -30,7 +30,7 @@ const LABEL_HEIGHT = 9;
 const VIEW_BOX_WITH_LABELS = "-175 -150 350 300";
 const VIEW_BOX_WITHOUT_LABELS = "-125 -125 250 250";
 
-/* With more than these, labels are left out, symbols are smaller, and rows are lower. */
+/* Beyond these counts, labels are left out, symbols get smaller, and rows become compact. */
 const MAX_LABELS = 26;
 const MAX_LARGE_SYMBOLS = 60;
 const MAX_TALL_ROWS = 12;

@@ -9,7 +9,7 @@ import { brief, repr } from "../words.js";
 const MAX_COLUMNS = 12;
 /** In a larger cluster, only the nodes around the scroll position have a row. */
 const MAX_ROWS = 60;
-/** Of those rows, this many are above the scroll position. */
+/** In such a cluster, this many of the rows lie above the scroll position. */
 const ROWS_ABOVE = 20;
 /** The rows are replaced only after scrolling by this many. */
 const SCROLL_STEP_ROWS = 10;
@@ -140,7 +140,7 @@ class StateTable {
   }
 
   /**
-   * Return a column's heading. That of an attribute is a button that leads to its next change.
+   * Return a column's heading. For an attribute, it is a button that goes to its next change.
    * @param {string} name
    */
   _heading(name) {
