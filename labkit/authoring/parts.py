@@ -48,7 +48,7 @@ DEFAULT_RUNS = 4
 # A scripted part stops after this many failing runs, and shows the shortest of them.
 MAX_FAILING_RUNS = 3
 # The number of runs between two garbage collections, while automatic collection is paused.
-COLLECT = 8
+RUNS_PER_COLLECTION = 8
 # If a larger share of the adversary's runs is undecided, the part gets no score.
 MAX_UNDECIDED_SHARE = 0.1
 # An environment variable with which tests lower the number of the adversary's runs.
@@ -70,7 +70,7 @@ class Judge:
         model: The exercise's system model.
         lab: The exercise's name.
         shrinking: How many runs shrinking a failure may take.
-        told: The causes that an earlier part has reported. They need no second counterexample.
+        reported_causes: The causes that earlier parts have shown a counterexample for.
         progress: Called with a part, the number of its runs made so far, and their total.
         alert: Called with each violation before it is shrunk.
     """
@@ -80,7 +80,7 @@ class Judge:
     model: SystemModel | None = None
     lab: str = ""
     shrinking: int = SHRINKING_RUNS
-    told: set[tuple[str, str]] = field(default_factory=set)
+    reported_causes: set[tuple[str, str]] = field(default_factory=set)
     progress: Callable[[Any, int, int], None] = lambda part, done, total: None
     alert: Callable[[Violation], None] = lambda violation: None
 
@@ -189,9 +189,9 @@ class Part:
         with collector_paused():
             for number, seed in enumerate(seeds, 1):
                 yield self.run(build, seed)
-                if number % COLLECT**2 == 0:
+                if number % RUNS_PER_COLLECTION**2 == 0:
                     gc.collect()  # only a full collection frees runs that survived an earlier one
-                elif number % COLLECT == 0:
+                elif number % RUNS_PER_COLLECTION == 0:
                     gc.collect(generation=1)
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
@@ -244,7 +244,7 @@ class Part:
         violation = run.violation
         assert violation is not None
         cause = violation.cause
-        if cause in judge.told:
+        if cause in judge.reported_causes:
             seed = run.plan.seed
             message = (
                 f"{violation.property}: {violation.message}. An earlier part fails in the same "
@@ -252,7 +252,7 @@ class Part:
             )
             return _part_result(self, 0, message, runs=tried, repeated=seed, cause=cause)
 
-        judge.told.add(cause)
+        judge.reported_causes.add(cause)
         if run.ended == ENDLESS:
             failure = runaway_failure(self, run)
         else:
@@ -405,7 +405,7 @@ def _worth_another_failure(judge: Judge, failing: Sequence[Run]) -> bool:
     """Return whether to try more seeds, in the hope of a shorter counterexample."""
     latest = failing[-1]
     assert latest.violation is not None
-    will_be_shrunk = judge.shrinking > 0 and latest.violation.cause not in judge.told
+    will_be_shrunk = judge.shrinking > 0 and latest.violation.cause not in judge.reported_causes
     is_expensive = len(latest.trace) > LONG or latest.ended == ENDLESS
     return will_be_shrunk and not is_expensive and len(failing) < MAX_FAILING_RUNS
 

@@ -12,7 +12,7 @@ from typing import Any
 from labkit.authoring.exercise import Exercise
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
-from labkit.course.defence.session import LETTERS, NUMBER, answer_code, normalize_word
+from labkit.course.defence.session import LETTERS, QUESTION_COUNT, answer_code, normalize_word
 from labkit.course.program import Program
 from labkit.errors import LabkitError
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
@@ -21,7 +21,7 @@ from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox
 
 # The code that a defence shows: one letter for each answer, and a checksum.
-CODE = rf"[{LETTERS}]{{1,{NUMBER}}}-[0-9a-f]{{4}}"
+CODE = rf"[{LETTERS}]{{1,{QUESTION_COUNT}}}-[0-9a-f]{{4}}"
 
 
 def find_code(notebook: dict[str, Any], lab: str, word: str) -> str | None:
@@ -99,7 +99,7 @@ def _questions(
             Child(program.cells, exercise.nodes, where, budget, program.given) as child,
         ):
             child.load()
-            asked = list(islice(questions(exercise, builder(child), word), NUMBER))
+            asked = list(islice(questions(exercise, builder(child), word), QUESTION_COUNT))
             if child.error is not None:  # The run may have continued after a process failed.
                 raise child.error
             return asked

@@ -172,7 +172,7 @@ class Referee:
             self._child = self._load()
         child = self._child
         judge = self.exercise.judge(
-            builder(child), shrinking=SHRINKING_RUNS, told=self._reported_causes
+            builder(child), shrinking=SHRINKING_RUNS, reported_causes=self._reported_causes
         )
         try:
             with redirect_stderr(io.StringIO()):  # A cluster prints the errors of its nodes.

@@ -14,7 +14,7 @@ from contextlib import suppress
 import labkit.course
 import labkit.protocols
 from labkit.authoring.exercise import Exercise, builder
-from labkit.authoring.parts import COLLECT, Build
+from labkit.authoring.parts import RUNS_PER_COLLECTION, Build
 from labkit.catalog import current_course
 from labkit.catalog.plugins import PROTOCOLS
 from labkit.engine.loop import VirtualLoop
@@ -51,7 +51,7 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
         for number, line in enumerate(lines, 1):
             answer = _search(wire.decode_search(line), build)
             link.sendall(wire.encode(answer) + b"\n")
-            if number % COLLECT == 0:
+            if number % RUNS_PER_COLLECTION == 0:
                 gc.collect()
 
 

@@ -32,7 +32,7 @@ from labkit.view import Replay
 from labkit.view.kernel import main_loop
 from labkit.view.question import Question, QuestionPanel
 
-NUMBER = 5  # the number of questions in a defence
+QUESTION_COUNT = 5
 LETTERS = "ABCD"  # the labels of a question's options
 REPLAY_SECONDS_AFTER_STEP = 0.5  # virtual seconds
 
@@ -82,7 +82,11 @@ def defend(name: str, word: str | None = None, *, answers: str = "") -> None:
         LabkitError: There is no such lab, the notebook does not define its classes, or `answers`
             has a letter that is not an option.
     """
-    if not isinstance(answers, str) or len(answers) > NUMBER or set(answers.upper()) - set(LETTERS):
+    if (
+        not isinstance(answers, str)
+        or len(answers) > QUESTION_COUNT
+        or set(answers.upper()) - set(LETTERS)
+    ):
         raise CourseError(
             f"answers={answers!r}: give one letter from A to D for each question, such as "
             'answers="BA".'
@@ -128,7 +132,7 @@ class Defence:
             saved = progress.DefenceState(seed=secrets.token_hex(8), name=self.exercise.name)
 
         self._seed = self.word or saved.seed
-        self._remaining = islice(questions(self.exercise, self._build, self._seed), NUMBER)
+        self._remaining = islice(questions(self.exercise, self._build, self._seed), QUESTION_COUNT)
         self._asked = []
         self._answers = []
         self._cards = []
@@ -192,7 +196,7 @@ class Defence:
 
     def _show_waiting(self) -> None:
         cards = list(self._cards)
-        if len(self._answers) < NUMBER:
+        if len(self._answers) < QUESTION_COUNT:
             cards.append(_card("Running your program to find a question …", _WAITING_HTML))
         self._panel.show(cards)
 
@@ -299,7 +303,7 @@ def question_html(question: DefenceQuestion, number: int) -> str:
     except LabkitError:
         state = recorded_state(case)
         note = f"{NONDETERMINISM_NOTE} {note}"
-    text = sealed.rendered(f"{number} of {NUMBER}. {question.text}")
+    text = sealed.rendered(f"{number} of {QUESTION_COUNT}. {question.text}")
     return f'{text}{state}<div class="note">{sealed.rendered(note)}</div>'
 
 
