@@ -43,7 +43,7 @@ class RegisterNarrator(Narrator):
         if step.kind in ("start", "crash"):
             return None
 
-        # A message to one replica is an answer. Messages to several begin a phase.
+        # A message to a single replica is an answer. Messages to several replicas begin a phase.
         to_replicas = [flight for flight in step.sent if flight.receiver in self.run.nodes]
         if len(to_replicas) < 2:
             return self._label_answers(step)

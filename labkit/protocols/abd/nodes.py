@@ -181,7 +181,7 @@ class Register(Node):
         self.advance(number)
 
     @on(Update)
-    def take_over(self, msg, sender):
+    def adopt(self, msg, sender):
         """Store an update, and acknowledge it."""
         self.store(msg.key, msg.tag, msg.value)
         return Stored(operation=msg.operation)

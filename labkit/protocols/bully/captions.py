@@ -23,7 +23,8 @@ _LABELS = {
     "answer": "yes, I'll take over",
     "coordinator": "I'm the leader",
 }
-# Raft, ring elections and view services also have a role and a leader, but one of these as well.
+# Nodes of Raft, ring elections and view services have a role and a leader too. These attributes
+# tell them apart from nodes of the bully algorithm.
 _ATTRIBUTES_OF_OTHER_PROTOCOLS = {"term", "number", "view", "log"}
 
 
@@ -35,7 +36,7 @@ class BullyNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._election_started: dict[str, float] = {}  # by candidate
+        self._election_started: dict[str, float] = {}  # candidate -> when its election began
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         is_other_protocol = bool(_ATTRIBUTES_OF_OTHER_PROTOCOLS & attributes.keys())

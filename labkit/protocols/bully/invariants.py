@@ -22,7 +22,7 @@ def highest_leads(
     """Return the rule that every running node eventually follows the highest one.
 
     Args:
-        within: How long a stable period may last before that holds, in virtual seconds.
+        within: The virtual seconds after the last fault by which all nodes must follow it.
         explain: `explain(past, node, highest)` returns a diagnosis and a hint for a node that does
             not follow the highest one.
     """

@@ -19,7 +19,7 @@ Mistake = Callable[[Past, str, str], str | None]
 
 
 def suspects(state: Fields) -> list[str]:
-    """Return the sorted ids in a node's attribute `suspects`, or none if it is not a collection."""
+    """Return the sorted ids in a node's attribute `suspects`; [] if that is not a collection."""
     if not isinstance(state["suspects"], list):
         return []
     return sorted(map(str, state["suspects"]))
@@ -81,7 +81,7 @@ def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
     """Return the rule of strong completeness: every running node suspects all crashed nodes.
 
     Args:
-        within: How long a stable period may last before that holds, in virtual seconds.
+        within: The virtual seconds after the last fault from which the rule must hold.
         explain: `explain(past, node, other)` returns a diagnosis and a hint.
     """
     statement = (
@@ -94,7 +94,7 @@ def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Ru
     """Return the rule of eventual strong accuracy: no node suspects one that it can reach.
 
     Args:
-        within: How long a stable period may last before that holds, in virtual seconds.
+        within: The virtual seconds after the last fault from which the rule must hold.
         explain: `explain(past, node, other)` returns a diagnosis and a hint.
     """
     statement = f"From {within:g} s after the last fault, no running node is suspected."
@@ -115,7 +115,7 @@ def _false_suspicion(past: Past, node: str, other: str) -> str | None:
 
 
 def _eventually(rule: Rule, within: float, mistake: Mistake, explain: Explain | None) -> Rule:
-    """Make `rule` forbid a mistake once a stable period has lasted `within` seconds."""
+    """Make `rule` report a `mistake` that exists `within` or more seconds after the last fault."""
 
     @rule.on_stable(within)
     def _wrong(past: Past) -> Finding | None:

@@ -30,7 +30,7 @@ class LeaseNarrator(Narrator):
         self._highest_earlier_token = 0  # the highest before the latest grant
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return any(self.name(node, what, attributes) for what in ("holder", "holding"))
+        return any(self.name(node, item, attributes) for item in ("holder", "holding"))
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="holder") or self.shows(node, "fill", of="holding")

@@ -1,7 +1,8 @@
 """Invariants of a lock with leases and fencing tokens: one holder, and increasing tokens.
 
-Workers show whether they hold the lock (`holding`), and the storage shows the last token that it
-`accepted`. The lock server sends `Granted(request, token)`.
+The rules read two public attributes: a worker's `holding`, which says whether it holds the lock,
+and the storage's `accepted`, its last accepted token. The lock server sends
+`Granted(request, token)`.
 """
 
 from __future__ import annotations

@@ -49,7 +49,7 @@ class LoadBalancingNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._sent_at: dict[Any, float] = {}  # by id, for the followed requests that are under way
+        self._sent_at: dict[Any, float] = {}  # followed request in progress -> when it was sent
         self._finished = 0  # how many followed requests have been answered
         self._balancers: set[str] = set()
         self._queue_lengths: dict[str, int] = {}
@@ -97,7 +97,7 @@ class LoadBalancingNarrator(Narrator):
         return len(queue) if isinstance(queue, list | Mapping) else int(queue or 0)
 
     def _follow_request(self, step: Step) -> Iterable[Caption] | None:
-        """Caption a step of a followed request, or else the queues."""
+        """Caption a step that concerns a followed request. For other steps, caption the queues."""
         about_requests = [flight for flight in step.sent if _request_id(flight.message) is not None]
         outgoing = about_requests[0] if about_requests else None
         subject = step.flight or outgoing
@@ -164,7 +164,7 @@ class LoadBalancingNarrator(Narrator):
         ]
 
     def _queues(self, step: Step) -> Iterable[Caption] | None:
-        """Caption a queue whenever the record length has doubled, and otherwise summarize."""
+        """Caption a queue that is twice as long as the last captioned one, or else give totals."""
         node = step.node
         if self.change(step, "queue") and self._queue_length(node) >= 2 * self._longest_queue:
             self._longest_queue = self._queue_length(node)

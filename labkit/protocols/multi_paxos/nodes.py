@@ -71,7 +71,7 @@ class Outbid(Message):
 
 
 class Heartbeat(Message):
-    """The leader is alive. Everything up to `chosen` is chosen."""
+    """The leader is alive, and all entries up to the index `chosen` have been chosen."""
 
     n: int
     chosen: int
@@ -323,16 +323,16 @@ class MultiPaxos(Node):
             self.learn(len(self.log) + 1, entries)
 
     @on(Missing)
-    def tell(self, msg, sender):
+    def send_chosen(self, msg, sender):
         """Send chosen entries to a server that lacks them."""
         return Chosen(first=msg.first, entries=self.log[msg.first - 1 :][: self.BATCH])
 
     @on(Chosen)
-    def told(self, msg, sender):
-        """Only a follower learns from others.
+    def receive_chosen(self, msg, sender):
+        """Learn the entries that were requested with `Missing`, but only as a follower.
 
-        A late answer may tell what was chosen under a higher number, and a leader would then report
-        its own proposal for that index as chosen, to its client and to its followers.
+        A late answer may hold an entry that was chosen under a higher number. A leader would then
+        report its own proposal for that index as chosen, to its client and to its followers.
         """
         if self.role == "follower":
             self.learn(msg.first, msg.entries)

@@ -1,4 +1,4 @@
-"""Captions for single-decree Paxos (Lamport 2001), which learners write themselves.
+"""Captions for single-decree Paxos (Lamport 2001), which students implement themselves.
 
 `labkit.protocols.multi_paxos` is the reference implementation.
 """

@@ -108,7 +108,8 @@ class PaxosNarrator(Narrator):
     def _phase_one(self, node: str, ballot: Any, labels: dict[int, str]) -> Caption:
         self._preparing[node] = (ballot, [])
         words = ("{} starts phase 1 with ballot {}.", node, short(ballot))
-        # A learner's first acceptors make no promises yet, and the caption must not claim so.
+        # A student's early version of the acceptor may make no promises, so explain them only if
+        # some node has an attribute for them.
         keeps_promises = any(
             self.name(other, "promised", attributes) for other, attributes in self.run.state.items()
         )
@@ -139,7 +140,7 @@ class PaxosNarrator(Narrator):
         )
 
     def _acceptance(self, node: str, labels: dict[int, str]) -> Iterable[Caption]:
-        """Caption an acceptor that accepts. With a majority the value is chosen, unknown to all."""
+        """Caption an acceptance. If it completes a majority, the value is chosen at this moment."""
         ballot = self.get(node, "accepted")
         value = self.get(node, "value")
         if value in self._chosen:
@@ -196,7 +197,7 @@ _SLOT_MESSAGES = {
 class SlotNarrator(Narrator):
     """Servers that agree on a value for each slot.
 
-    Their attributes are up to the learner, so this narrator reads only their messages.
+    Students choose the servers' attributes freely, so this narrator reads only their messages.
     """
 
     def __init__(self, run: RunState):

@@ -35,7 +35,7 @@ def _vote_granted(message: Mapping[str, Any]) -> bool | None:
     """Return whether a vote is granted, or None if the message is not a vote in an election."""
     name = message["$"].lower()
     is_commit_vote = "transaction" in message  # as in two-phase commit
-    is_pre_vote = re.search("pre.?vote", name)  # it promises nothing
+    is_pre_vote = re.search("pre.?vote", name)  # a pre-vote does not count in the election
     if "vote" not in name or is_commit_vote or is_pre_vote:
         return None
     for field in ("granted", "vote_granted", "voteGranted"):
@@ -56,7 +56,7 @@ class ElectionNarrator(Narrator):
         "role": ("role", "state", "status"),
         "term": ("term", "current_term", "currentTerm", "epoch"),
         "vote": ("voted_for", "votedFor", "vote"),
-        "members": ("members",),  # the servers that may vote, where that can change
+        "members": ("members",),  # the voting servers, in programs with membership changes
     }
     needs = ("role", "term")
     types = {"term": int}
@@ -107,7 +107,7 @@ class ElectionNarrator(Narrator):
         if role_change and role_change[0] in ("leader", "candidate"):
             self._voters.pop(node, None)
             return [self._step_down(step)] if role_change[0] == "leader" else ()
-        return self._label_votes(step, changed=bool(role_change or term_change))
+        return self._label_votes(step, role_or_term_changed=bool(role_change or term_change))
 
     def _record_vote(self, step: Step) -> bool:
         """Count the message of this step if it is a vote for a candidate's current term."""
@@ -119,14 +119,14 @@ class ElectionNarrator(Narrator):
         self._voters[node] = sorted({*self._voters[node], step.sender})
         return True
 
-    def _label_votes(self, step: Step, changed: bool) -> Iterable[Caption] | None:
-        """Handle a step that needs no sentence. `changed` says if the role or the term changed."""
+    def _label_votes(self, step: Step, role_or_term_changed: bool) -> Iterable[Caption] | None:
+        """Label the votes of a step that gets no sentence of its own."""
         received = step.flight
         if self.change(step, "vote") or (received and _VOTE_REQUEST.search(received.name)):
             return self._label_cast_vote(step)
         if received and _vote_granted(received.message) is not None:  # a refusal, or a late vote
             return labels_only({}, received.time)
-        return () if changed else None
+        return () if role_or_term_changed else None
 
     def _label_cast_vote(self, step: Step) -> Iterable[Caption]:
         for flight in step.sent:
@@ -136,7 +136,7 @@ class ElectionNarrator(Narrator):
         return ()
 
     def _first_boot(self, step: Step) -> Iterable[Caption] | None:
-        """Set the scene once every node has booted for the first time."""
+        """Say that there is no leader yet, once every node has booted for the first time."""
         is_first_boot = step.data == 1
         all_booted = len(self.run.state) >= len(self.run.nodes)
         if not is_first_boot or not all_booted or self._leader:
@@ -200,7 +200,7 @@ class ElectionNarrator(Narrator):
         return (template, leader.node, silence, term)
 
     def _chapter(self) -> Phrase:
-        """Return the chapter of the current election. Its start time tells it from the others."""
+        """Return the chapter of the current election, which is identified by its start time."""
         return ("An election", self._election_started)
 
     def _tally(self, node: str) -> Caption:
@@ -285,7 +285,7 @@ class LogNarrator(Narrator):
         "commit": ("commit_index", "commitIndex", "commit", "committed"),
         "role": ("role", "state", "status"),
         "discarded": ("discarded",),  # how many entries came before those in the log
-        "members": ("members",),  # the servers whose logs count, where that can change
+        "members": ("members",),  # the voting servers, in programs with membership changes
     }
     needs = ("log", "commit")
     types = {"log": list, "commit": int, "discarded": int}
@@ -373,12 +373,12 @@ class LogNarrator(Narrator):
     def _log_written(self, step: Step, old_log: list[Any], log: list[Any]) -> Iterable[Caption]:
         """Caption a node that appends or deletes entries."""
         node = step.node
-        kept = common_prefix_length(old_log, log)
-        if kept < len(old_log):
-            deleted = entry_words(old_log[kept]) or "an entry"
-            return [self._deletion(step, kept + self._discarded(node), deleted)]
+        unchanged = common_prefix_length(old_log, log)
+        if unchanged < len(old_log):
+            deleted = entry_words(old_log[unchanged]) or "an entry"
+            return [self._deletion(step, unchanged + self._discarded(node), deleted)]
 
-        commands = _commands(log[kept:])
+        commands = _commands(log[unchanged:])
         if not commands:
             return ()
         if self.get(node, "role") != "leader":

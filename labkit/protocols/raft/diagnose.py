@@ -13,8 +13,8 @@ from labkit.check import Envelope, Past, Step
 # The longest election timeout, with a margin, in seconds. A server without a leader asks for votes
 # at least this often.
 LONGEST_TIMEOUT = 0.35
-# No election timer should expire within this many seconds of a heartbeat.
-RECENT = 0.1
+# In seconds: two heartbeat intervals. No election timer should expire this soon after a heartbeat.
+HEARTBEAT_WINDOW = 0.1
 
 
 def _trigger(step: Step) -> str:
@@ -69,17 +69,17 @@ def miscounted(past: Past, step: Step, votes: int, servers: int) -> tuple[str, s
     replies = past.received(step.node, "Vote", since=min(times_in_term, default=past.now))
     granted = Counter(vote.sender for vote in replies if vote["granted"] and vote["term"] == term)
 
-    last = step.message
-    if last is not None and last.kind == "Vote":
+    message = step.message
+    if message is not None and message.kind == "Vote":
         occasion = "It became the leader on receiving"
-        if not last["granted"]:
-            hint = f"{occasion} {last.sender}'s refusal. Count only the votes that are granted"
+        if not message["granted"]:
+            hint = f"{occasion} {message.sender}'s refusal. Count only the votes that are granted"
             return "counts-refusals", hint
-        if last["term"] != term:
-            hint = f"{occasion} {last.sender}'s vote from the earlier term {last['term']}"
+        if message["term"] != term:
+            hint = f"{occasion} {message.sender}'s vote from the earlier term {message['term']}"
             return "stale-vote", hint
-        if granted[last.sender] > 1:
-            hint = f"{occasion} a duplicate of {last.sender}'s vote. Remember who has voted"
+        if granted[message.sender] > 1:
+            hint = f"{occasion} a duplicate of {message.sender}'s vote. Remember who has voted"
             return "duplicate-vote", hint
 
     all_replies_were_valid_votes = len(replies) == len(granted)
@@ -96,7 +96,7 @@ def unseated(past: Past, step: Step, leader: str) -> tuple[str, str]:
         return "leader-times-out", hint
 
     if node != leader and step.message is None:
-        recent = past.sent(leader, "AppendEntries", node, step.time - RECENT)
+        recent = past.sent(leader, "AppendEntries", node, step.time - HEARTBEAT_WINDOW)
         heartbeats = [heartbeat for heartbeat in recent if heartbeat.seq < step.seq]
         if not heartbeats:
             hint = (
@@ -123,7 +123,7 @@ def unseated(past: Past, step: Step, leader: str) -> tuple[str, str]:
 
 
 def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
-    """Explain why a majority has no leader, although the network has been stable `since` then."""
+    """Explain why a majority has no leader, from what its servers did after the time `since`."""
     steps = [step for step in past.steps(since=since) if step.node in majority]
     victories = [step for step in steps if step.changed.get("role") == "leader"]
     if victories:
@@ -149,8 +149,8 @@ def _lost_leader(past: Past, victory: Step, steps: list[Step]) -> tuple[str, str
 
     end = next(step for step in steps if step.seq > victory.seq and ends_term(step))
     diagnosis, hint = unseated(past, end, leader)
-    how = "it stepped down" if end.node == leader else f"{end.node} forced it to step down"
-    return diagnosis, f"{leader} was the leader until {how} at {end.time:.3f} s. {hint}"
+    ending = "it stepped down" if end.node == leader else f"{end.node} forced it to step down"
+    return diagnosis, f"{leader} was the leader until {ending} at {end.time:.3f} s. {hint}"
 
 
 def _failed_elections(
@@ -167,7 +167,7 @@ def _failed_elections(
         if vote["granted"]:
             voters.setdefault((vote.receiver, vote["term"]), set()).add(vote.sender)
 
-    # One or two failed elections can be bad luck, so the next two hints need more than that.
+    # A few failed elections can be bad luck, so the next two hints each require several.
     for candidate, term in sorted(voters):
         votes = len(voters[candidate, term]) + 1  # with its own
         had_majority = 2 * votes > len(past.nodes)

@@ -65,7 +65,7 @@ def _votes_for_another(past: Past, vote: Envelope) -> Finding | None:
 
 @one_vote_per_term.on_change("role")
 def _votes_for_itself(past: Past, step: Step) -> Finding | None:
-    # A server's vote for itself is no message, but a leader must have counted it.
+    # A server sends no message when it votes for itself, but every leader has done so.
     if step.after["role"] != "leader":
         return None
     return _record_vote(past, step, step.after["term"], step.node)
@@ -147,7 +147,7 @@ def leader_within(seconds: float) -> Rule:
     """Return the rule that a connected majority elects exactly one leader, and keeps it.
 
     Args:
-        seconds: How long a stable period may last before there is a leader, in virtual seconds.
+        seconds: The virtual seconds after the last fault by which there must be a leader.
     """
     statement = (
         f"Once the network is stable, a majority elects one leader within {seconds:g} s, and "
@@ -184,7 +184,10 @@ def leader_within(seconds: float) -> Rule:
 
 
 def _deposed(past: Past, step: Step, seconds: float) -> Finding | None:
-    """Report a step that ends the term of an established leader, although nothing has failed."""
+    """Report a step that ends the term of an established leader, although nothing has failed.
+
+    A leader is established `SETTLING_TIME` after its election, or `seconds` after the last fault.
+    """
     node = step.node
     term = step.after["term"] or 0
     for leader, (leader_term, elected_at) in past.memory.items():
@@ -254,7 +257,7 @@ class _Logs:
         logs: The entries of each server.
         prefixes: `prefixes[node][i]` is the number of the first i + 1 entries of a server's log.
         committed: The longest prefix that any server has committed.
-        facts: Whatever else the rule needs to remember.
+        facts: Further state, whose keys and values each rule chooses for itself.
     """
 
     def __init__(self) -> None:
@@ -262,7 +265,7 @@ class _Logs:
         self.prefixes: dict[str, list[int]] = defaultdict(list)
         self.committed: list[Any] = []
         self.facts: dict[Any, Any] = {}
-        # A prefix's number, by the number of the prefix before it and by its last entry.
+        # (the number of a prefix without its last entry, that entry) -> the number of the prefix
         self._prefix_numbers: dict[tuple[int, str], int] = {}
 
     def update(self, step: Step) -> int:
@@ -318,11 +321,14 @@ def _logs_differ(past: Past, step: Step) -> Finding | None:
         prefix = memory.prefixes[node][position]
         first_prefix, other = memory.facts.setdefault((position, term), (prefix, node))
         if first_prefix != prefix:
-            who = f"{other} and {node} have each had" if other != node else f"{node} has twice had"
+            if other == node:
+                subject = f"{node} has twice had"
+            else:
+                subject = f"{other} and {node} have each had"
             diagnosis, hint = mismatch(step)
             text = (
-                f"{who} an entry of term {term} at index {position + 1}, in logs that differ up to "
-                "that index"
+                f"{subject} an entry of term {term} at index {position + 1}, in logs that differ "
+                "up to that index"
             )
             return Finding(text, [other, node], hint, diagnosis)
     return None
@@ -350,11 +356,12 @@ def _leader_rewrites(past: Past, step: Step) -> Finding | None:
 
 
 class _LogOfNode(NamedTuple):
-    """The beginning of a server's log at some moment."""
+    """The first `length` entries of a server's log at some moment."""
 
     node: str
     length: int
-    entries: list[Any]  # this and `prefixes` are not copies, so they may go on beyond `length`
+    # These two lists are shared with `_Logs`, not copied, so they may be longer than `length`.
+    entries: list[Any]
     prefixes: list[int]
 
 
@@ -369,7 +376,7 @@ leader_completeness = Rule(
 def _incomplete(past: Past, step: Step) -> Finding | None:
     memory: _Logs = past.memory
     memory.update(step)
-    # For each term: the longest prefix that was committed in it, and its leader's first log.
+    # By term: the longest prefix committed in it, and the log of its leader when it was elected.
     commits: dict[int, _LogOfNode] = memory.facts.setdefault("commits", {})
     leaders: dict[int, _LogOfNode] = memory.facts.setdefault("leaders", {})
 

@@ -18,7 +18,7 @@ from labkit.view.director import (
 
 
 class RingElectionNarrator(Narrator):
-    """Nodes with a number each, which they send around."""
+    """Nodes that each have a number, and send it around a ring."""
 
     names = {"role": ("role", "state"), "leader": ("leader",), "number": ("number", "uid")}
     needs = ("role", "leader", "number")
@@ -27,7 +27,7 @@ class RingElectionNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._discarded: set[int] = set()  # the numbers whose discarding has had a caption
+        self._discarded: set[int] = set()  # the discarded numbers that already have a caption
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message

@@ -67,7 +67,7 @@ class ChangRoberts(Node):
 
     @on(Elected)
     def elected(self, msg, sender):
-        """Learn the winner, and pass the announcement on until it is back there."""
+        """Learn the winner, and pass the announcement on until it returns to the winner."""
         self.participant = False
         if msg.number != self.number:
             self.role = "follower"

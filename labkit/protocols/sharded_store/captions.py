@@ -83,8 +83,10 @@ class ShardGroupNarrator(Narrator):
         if change is None:
             return None
         group = group_of(step.node)
-        fellows = [node for node in self.members if group_of(node) == group and node != step.node]
-        if any(self.get(node, "owns") == change[1] for node in fellows):
+        group_peers = [
+            node for node in self.members if group_of(node) == group and node != step.node
+        ]
+        if any(self.get(node, "owns") == change[1] for node in group_peers):
             return None
 
         before = set(change[0] or ())

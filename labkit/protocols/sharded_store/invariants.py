@@ -1,7 +1,7 @@
 """Invariants of a sharded store, which hold through shard moves and crashes.
 
-A server's public attribute `owns` lists the shards that its group serves. The attribute `index`, or
-else `raft.last_applied`, says how many entries of the group's log that reflects.
+A server's public attribute `owns` lists the shards that its group serves. Its attribute `index`, or
+else `raft.last_applied`, says how many entries of the group's log it has applied.
 """
 
 from __future__ import annotations

@@ -58,7 +58,7 @@ class SharedMemoryNarrator(Narrator):
         labels = {reply.id: short(value, 12) if reply.name == "Value" else "done"}
         operation = _OPERATION.match(str(self.run.state[process].get("next", "")))
         if operation is None:
-            # It enters or leaves a critical section, for which there is another narrator.
+            # The process enters or leaves a critical section. Another narrator captions that.
             return labels_only(labels)
 
         target, method, arguments = operation.groups()

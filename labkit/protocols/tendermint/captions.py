@@ -45,8 +45,8 @@ class TendermintNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        # Each node with the fields of a message that it has sent or received. Gossip repeats every
-        # message many times, and only the first time gets a caption.
+        # Tuples of a node and the fields of a message that it has sent or received. Gossip repeats
+        # every message many times, and only the first occurrence at a node gets a caption.
         self._seen: set[tuple[str, ...]] = set()
         self._first_proposal: dict[tuple[str, str, int], Any] = {}  # by receiver, signer and round
 
@@ -85,7 +85,7 @@ class TendermintNarrator(Narrator):
         return is_new
 
     def _proposal_received(self, node: str, flight: SendRecord) -> Caption:
-        """Caption a proposal. It may be forged, so this says only in whose name it came."""
+        """Caption a received proposal. It may be forged, so name only its claimed signer."""
         proposal = flight.message
         signer = proposal["signer"]
         round = proposal["round"]

@@ -17,9 +17,10 @@ from labkit.engine.values import messages_in
 KINDS = ("Proposal", "Prevote", "Precommit")
 # A node that sends in batches may count its own vote this many seconds before it sends it.
 MAX_SEND_DELAY = 0.1
-# A node that is more rounds than this behind f + 1 others has failed to skip ahead.
+# A node has failed to skip ahead if f + 1 others are more than this many rounds ahead of it.
 MAX_ROUNDS_BEHIND = 2
-# A node signs at most three messages in a round, so this many cover three rounds or more.
+# How many of a node's latest statements count as recent. It signs at most three in a round, so
+# these cover three rounds or more.
 RECENT_STATEMENTS = 9
 
 
@@ -49,7 +50,7 @@ class _MessageLogs:
 
     Attributes:
         members: The validators, in the order in which they propose.
-        quorum: 2f + 1 of 3f + 1.
+        quorum: The number of signers that form a quorum: 2f + 1 of 3f + 1.
         genuine: By node and statement, the signers whose valid signatures that node has.
         forged: Likewise, the names on invalid signatures.
         signed: By node, its own statements in the order in which it signed them.
@@ -110,7 +111,7 @@ class _MessageLogs:
         return len(self.genuine[node].get(statement, ())) >= self.quorum
 
     def lacks_only_own(self, node: str, statement: Statement) -> bool:
-        """Whether a node has not voted in this step, and its vote would complete the quorum."""
+        """Whether a node has cast no such vote in that round, and its vote would make a quorum."""
         has_voted = any(own.is_same_step(statement) for own in self.signed[node])
         return not has_voted and len(self.genuine[node].get(statement, ())) == self.quorum - 1
 
@@ -231,8 +232,8 @@ def validity(valid: Callable[[str], bool]) -> Rule:
         if value is None or step.node in past.byzantine:
             return None
         logs = _logs(past, step)
-        # A twin runs the same program, so it invents a value only if a correct node would. A
-        # scripted attacker has no input, and owns whatever it signs.
+        # A twin runs the same program as a correct node, so only its input counts as its own value.
+        # A scripted attacker has no input, so every value that it signs counts.
         for node in past.nodes:
             own_values = _inputs(past, node) or [own.value for own in logs.signed[node]]
             if value in own_values:
@@ -497,8 +498,8 @@ def _why_undecided(logs: _MessageLogs, node: str, correct: list[str]) -> tuple[s
         )
         return "silent", hint
 
-    # A run that passes this round, in which every node has proposed twice, is not stuck. Messages
-    # of later rounds may still be in flight when it ends.
+    # In the early rounds every node gets two turns to propose. A node that gets beyond them is not
+    # stuck. Messages of later rounds do not count as missing, because they may still be in flight.
     early_rounds = 2 * len(logs.members)
     for other in correct:
         for statement, signers in logs.genuine[other].items():

@@ -225,7 +225,8 @@ class BankTransferNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._polls: dict[str, _Poll] = {}  # by transaction
-        self._inquiries: set[tuple[str, str]] = set()  # each bank with a transaction it asked about
+        # Pairs of a bank and a transaction whose decision it has asked for.
+        self._inquiries: set[tuple[str, str]] = set()
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return super().knows(node, attributes) or node == COORDINATOR

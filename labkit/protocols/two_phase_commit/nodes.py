@@ -75,7 +75,7 @@ class Coordinator(Node):
         self.last = self.disk.get("last", 0)  # the number of the latest transaction
         self.votes = {}  # transaction -> the participants that have voted Yes so far
         self.unacknowledged = {}  # transaction -> the participants that may not know it committed
-        self.decision = {}
+        self.decision = {}  # transaction -> "commit" or "abort"
         self._waiting = {}  # transaction -> the deferred reply to its client
         for transaction, record in self.log.items():
             self.decision[transaction] = "commit"
@@ -171,7 +171,7 @@ class Participant(Node):
     It votes No if another transaction that is not decided yet writes the same key.
     """
 
-    ASK = (0.1, 0.3)  # seconds that a participant stays uncertain before it asks, and asks again
+    ASK = (0.1, 0.3)  # the range of seconds that it waits before each request for a decision
 
     def start(self):
         """Recover, and ask for the decision on each uncertain transaction (BHG, section 7.4)."""

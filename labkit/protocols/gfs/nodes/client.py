@@ -38,7 +38,7 @@ PAUSE = 0.05  # seconds, before a client tries again
 
 
 def ask(to: str, request: Message, timeout: float = 0.5) -> Program:
-    """Send one request. Return the reply, or None after an error or `timeout` seconds."""
+    """Send one request. Return the reply, even an `Error`, or None after `timeout` seconds."""
     operation = yield to, request, timeout
     return operation.reply if operation.outcome == "ok" else None
 

@@ -151,7 +151,7 @@ class Coordinator(Machine):
                     return chunks
 
     async def map(self, chunk):
-        """Map a chunk on one of its servers, starting at different ones to spread the load."""
+        """Map a chunk on one of its servers. The first choice varies by chunk, to spread load."""
         for attempt in range(len(chunk.servers)):
             server = chunk.servers[(chunk.handle + attempt) % len(chunk.servers)]
             if await self.ask(server, Map(chunk.handle)):

@@ -2,8 +2,8 @@
 
 Sanjay Ghemawat, Howard Gobioff and Shun-Tak Leung, "The Google File System", SOSP 2003. Data flows
 from the client along a chain of servers, control from the primary to its secondaries (sections 3.1
-to 3.3). The master clones what has too few replicas (4.3), collects garbage (4.4), and tells stale
-replicas by their version (4.5). Checksums find corruption on disk (5.2).
+to 3.3). The master clones chunks with too few replicas (4.3), collects garbage (4.4), and detects
+stale replicas by their version (4.5). Checksums find corruption on disk (5.2).
 
 Three things are smaller here. A chunk holds 64 characters instead of 64 MB, so that you can see it.
 A chunk server reports all its chunks in each heartbeat. And the master keeps its whole state on the
@@ -53,7 +53,7 @@ from labkit.protocols.gfs.nodes.messages import (
 class Master(Machine):
     """Keeps the namespace and the chunk locations, grants leases, and restores lost replicas."""
 
-    COPIES = 3
+    COPIES = 3  # replicas of each chunk, as in the paper
     LEASE = 0.6  # seconds; in the paper, 60
     SILENCE = 0.35  # seconds after which a server counts as lost: three missed heartbeats
     SCAN_INTERVAL = 0.1  # seconds between two searches for lost servers and missing replicas
@@ -145,7 +145,7 @@ class Master(Machine):
         return self.now - self._heard.get(server, -1) < self.SILENCE
 
     def is_free(self, handle):
-        """Whether neither the chunk `handle` nor its list of replicas is being changed."""
+        """Whether the chunk `handle` has no lease, and the master is not changing its replicas."""
         return handle not in self._busy and handle not in self._leases
 
     async def lease(self, handle):
@@ -240,8 +240,8 @@ class Master(Machine):
 
     def forget(self, server, handle):
         """Record that `server` no longer has a replica of the chunk `handle`."""
-        left = [other for other in self.replicas[handle] if other != server]
-        self.replicas = self.replicas | {handle: left}
+        remaining = [other for other in self.replicas[handle] if other != server]
+        self.replicas = self.replicas | {handle: remaining}
 
     def emptiest(self):
         """The live servers, those with the fewest chunks first."""
@@ -255,7 +255,7 @@ class Master(Machine):
     async def scan(self):
         """Forget servers that are lost.
 
-        Then repair one chunk with too few or too many replicas, the fewest first.
+        Then repair one chunk that has too few or too many replicas: the one with the fewest.
         """
         for handle, servers in self.replicas.items():
             for server in servers:

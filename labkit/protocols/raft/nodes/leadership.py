@@ -24,7 +24,7 @@ class PreVote(Message):
 
 
 class RequestVote(raft_log.RequestVote):
-    """A request with a flag (4.2.3): "I have permission to disrupt the leader - it told me to!"."""
+    """A request for a vote. `permitted` means that the leader asked for the election (4.2.3)."""
 
     permitted: bool = False
 

@@ -37,10 +37,10 @@ class InstallSnapshot(Message):
 class RaftWithSnapshots(raft_log.RaftLog):
     """A server whose log stays small. The first entry of `log` is the one after `discarded`."""
 
-    SNAPSHOT_AFTER = 64  # entries applied since the last snapshot
-    TRAILING = (
-        16  # applied entries that are kept, so that a slightly late follower needs no snapshot
-    )
+    # A server takes a snapshot when it has applied this many entries since the last one.
+    SNAPSHOT_AFTER = 64
+    # It keeps this many applied entries, so that a slightly late follower needs no snapshot.
+    TRAILING = 16
 
     def load(self):
         """On boot, the state machine is that of the snapshot.

@@ -151,7 +151,7 @@ class Server(Owner):
             await gather(self.reconfigure(), *moves, *recoveries)
 
     async def reconfigure(self):
-        """Fetch the newest configuration, or at first number 1, which creates the shards."""
+        """Fetch the newest configuration. A new group fetches number 1, which creates shards."""
         with suppress(TimeoutError):
             server = self.random.choice(self._servers[CONTROLLER])
             query = Query(number=None if self.config.number else 1)
