@@ -273,7 +273,7 @@ def test_a_customers_request_can_be_followed_from_tier_to_tier(page: Page, tmp_p
 @pytest.mark.parametrize("live", [True, False], ids=["live", "replay"])
 def test_an_error_in_a_narrator_is_shown_below_the_caption(page: Page, tmp_path, monkeypatch, live):
     course.use_captions(tmp_path, monkeypatch, course.EXAMPLE.replace(course.CAPTION, "1 / 0"))
-    trace = course.played().trace
+    trace = course.run_cluster().trace
     if live:
         open_widget(page, trace.document(), known=0.5, openAt=0.5)
     else:
