@@ -60,7 +60,7 @@ def _copy_part(part: AnyPart, **changes: Any) -> AnyPart:
     `dataclasses.replace` cannot do this, because `Adversary` has a constructor of its own.
     """
     duplicate = copy.copy(part)
-    vars(duplicate).update(changes)  # parts are frozen
+    vars(duplicate).update(changes)  # parts are frozen dataclasses, so `setattr` would fail
     return duplicate
 
 

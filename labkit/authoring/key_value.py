@@ -24,7 +24,7 @@ Target = Callable[[], str] | Sequence[str]
 
 # The share of puts that write "". They expose stores that mistake an empty value for no value.
 _EMPTY_PUT_PROBABILITY = 0.25
-# How long, in virtual seconds, a client waits for a crashed node to restart before it goes on.
+# How long, in virtual seconds, a client waits for a crashed node before it makes more requests.
 _RESTART_WAIT = 0.3
 # Appends make values long, so messages show only this many characters from the end.
 _SHOWN_CHARACTERS = 40
@@ -221,7 +221,7 @@ def linearizability(
             return None
         call = next((call for call in past.calls if call.end_seq == violation.seq), None)
         if call is None and violation.seq > past.seq:
-            return None  # the violation lies beyond the part of the trace that has been read
+            return None  # the rule has not read the trace up to the violating event yet
         if call is None or call.reply is None:
             return Finding(violation.message, violation.nodes, QUESTIONS["reordered"], "reordered")
 
@@ -293,10 +293,12 @@ def _wrong_reply(call: Call) -> Anomaly | None:
 
     answer = call.reply["answer"]
     value = call.request["value"]
-    if call.kind == "Put":
+    if not isinstance(answer, str):
+        fits = False
+    elif call.kind == "Put":
         fits = answer == value
     else:
-        fits = isinstance(answer, str) and answer.endswith(value or "")
+        fits = answer.endswith(value or "")
     if fits:
         return None
     text = (
@@ -307,15 +309,15 @@ def _wrong_reply(call: Call) -> Anomaly | None:
 
 def _surplus_word(call: Call, writes: Sequence[Call]) -> Anomaly | None:
     """Detect a word that occurs in the reply more often than it was written."""
-    reply = _describe_reply(call)
+    reply_text = _describe_reply(call)
     words = _words_in_reply(call)
     for word in words:
         sources = [write for write in writes if word in write.request["value"].split()]
         if not sources:
-            text = f"{reply}, but no client has written {_short_repr(word)} to that key"
+            text = f"{reply_text}, but no client has written {_short_repr(word)} to that key"
             return Anomaly("never-written", call, None, text)
         if words.count(word) > len(sources):
-            text = f"{reply}: {describe(sources[0])} was applied twice"
+            text = f"{reply_text}: {describe(sources[0])} was applied twice"
             return Anomaly("applied-twice", call, sources[0], text)
     return None
 

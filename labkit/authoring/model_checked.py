@@ -1,8 +1,8 @@
 """Judges shared-memory programs by model checking.
 
 The learner's program may run in a sandbox, so it is only asked for its next step, given the results
-of its earlier ones. The memory, the schedule and the verdict stay here. Random replays verify its
-claims that two states are equal.
+of its earlier ones. The shared memory, the schedule and the verdict remain in the judging process.
+When the program claims that two of its states are equal, random replays verify that.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ from labkit.shared_memory.process import (
 )
 from labkit.shared_memory.programs import Lock
 
-PROBE_BATCH_SIZE = 200  # how many local states one `Probe` message asks for
-REPLY_TIMEOUT = 1.0  # virtual seconds
-CLIENT = "examiner"
+PROBE_BATCH_SIZE = 200  # the most local states that one `Probe` message asks for
+REPLY_TIMEOUT = 1.0  # how long the learner's node may take to reply, in virtual seconds
+CLIENT = "examiner"  # the name of the client that questions the learner's node
 
 # The phases that may follow each phase of a lock's process.
 NEXT_PHASES = {
@@ -145,7 +145,7 @@ class ProgramUnderTest:
     def _local_states(
         self, setting: ModelSetting, me: int, input: Any, histories: Sequence[tuple[Any, ...]]
     ) -> list[LocalState]:
-        """Ask for the local state of process `me` after each history of its steps' results."""
+        """Ask for the local state of process `me` after each history, a tuple of step results."""
         states: list[LocalState] = []
         for start in range(0, len(histories), PROBE_BATCH_SIZE):
             batch = tuples_to_lists(histories[start : start + PROBE_BATCH_SIZE])
@@ -195,6 +195,7 @@ def _stand_in_class(
         object_class = getattr(objects, kind)
         shared_object = object_class(initial, domain) if domain else object_class(initial)
         if size is not None:
+            # A size of 0 stands for an array with one element for each process.
             shared_object = objects.Array(shared_object, size or None)
         attributes[attribute] = shared_object
     return type(name, (base,), attributes)
@@ -259,10 +260,11 @@ def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
                 f"the critical section: {advice}"
             )
 
-    for number, local in enumerate(table.records[1:], 1):
-        if local.phase == DONE and table.critical_section_counts[number] != setting.rounds:
-            process = table.owners[number][0]
-            entries = table.critical_section_counts[number]
+    # The first record is skipped, because it is the state that all crashed processes share.
+    for local_id, state in enumerate(table.records[1:], 1):
+        if state.phase == DONE and table.critical_section_counts[local_id] != setting.rounds:
+            process = table.owners[local_id][0]
+            entries = table.critical_section_counts[local_id]
             raise WrongAnswer(f"p{process} stops after {entries} critical sections: {advice}")
 
 

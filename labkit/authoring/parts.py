@@ -43,7 +43,7 @@ from labkit.engine.trace import Trace
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.explore.experiment import Experiment, Plan, Run
 
-# The default number of runs of a scripted part. It is small because most bugs show in the first.
+# The default number of runs of a scripted part. Few are needed: most bugs show in the first run.
 DEFAULT_RUNS = 4
 # A scripted part stops after this many failing runs, and shows the shortest of them.
 MAX_FAILING_RUNS = 3
@@ -57,7 +57,8 @@ RUNS_VARIABLE = "LABKIT_ADVERSARY_RUNS"
 # A program's cluster factory, called as `build(size=5, seed=..., faults=...)`. In place of `size`
 # it accepts `nodes`, a mapping from node id to class name.
 Build = Callable[..., Cluster]
-Property = Callable[[Trace], Violation | None]  # such as a `Rule`
+# A check of a run's trace, such as a `Rule`. It returns a violation, or None if the run passes.
+Property = Callable[[Trace], Violation | None]
 
 
 @dataclass(frozen=True)
@@ -213,6 +214,7 @@ class Part:
                 measurements.append(self.measure.of(run.trace))
 
         if failing:
+            # The full report is on an aborted run if there is one, and otherwise on the shortest.
             shown = failing[-1] if failing[-1].ended == ENDLESS else min(failing, key=length)
             return self.failed(judge, shown, tried)
         if undecided:

@@ -13,7 +13,7 @@ from labkit.catalog.cells import COMMENT, RAISE
 
 # The library's functions whose result must be awaited.
 ASYNC_FUNCTIONS = ("self.sleep", "self.call", "self.receive", "asyncio.sleep")
-# Methods of tasks and coroutines. Code that calls one means to use the awaitable itself.
+# Methods of tasks and coroutines. Calling one shows that the awaitable itself is wanted.
 AWAITABLE_METHODS = ("add_done_callback", "cancel", "close", "done", "result")
 # Methods that change a container in place.
 MUTATORS = {
@@ -157,7 +157,7 @@ def _is_not_awaited(call: ast.Call, parents: dict[ast.AST, ast.AST], method: Fun
 
 
 def _needs_awaited_value(parent: ast.AST, method: Function) -> bool:
-    """Return whether an awaitable is useless as the child of this syntax node."""
+    """Return whether this syntax node needs its child's awaited value, not an awaitable."""
     match parent:
         case ast.Attribute(attr=attribute):
             return attribute not in AWAITABLE_METHODS

@@ -12,7 +12,7 @@ from labkit.check import Rule, Violation, first_violation
 from labkit.cluster import Cluster
 from labkit.engine.trace import Trace
 
-PROPERTY = "Bounded work"  # the title of the rule that such a run violates
+PROPERTY = "Bounded work"  # the title of the rule that a run violates by exceeding its budget
 ENDLESS = "endless"  # the value of `Run.ended` for a run that was aborted
 
 # The budget of a run. The busiest correct answer takes about 5,000 steps.
@@ -22,7 +22,7 @@ MAX_CPU_SECONDS_PER_STEP = 0.5
 
 # A timer is blamed if this many copies of it are pending on one node, or fire at one instant.
 TIMER_THRESHOLD = 10
-# A message storm is reported at this message, so that the replay need not show all of the storm.
+# A message storm is reported at its 100th message, so that the replay need not show all of it.
 STORM_THRESHOLD = 100
 
 

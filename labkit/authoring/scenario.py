@@ -23,7 +23,8 @@ from labkit.message import Message
 if TYPE_CHECKING:
     from labkit.authoring.system_model import SystemModel
 
-Condition = Callable[[], Any]  # evaluated after every step of the simulation
+# A test that a scenario or a process waits for. It is evaluated after every simulation step.
+Condition = Callable[[], Any]
 
 # The offsets of an event's fields in the flat lists of `Trace.raw`.
 _TIME, _KIND, _NODE, _PEER, _DATA = map(COLUMNS.index, ("time", "kind", "node", "peer", "data"))
@@ -179,7 +180,7 @@ class Scenario:
     def sends(
         self, kind: str | None = None, where: Callable[[Envelope], Any] = lambda message: True
     ) -> Condition:
-        """Make a condition that holds once a matching message has been sent from now on.
+        """Make a condition that holds as soon as the next matching message is sent.
 
         Args:
             kind: The message's class name, or None for any.
@@ -205,7 +206,7 @@ class Scenario:
         return self._first_match(self._sends, match)
 
     def changes(self, *attributes: str, among: Collection[str] | None = None) -> Condition:
-        """Make a condition that holds once a node changes one of the attributes from now on.
+        """Make a condition that holds as soon as a node next changes one of these attributes.
 
         Booting with the attribute counts as a change.
 
@@ -423,9 +424,8 @@ class Scenario:
         faults = list(self.cluster.faults)
         self._repair_links(faults)
         self._repair_nodes(faults)
-        for node in self.cluster.ids:
-            if not self.cluster.up(node) and node not in self.lost:
-                self.cluster.restart(node)
+        down = [node for node in self.cluster.ids if not self.cluster.up(node)]
+        self.restart(*(node for node in down if node not in self.lost))
 
     def _repair_links(self, faults: list[Fault]) -> None:
         settings = {name for fault in faults if fault.action == "link" for name in fault.options}

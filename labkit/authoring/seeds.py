@@ -19,7 +19,7 @@ from labkit.errors import LabkitError
 # Scenarios choose their variants by `seed % k`, so secret seeds preserve those remainders. This is
 # the least common multiple of all k up to 8.
 VARIANT_PERIOD = 840
-# JSON and JavaScript keep integers below this exactly. They are far too many to try them all.
+# JSON and JavaScript represent integers below this exactly, and there are too many to try them all.
 SEED_LIMIT = 1 << 53
 MIN_KEY_LENGTH = 32  # characters
 
@@ -56,7 +56,7 @@ def _create_private_file(path: Path, text: str) -> None:
             file.write(text)
         try:
             os.link(draft, path)
-        except OSError:  # it exists by now, or the file system has no hard links
+        except OSError:  # another process has created the file, or hard links are not supported
             if not path.exists():
                 os.replace(draft, path)
     finally:

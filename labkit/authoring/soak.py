@@ -28,7 +28,7 @@ class Outcome(NamedTuple):
     Attributes:
         part: The part's name.
         runs: The number of runs.
-        failures: For each seed that failed, was undecided or lost points, the reason.
+        failures: The reason for each run that failed, was undecided or lost points, by seed.
         margin: How close the program came to losing points, if the part has a measure.
     """
 
@@ -52,7 +52,7 @@ def outcomes(
     build = suite.build(suite.correct[name])
     exercise = suite.exercise
     for part in exercise.parts:
-        if isinstance(part, ModelCheckedPart):  # one search covers everything
+        if isinstance(part, ModelCheckedPart):  # it is judged once, not once for each seed
             result = part.judge(exercise.judge(build), seeds[:1])
             failures = {} if result.passed else {seeds[0]: result.message}
             yield Outcome(part.name, 1, failures)

@@ -20,11 +20,11 @@ Layout = int | Mapping[str, str]
 
 # The probability that a run uses a given nemesis at all. See `SystemModel.nemeses`.
 NEMESIS_PROBABILITY = 0.65
-# A nemesis's `pace`, as a share of the attack's length, is 10 to a power in this range. So it
-# injects between about 4 and 30 faults.
+# The mean time between a nemesis's faults is the attack's length times 10 to a power in this range.
+# So one nemesis injects between about 4 and 30 faults.
 PACE_EXPONENTS = (-1.5, -0.6)
-# A nemesis's `aim` is drawn from these. Most nemeses aim; some strike blindly, which reaches bugs
-# that have nothing to do with a leader or an epoch.
+# A nemesis's `aim` is drawn from these values. Most nemeses target leaders and epoch changes. Some
+# choose at random, which reaches bugs that have nothing to do with either.
 AIM_CHOICES = (0.0, 0.5, 0.9, 0.9)
 # The probability that an aimed fault hits the node that has just changed, rather than the leader.
 CHANGED_NODE_PROBABILITY = 0.6

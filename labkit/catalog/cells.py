@@ -32,7 +32,7 @@ COMMENT = "# YOUR CODE HERE"
 RAISE = "raise NotImplementedError"
 ELLIPSIS = "..."
 
-ROLES = ("given", "solution", "check")
+ROLES = ("given", "solution", "check")  # see the module's docstring
 # Matches BEGIN or END in any spelling that an author might use, such as "### begin solution".
 MARKER = re.compile(
     r"^(?P<indent>[ \t]*)#+[ \t]*(?P<word>BEGIN|END)[ \t]+SOLUTION\b.*$",

@@ -104,7 +104,7 @@ class Lab:
     def solved(self) -> Path:
         """The solved notebook, beside `correct/`, `mutants/` and `cheats/`.
 
-        A handout has it only if it is released.
+        A handout contains it only if the lab is released, or is built on in a self-study copy.
         """
         hidden = self.root / HIDDEN_SOLUTIONS / self.folder.name / self.notebook.name
         if hidden.is_file():

@@ -167,7 +167,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
             "you last ran them"
         )
         if lost_points:
-            # The unsaved changes are the likely cause, so the reminder replaces the diagnosis.
+            # The unsaved changes are the likely cause, so show the reminder as the learner's slip.
             return replace(result, notes=(*notes, *result.notes), slip=reminder)
         notes.append(reminder)
 

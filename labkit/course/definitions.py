@@ -255,7 +255,7 @@ def _awaits_at_top_level(code: ast.stmt) -> bool:
 def _global_reads(code: ast.stmt) -> set[str]:
     """Return the global names that a statement may read, in any of its scopes."""
     if _awaits_at_top_level(code):
-        return set()  # it is a trial run, and `symtable` may reject it
+        return set()  # it is a trial run anyway, and `symtable` may reject a top-level `await`
 
     module = symtable.symtable(ast.unparse(code), "cell", "exec")
     names = {symbol.get_name() for symbol in module.get_symbols() if symbol.is_referenced()}
@@ -438,8 +438,8 @@ class Definitions:
             yield from self._all_functions_and_classes()
 
         # A statement that may leave a name as it is also depends on that name's earlier value.
-        maybe_kept = set() if statement.replaces else statement.binds
-        for name in sorted(statement.reads | maybe_kept):
+        conditionally_bound = set() if statement.replaces else statement.binds
+        for name in sorted(statement.reads | conditionally_bound):
             sources = self._sources_of(name, position)
             if name in statement.eager:
                 sources += self._needed_by_calls(sources, caller=position)
@@ -471,13 +471,19 @@ class Definitions:
 
         definition = self.last(name)
         if definition is None:
-            return [] if is_predefined else list(self._writers.get("*", []))  # try star imports
+            # A name that no statement defines may come from a star import.
+            return [] if is_predefined else list(self._writers.get("*", []))
         if is_builtin and not isinstance(definition.code, FunctionOrClass | Import):
             return earlier  # a scratch cell has used a name such as `id` or `max` for a variable
         return self.positions_of(name)
 
     def _needed_by_calls(self, positions: Iterable[int], caller: int) -> list[int]:
-        """Return what the functions at these positions read when `caller` calls them."""
+        """Return the positions of the definitions that these functions use when they are called.
+
+        Args:
+            positions: The positions of some statements. Those that are not functions are skipped.
+            caller: The position of the statement that calls them.
+        """
         needed: list[int] = []
         pending = list(positions)
         while pending:
@@ -493,7 +499,7 @@ class Definitions:
         return needed
 
     def _in_runnable_order(self, selected: list[Statement]) -> list[Statement]:
-        """Order statements so that each cell follows the cells that it needs at once.
+        """Order statements so that each cell follows the cells whose names it reads as it runs.
 
         This is a depth-first topological sort, which otherwise keeps the cells' order.
         """

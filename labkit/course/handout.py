@@ -15,7 +15,7 @@ from labkit.course.release import generated_files, start_notebook
 MANIFEST = ".labkit-handout.json"
 KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
 FOLDERS = ("solutions", "exercises", "notebooks")
-# The folders that `include` in course.toml must not name, because they hold answers or work.
+# `include` in course.toml must not name these folders, which hold answers or learners' work.
 PRIVATE = (*FOLDERS, HIDDEN_SOLUTIONS, progress.FOLDER)
 
 

@@ -12,7 +12,7 @@ from labkit.course.prerequisites import as_module
 from labkit.errors import LabkitError
 
 
-def source(*things: Any) -> Any:
+def source(*objects: Any) -> Any:
     """Display the source code of functions or classes.
 
     Raises:
@@ -21,7 +21,7 @@ def source(*things: Any) -> Any:
     """
     from IPython.display import Markdown
 
-    listings = [textwrap.dedent(inspect.getsource(thing)).rstrip() + "\n" for thing in things]
+    listings = [textwrap.dedent(inspect.getsource(obj)).rstrip() + "\n" for obj in objects]
     code = "\n".join(listings)
     return Markdown(f"```python\n{code}```")  # type: ignore[no-untyped-call]
 

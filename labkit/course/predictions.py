@@ -169,7 +169,8 @@ class _LivePrediction:
     def __init__(self, prediction: Prediction, picture: str, loop: asyncio.AbstractEventLoop):
         options = [str(option) for option in prediction.options]
         self._prediction = prediction
-        self._record_key = "\n".join(options)  # an answer lapses if the options are changed
+        # The options are part of the key, so a saved answer is not used if they are changed.
+        self._record_key = "\n".join(options)
         self._question = Question(
             sealed.rendered(prediction.question), options, prediction.folded(), picture
         )

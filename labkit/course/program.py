@@ -23,7 +23,7 @@ from labkit.course.given import given_messages, given_source
 
 GIVEN_LABEL = "the given code"  # the label of a program's first cell
 FUTURE_IMPORT = "from __future__ import annotations"
-# An untouched gap of a lab's stub: in a function, in a list or in a string.
+# Matches a gap in a lab's stub that the learner has not filled: in a function, a list or a string.
 PLACEHOLDER = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")
 
 _Definition = FunctionOrClass | ast.Assign

@@ -41,7 +41,7 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
 class PartScore(Record, frozen=True):
     """The result of the latest check of a part. `name` is the lab's name, and `key` the part's."""
 
-    share: float  # of the part's points, from 0 to 1
+    share: float  # the fraction of the part's points that was earned, from 0 to 1
 
 
 class PassedStep(Record, frozen=True):
@@ -55,7 +55,7 @@ class Answer(Record, frozen=True):
 
 
 class DefenceState(Record, frozen=True):
-    """The progress of a defence. `name` is the lab's name, and `key` is the defence's word.
+    """The progress of a defence. `name` is the lab's name, and `key` the word given to `defend`.
 
     Attributes:
         seed: The seed from which its questions are drawn.

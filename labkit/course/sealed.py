@@ -46,7 +46,7 @@ def _read_section(section: str) -> Mapping[str, Any]:
 
 
 def explanation(question: str) -> str:
-    """Return the Markdown that a learner reads after answering a question, or "" if it has none."""
+    """Return the Markdown that explains the answer to a question, or "" if there is none."""
     return str(_read_section("answers").get(question, ""))
 
 

@@ -1,4 +1,4 @@
-"""`step`: checks a short coding task in a unit, by a `StepCheck` from the unit's `steps.py`."""
+"""`step`: checks a short coding task in a unit, using a `StepCheck` from the unit's `steps.py`."""
 
 from __future__ import annotations
 
@@ -149,7 +149,9 @@ def check_step(check: StepCheck, notebook: dict[str, Any]) -> Card:
         in_place = [notebook.get(name) is value for name, value in previous.reference.items()]
         holds_reference = any(in_place)
         if holds_reference and all(in_place) and cells == previous.cells:
-            return previous.card  # nothing has changed, and the learner's code has been replaced
+            # The learner's cells are unchanged, and the reference code has replaced their objects,
+            # so there is nothing new to check.
+            return previous.card
         del attempts[check.name]
 
     verdict = _verdict(check, notebook, holds_reference)

@@ -31,8 +31,8 @@ def for_learners(notebook: Any) -> str:
 
     notebook.cells = [cell for cell in notebook.cells if _marker(cell) not in (ANSWER, HINT)]
     for cell in notebook.cells:
-        if cell.cell_type == "code" and cells.has_solution(cell.source):
-            cell.source = cells.without_solution(cell.source, errors=False)
+        if cell.cell_type == "code":
+            cell.source = _learners_source(cell)
 
     if not answers and not steps:
         return ""
@@ -45,7 +45,7 @@ def _collect_answers(notebook: Any) -> dict[str, str]:
     question = ""
     for cell in notebook.cells:
         if cell.cell_type == "code":
-            question = _first_argument(cell.source, "predict") or question
+            question = _first_argument(_learners_source(cell), "predict") or question
         elif _marker(cell) == ANSWER:
             if not question:
                 raise cells.CellError(f"cell {cell.id!r}: an answer without a prediction above it")
@@ -66,7 +66,7 @@ def _collect_steps(notebook: Any) -> dict[str, dict[str, Any]]:
 
         if cells.has_solution(cell.source):
             code = cells.without_markers(cell.source)
-        if name := _first_argument(cell.source, "step"):
+        if name := _first_argument(_learners_source(cell), "step"):
             if not code:
                 raise cells.CellError(
                     f"cell {cell.id!r}: there is no solution above the step {name!r}"
@@ -78,6 +78,14 @@ def _collect_steps(notebook: Any) -> dict[str, dict[str, Any]]:
     if hints:
         raise cells.CellError("the last hint has no step below it")
     return steps
+
+
+def _learners_source(cell: Any) -> str:
+    """Return the text of a code cell with a placeholder for each solution."""
+    source = cells.source_of(cell)
+    if cells.has_solution(source):
+        return cells.without_solution(source, errors=False)
+    return source
 
 
 def _marker(cell: Any) -> str:
