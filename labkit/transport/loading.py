@@ -6,7 +6,7 @@ import importlib
 import importlib.util
 import sys
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeGuard
 
 from labkit.errors import LabkitError
 
@@ -23,7 +23,7 @@ def load(location: str, base: type[Any]) -> type[Any]:
             f"{location!r}: write module:{base.__name__} or file.py:{base.__name__}, with your own "
             "names"
         )
-    sys.path.insert(0, "")
+    sys.path.insert(0, "")  # so that modules in the working directory are found
     try:
         if source.endswith(".py"):
             module = _from_file(Path(source))
@@ -32,16 +32,21 @@ def load(location: str, base: type[Any]) -> type[Any]:
     except (ImportError, OSError, SyntaxError) as error:
         raise LabkitError(f"{source} cannot be imported: {error}") from None
 
-    subclasses = {
-        attribute: value
+    def is_subclass(value: Any) -> TypeGuard[type[Any]]:
+        return isinstance(value, type) and issubclass(value, base)
+
+    requested = getattr(module, name, None)
+    if is_subclass(requested):
+        return requested
+
+    alternatives = [
+        attribute
         for attribute, value in vars(module).items()
-        if isinstance(value, type) and issubclass(value, base)
-    }
-    if name in subclasses:
-        return subclasses[name]
+        if is_subclass(value) and value.__module__ == module.__name__
+    ]
     message = f"{source} has no {name} that derives from {base.__name__}"
-    if own := [other for other, cls in subclasses.items() if cls.__module__ == module.__name__]:
-        message += f"; it has {', '.join(own)}"
+    if alternatives:
+        message += f"; it has {', '.join(alternatives)}"
     raise LabkitError(message)
 
 
@@ -50,7 +55,7 @@ def _from_file(path: Path) -> Any:
     if spec is None or spec.loader is None or not path.is_file():
         raise OSError("no such file")
     module = importlib.util.module_from_spec(spec)
-    # Type hints and the values on a disk look up their classes there.
+    # Classes in type hints, and those of the values on a disk, are looked up in `sys.modules`.
     sys.modules[path.stem] = module
     sys.path.insert(0, str(path.absolute().parent))
     spec.loader.exec_module(module)

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import signal
 from collections.abc import Callable
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -42,7 +42,7 @@ def run(
         trace: A file to write the trace to.
         seed: The seed of its random numbers.
         watch: An attribute of the node, such as "raft.role", to print whenever it changes.
-        fsync: Whether its disk waits for the operating system to write.
+        fsync: Whether a sync of its disk waits until the data has reached the drive.
 
     Returns:
         The exit status.
@@ -53,7 +53,7 @@ def run(
     logging.basicConfig(format="%(asctime)s %(message)s")
     logging.getLogger("labkit").setLevel(logging.INFO)
 
-    async def serve(store: FileStore | None, trace_file: TraceFile | None) -> int:
+    async def serve(open_files: ExitStack) -> int:
         loop = asyncio.get_running_loop()
         exit_status: asyncio.Future[int] = loop.create_future()
 
@@ -61,7 +61,19 @@ def run(
             if not exit_status.done():
                 exit_status.set_result(status)
 
+        # This comes first, so that a signal during the recovery of the disk also ends with 0.
         _on_signals(loop, lambda: stop(0))
+
+        certificates = Tls(tls, id) if tls is not None else None
+        store = None
+        if data is not None:
+            store = FileStore(data, id, fsync)
+            open_files.callback(store.close)
+        trace_file = None
+        if trace is not None:
+            trace_file = TraceFile(trace, program.__name__, (id, *others))
+            open_files.callback(trace_file.close)
+
         node = TcpNode(
             program,
             id,
@@ -85,17 +97,8 @@ def run(
         await node.close()
         return status
 
-    certificates = Tls(tls, id) if tls is not None else None
-    with ExitStack() as files:
-        store = None
-        if data is not None:
-            store = files.enter_context(closing(FileStore(data, id, fsync)))
-        trace_file = None
-        if trace is not None:
-            trace_file = files.enter_context(
-                closing(TraceFile(trace, program.__name__, (id, *others)))
-            )
-        return asyncio.run(serve(store, trace_file))
+    with ExitStack() as open_files:
+        return asyncio.run(serve(open_files))
 
 
 def _watcher(node: TcpNode, attribute: str) -> Callable[[], None]:
