@@ -1,4 +1,4 @@
-# Runs lint, types and all tests on every push and pull request.
+# Runs lint, types and all tests on every push to main and on every pull request.
 name: CI
 
 on:

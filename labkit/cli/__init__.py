@@ -1,7 +1,6 @@
 """The `labkit` command. Each subcommand is imported only when it is called."""
 
 import importlib
-import importlib.util
 import io
 import sys
 from typing import Any

@@ -182,7 +182,7 @@ def _judge(
 def _judge_transactions(
     history: History, model: str, level: str | None, max_steps: int, linearizable_keys: bool
 ) -> Any:
-    from labkit.check.transactions import serializable  # it imports networkx, which is slow
+    from labkit.check.transactions import serializable  # networkx is slow to import
 
     if level in IMPLIES or level == "all":
         raise LabkitError(
@@ -218,18 +218,18 @@ def _reconsider_nil(
     blamed = getattr(strict, "operation", None)
     read = next((op for op in nil_reads if op is blamed), nil_reads[0])
     place = history.place(read.completed or 0)
-    if history.initial is not None:  # then the register is never empty
+    if history.initial is not None:  # a register with an initial value is never empty
         click.echo(
             f"labkit check: {place}: reads of nil count as unknown, as in Knossos (see --nil)",
             err=True,
         )
         return lenient_history, lenient
 
-    why = (
+    explanation = (
         f"{place}: “{read}”. If nil means that the register was empty (--nil value), this is a "
         "violation. If it means that the result is unknown, as in Knossos (--nil unknown), the "
         f"verdict is “{lenient.outcome}”."
     )
     # With --consistency all, `strict` is a table of verdicts.
     verdict = strict if isinstance(strict, Verdict) else strict["linearizable"]
-    return history, Verdict(verdict.consistency, verdict.model, UNKNOWN, why)
+    return history, Verdict(verdict.consistency, verdict.model, UNKNOWN, explanation)

@@ -115,7 +115,7 @@ def release(target: Path | None, week: int | None, self_study: bool, check: bool
 
 
 def _report(folder: Path, changes: Changes, check: bool) -> int:
-    """Print what was done, or would be. Returns the exit status."""
+    """Print the changes to a folder, or with `check` its stale files. Return the exit status."""
     for path in changes.conflicts:
         advice = "Move it elsewhere or delete it, then run this command again"
         click.echo(

@@ -31,7 +31,7 @@ WIDGET_EXTENSIONS = {
 Status = Literal["ok", "note", "problem"]
 
 CHROMIUM_NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome"]
-CHROMIUM_ELSEWHERE = [
+CHROMIUM_MACOS_PATHS = [
     "/Applications/Chromium.app/Contents/MacOS/Chromium",
     "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
 ]
@@ -152,7 +152,7 @@ def check_kernel() -> Iterator[Diagnosis]:
     fix = _python_command("-m", "ipykernel", "install", "--sys-prefix", "--name=python3")
     manager = KernelManager(kernel_name="python3")
     try:
-        # In another folder than the clone, labkit is found only if it is installed.
+        # Outside labkit's repository, the kernel can import labkit only if it is installed.
         manager.start_kernel(
             cwd=tempfile.gettempdir(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
         )
@@ -247,7 +247,7 @@ def check_chromium() -> Iterator[Diagnosis]:
 
 def find_chromium() -> str | None:
     """Return the path of an installed Chromium or Chrome, or None."""
-    for name in (*CHROMIUM_NAMES, *CHROMIUM_ELSEWHERE):
+    for name in (*CHROMIUM_NAMES, *CHROMIUM_MACOS_PATHS):
         if path := shutil.which(name):
             return path
     return None
@@ -305,7 +305,7 @@ def advice(findings: list[Diagnosis]) -> list[str]:
 
 
 def main(*, json_wanted: bool = False) -> int:
-    """Print the report; returns the exit status, 1 if something must be fixed."""
+    """Print the report, and return the exit status: 1 if something must be fixed, else 0."""
     findings = list(examine())
     if json_wanted:
         print(as_json(findings))

@@ -39,7 +39,7 @@ PATH = click.Path(path_type=Path)
 
 @dataclass(frozen=True)
 class Options:
-    """The command line."""
+    """The arguments and options of `labkit grade`."""
 
     submissions: Path | None
     out: Path | None
@@ -149,9 +149,9 @@ def grade(**arguments: Any) -> None:
     _summarize(marks, earlier_attempts, out, tasks)
     for warning in (*warnings, lowered_runs(options.seeds)):
         if warning:
-            _say(f"WARNING: {warning}.", fg="red")
+            _print(f"WARNING: {warning}.", fg="red")
     if not finished:
-        _say("Interrupted. Run the same command to resume.")
+        _print("Interrupted. Run the same command to resume.")
         sys.exit(INTERRUPTED)
     work_undone = any(mark.verdict.status == INFRASTRUCTURE for mark in marks)
     sys.exit(1 if work_undone else 0)
@@ -192,11 +192,11 @@ def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
     if options.student is not None:
         _assign_student(submissions, options.student)
     for lab in labs:
-        earlier_answers(course.lab(lab))  # raises if one that the lab builds on is missing
+        earlier_answers(course.lab(lab))  # raises if an answer that the lab needs is missing
         if options.due is not None:
             book.set_due(lab, _deadline(options.due))
-        of_lab = [submission for submission in submissions if submission.lab == lab]
-        _apply_roster(book, lab, of_lab, roster, options.column)
+        lab_submissions = [submission for submission in submissions if submission.lab == lab]
+        _apply_roster(book, lab, lab_submissions, roster, options.column)
 
     book.identify(submissions)
     book.add(collected)
@@ -229,7 +229,7 @@ def _apply_roster(
     roster: Roster | None,
     column: str | None,
 ) -> None:
-    """Check a lab's submissions against a new roster and store it, or against the stored one."""
+    """Check a lab's submissions against its roster. A new roster replaces the stored one."""
     if roster:
         roster.check(submissions)
         book.set_roster(lab, roster, roster.column(lab, column))
@@ -245,7 +245,7 @@ def _attempts_to_grade(
     is_trial = submissions and (options.seeds or options.replay)
     if not is_trial:
         return attempts
-    # A trial with fewer or other runs must not replace the grades of the rest of the class.
+    # A trial with --seeds or --replay must not replace the grades of the rest of the class.
     imported = {(submission.student, submission.lab) for submission in submissions}
     return [
         attempt
@@ -256,9 +256,9 @@ def _attempts_to_grade(
 
 def _deadline(text: str) -> float:
     """Return the timestamp of a deadline. A date without a time means the end of that day."""
-    moment = text if ":" in text else f"{text} 23:59:59"
+    full_text = text if ":" in text else f"{text} 23:59:59"
     try:
-        return datetime.fromisoformat(moment).timestamp()
+        return datetime.fromisoformat(full_text).timestamp()
     except ValueError:
         raise LabkitError(
             f"--due {text!r} is not a time. Write '2027-03-01 23:59', or add a zone, as in '+01:00'"
@@ -271,8 +271,8 @@ def _grade(book: Gradebook, course: Course, options: Options, tasks: Sequence[Ta
         return True
     isolation = Isolation(options.sandbox, options.unsafe)
     if options.scheduler is None:
-        available = isolation.probe()
-        _say(f"Sandbox: {available.name} ({available.detail})")
+        chosen_sandbox = isolation.probe()
+        _print(f"Sandbox: {chosen_sandbox.name} ({chosen_sandbox.detail})")
     columns = (TextColumn("Grading"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     try:
         with (
@@ -289,22 +289,22 @@ def _grade(book: Gradebook, course: Course, options: Options, tasks: Sequence[Ta
 # --- The summary on the terminal
 
 
-def _say(text: str, **style: Any) -> None:
+def _print(text: str, **style: Any) -> None:
     """Print a line, without any control characters that a submission may have put into it."""
     click.secho(CONTROL.sub(" ", text), err=True, **style)
 
 
-def _say_list(title: str, lines: Sequence[str]) -> None:
+def _print_list(title: str, lines: Sequence[str]) -> None:
     if not lines:
         return
-    _say(f"  {title} ({len(lines)}):")
+    _print(f"  {title} ({len(lines)}):")
     for line in lines[:MAX_LISTED_STUDENTS]:
-        _say(f"    {line[:MAX_LINE_LENGTH]}")
+        _print(f"    {line[:MAX_LINE_LENGTH]}")
     if len(lines) > MAX_LISTED_STUDENTS:
-        _say("    ... and more, in class.html")
+        _print("    ... and more, in class.html")
 
 
-def _student(mark: Mark) -> str:
+def _student_label(mark: Mark) -> str:
     if mark.name in ("", mark.student):
         return mark.student
     return f"{mark.name} ({mark.student})"
@@ -325,19 +325,19 @@ def _summarize(
         lab_marks = [mark for mark in marks if mark.lab == lab]
         counts = Counter(mark.verdict.status for mark in lab_marks)
         statuses = ", ".join(f"{counts[status]} {status}" for status in STATUSES if counts[status])
-        _say(f"{lab}: {statuses}", bold=True)
-        _say_changes(lab_marks, earlier_attempts)
-        _say_special_cases(lab_marks)
+        _print(f"{lab}: {statuses}", bold=True)
+        _print_changes(lab_marks, earlier_attempts)
+        _print_special_cases(lab_marks)
         for name in ("marks.csv", "feedback.zip"):
             upload = out / "upload" / f"{lab}-{name}"
             if upload.exists():
-                _say(f"  to upload: {upload}")
+                _print(f"  to upload: {upload}")
 
     graded, unchanged = _count_graded(marks, tasks)
-    _say(f"{graded} graded, {unchanged} unchanged. Overview: {out / 'class.html'}")
+    _print(f"{graded} graded, {unchanged} unchanged. Overview: {out / 'class.html'}")
 
 
-def _say_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -> None:
+def _print_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -> None:
     """List the students whose outcome differs from the one before this command."""
     earlier = {
         (attempt.submission.student, attempt.submission.lab): attempt
@@ -352,20 +352,22 @@ def _say_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -> 
         after = _outcome(mark.verdict)
         if before != after:
             cause = "regraded" if old.id == mark.attempt.id else "new submission"
-            _say(f"  changed: {_student(mark)}: {before} -> {after} ({cause})")
+            _print(f"  changed: {_student_label(mark)}: {before} -> {after} ({cause})")
 
 
-def _say_special_cases(marks: Sequence[Mark]) -> None:
-    to_review = [f"{_student(mark)}: {'; '.join(mark.review)}" for mark in marks if mark.review]
+def _print_special_cases(marks: Sequence[Mark]) -> None:
+    to_review = [
+        f"{_student_label(mark)}: {'; '.join(mark.review)}" for mark in marks if mark.review
+    ]
     adjusted = [
-        f"{_student(mark)}: {_outcome(mark.verdict)} -> {_points(mark.score)}"
+        f"{_student_label(mark)}: {_outcome(mark.verdict)} -> {_points(mark.score)}"
         for mark in marks
         if mark.adjustments
     ]
-    _say_list("to review", to_review)
-    _say_list("adjusted", adjusted)
-    _say_list("late", [_student(mark) for mark in marks if mark.late])
-    _say_list("missing", [_student(mark) for mark in marks if mark.attempt is None])
+    _print_list("to review", to_review)
+    _print_list("adjusted", adjusted)
+    _print_list("late", [_student_label(mark) for mark in marks if mark.late])
+    _print_list("missing", [_student_label(mark) for mark in marks if mark.attempt is None])
 
 
 def _count_graded(marks: Sequence[Mark], tasks: Sequence[Task]) -> tuple[int, int]:

@@ -29,7 +29,7 @@ from labkit.course.load_testing.timing import format_duration, latency, percenti
 from labkit.display import bundle, markup
 from labkit.errors import LabkitError
 
-STDIN = 0  # the file descriptor
+STDIN = 0  # the file descriptor of standard input
 CLEAR_LINE = "\r\x1b[K"
 REFRESH_INTERVAL = 0.05  # seconds between two steps of the test, and updates of the status line
 STATUS_WINDOW = 1.2  # the status line summarizes the answers of this many recent seconds
@@ -115,10 +115,10 @@ def load_test(
     \b
     labkit load-test LAB
     labkit load-test LAB LAB.ipynb --rate 50 --kill leader@5
-    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
+    """  # noqa: D301 (click does not rewrap the paragraph after a real backspace character)
     try:
         program = services.find(service) if file is None else services.of_file(service, file)
-        planned_kills = None  # the lab's own plan
+        planned_kills = None  # None selects the lab's default kills
         if kills or no_kill:
             planned_kills = [_planned_kill(kill) for kill in kills]
         test = LoadTest(program, planned_kills=planned_kills, **options)
@@ -235,7 +235,7 @@ def _unbuffered_keyboard() -> Iterator[None]:
 
 
 def _wait_for_key(seconds: float) -> str:
-    """Return the next key that is pressed, or "" after some seconds."""
+    """Return the next key that is pressed, or "" if none is pressed within `seconds`."""
     if not sys.stdin.isatty():
         time.sleep(seconds)
         return ""

@@ -1,4 +1,4 @@
-"""The option and the error handling that the course commands share."""
+"""The options and the error handling that the course commands share."""
 
 import sys
 from collections.abc import Callable, Iterator
@@ -25,7 +25,7 @@ def reporting_errors(status: int = 2) -> Iterator[None]:
         sys.exit(status)
 
 
-def _select(context: click.Context, parameter: click.Parameter, folder: Path | None) -> None:
+def _select_course(context: click.Context, parameter: click.Parameter, folder: Path | None) -> None:
     if folder is not None:
         with reporting_errors():
             use_course(folder)
@@ -34,7 +34,7 @@ def _select(context: click.Context, parameter: click.Parameter, folder: Path | N
 course_option: Callable[[Any], Any] = click.option(
     "--course",
     type=click.Path(path_type=Path),
-    callback=_select,
+    callback=_select_course,
     expose_value=False,
     help="The course's folder.  [default: the nearest one with a course.toml]",
 )

@@ -65,7 +65,7 @@ def _report(folder: Path, changes: Changes) -> None:
 def _open_lab(folder: Path, options: tuple[str, ...]) -> None:
     from jupyterlab.labapp import LabApp
 
-    os.environ.pop(VARIABLE, None)  # a kernel uses the course around its notebook
+    os.environ.pop(VARIABLE, None)  # so that each kernel uses the course that holds its notebook
     defaults = {
         "ServerApp.root_dir": folder,
         "LabApp.default_url": f"/lab/tree/{START}" if (folder / START).exists() else "/lab",

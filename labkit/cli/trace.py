@@ -15,7 +15,7 @@ from labkit.view.director import transcript
 from labkit.view.reprs import trace_text
 
 SUFFIXES = (".html", ".json", ".jsonl")
-BAD_INPUT = 3  # the exit status
+BAD_INPUT = 3  # the exit status if a file cannot be read or written
 
 
 @click.command()

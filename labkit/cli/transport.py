@@ -68,7 +68,7 @@ def node(
 
     \b
     labkit node player.py:Player --id n1 --listen 127.0.0.1:7001 --peer n2=127.0.0.1:7002
-    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
+    """  # noqa: D301 (click does not rewrap the paragraph after a real backspace character)
     try:
         node_class = load(program, Node)
         address, peer_addresses = _addresses(id, listen, peers, cluster_file)
@@ -81,14 +81,14 @@ def _addresses(
     id: str, listen: str | None, peers: tuple[str, ...], cluster_file: Path | None
 ) -> tuple[Address, dict[str, Address]]:
     """Return the address on which this node listens, and those of the others."""
-    own = None if listen is None else parse_address(listen)
+    own_address = None if listen is None else parse_address(listen)
     others: dict[str, Address] = {}
     if cluster_file is not None:
         others = _read_cluster_file(cluster_file)
         if id not in others:
             raise LabkitError(f"{cluster_file} has no node {id}; it has {', '.join(others)}")
         listed_address = others.pop(id)
-        own = own or listed_address
+        own_address = own_address or listed_address
 
     for peer in peers:
         name, _, address = peer.partition("=")
@@ -100,11 +100,11 @@ def _addresses(
             raise LabkitError(f"--peer {peer}: that is this node; list only the other nodes")
         others[name] = parse_address(address)
 
-    if own is None:
+    if own_address is None:
         raise LabkitError(
             "no address to listen on: pass --listen 127.0.0.1:7001, or --cluster with all addresses"
         )
-    return own, others
+    return own_address, others
 
 
 def _read_cluster_file(file: Path) -> dict[str, Address]:
@@ -137,7 +137,7 @@ def call(
 
     \b
     labkit call 127.0.0.1:7001 player.py:Ping '{"n": 1}'
-    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
+    """  # noqa: D301 (click does not rewrap the paragraph after a real backspace character)
     try:
         request = _build_message(load(message, Message), fields)
         with connect(address, id=id, tls=tls) as remote:
@@ -170,7 +170,7 @@ def certificates(directory: Path, ids: tuple[str, ...], days: int) -> None:
 
     \b
     labkit certificates certs n1 n2 n3 c1
-    """  # noqa: D301 (click keeps the lines after a real backspace character as they are)
+    """  # noqa: D301 (click does not rewrap the paragraph after a real backspace character)
     from labkit.transport.certificates import make_certificates  # cryptography is slow to import
 
     try:

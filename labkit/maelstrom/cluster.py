@@ -154,14 +154,16 @@ class Cluster:
         self._client_count += 1
         return Client(id, self.network, timeout)
 
-    def record_problem(self, node: str, what: str, line: str = "", *, breach: bool = True) -> None:
+    def record_problem(
+        self, node: str, description: str, line: str = "", *, breach: bool = True
+    ) -> None:
         """Record that a node did something wrong. Repetitions are counted in one record."""
         # Ignore details in parentheses, such as the column at which a line stopped being JSON.
-        kind = what.split(" (")[0]
+        kind = description.split(" (")[0]
         problem = self.problems.get((node, kind))
         if problem is None:
             stderr = list(self.programs[node].stderr_tail)
-            problem = NodeProblem(node, what, breach=breach, stderr=stderr)
+            problem = NodeProblem(node, description, breach=breach, stderr=stderr)
             self.problems[node, kind] = problem
 
         problem.times += 1
@@ -204,22 +206,22 @@ class Cluster:
         try:
             src, dest, body = decode(line)
         except Malformed as error:
-            what = f"it wrote a line to stdout that is not a message: {error}"
-            self.record_problem(id, what, shortened(line.decode("utf-8", "replace")))
+            description = f"it wrote a line to stdout that is not a message: {error}"
+            self.record_problem(id, description, shortened(line.decode("utf-8", "replace")))
             return
 
         if not self.network.knows(src):
-            what = f"it sent a message as {src!r}, which does not exist"
-            self.record_problem(id, what, shortened(line.decode()))
+            description = f"it sent a message as {src!r}, which does not exist"
+            self.record_problem(id, description, shortened(line.decode()))
         elif not self.network.knows(dest):
-            what = f"it sent a message to {dest!r}, which does not exist"
-            self.record_problem(id, what, shortened(line.decode()), breach=False)
+            description = f"it sent a message to {dest!r}, which does not exist"
+            self.record_problem(id, description, shortened(line.decode()), breach=False)
         else:
             self.network.send(src, dest, body)
 
     def _on_exit(self, program: Program) -> None:
-        what = f"its program {describe_exit(program.status)} at {self.clock():.1f} s"
-        self.record_problem(program.id, what)
+        description = f"its program {describe_exit(program.status)} at {self.clock():.1f} s"
+        self.record_problem(program.id, description)
         self._program_exited.set()
 
     def _serve(self, service: Service, message: Message) -> None:

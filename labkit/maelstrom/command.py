@@ -58,13 +58,13 @@ def _split(text: str) -> tuple[str, ...]:
 def _subset_parser(known: Collection[str]) -> Callable[..., tuple[str, ...]]:
     """Return the callback for an option that takes a comma-separated list of known names."""
 
-    def read(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
+    def parse(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
         for part in _split(text):
             if part not in known:
                 raise click.BadParameter(f"{part!r} is not one of {', '.join(known)}.")
         return _split(text)
 
-    return read
+    return parse
 
 
 def _parse_nodes(ctx: click.Context, param: click.Parameter, text: str) -> list[str]:
@@ -95,7 +95,8 @@ def _parse_availability(
         return None
     if text == "total":
         return 1.0
-    return float(click.FloatRange(0, 1).convert(text, param, ctx))
+    unparsed: Any = text  # Click parses strings, although its annotation asks for a float.
+    return float(click.FloatRange(0, 1).convert(unparsed, param, ctx))
 
 
 @click.command(cls=_Command, context_settings={"show_default": True})
@@ -202,7 +203,7 @@ def test(
 
     Exits with 0 if the outcome is valid, 1 if it is invalid, 2 if it is unknown, and 3 if the
     programs could not be started or the command makes no sense.
-    """  # noqa: D301 (click needs the backspace character, which keeps the lines as they are)
+    """  # noqa: D301 (click does not rewrap the paragraph after a real backspace character)
     if node_count is not None:
         nodes = [f"n{number}" for number in range(node_count)]
     client_count, is_per_node = concurrency
@@ -214,7 +215,7 @@ def test(
         command=[program, *args],
         nodes=nodes,
         concurrency=client_count,
-        latency=latency / 1000,
+        latency=latency / 1000,  # The option is in milliseconds.
         seed=seed,
         **options,
     )

@@ -9,7 +9,7 @@ from typing import Any
 from labkit.check import History
 from labkit.maelstrom.network import Network
 
-# Operations that the workload ends on purpose. They count neither as successes nor as failures.
+# Operations that fail by design, such as a client's crash. They do not count towards the totals.
 PLANNED_FAILURES = ("crash",)
 OUTCOMES = ("ok", "fail", "info")
 QUANTILES = {"p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1.0}

@@ -220,7 +220,9 @@ class _Test:
         fields: dict[str, Any] = {"node": worker.node, "value": op.value}
         if op.key is not None:
             fields["key"] = op.key
-        invocation = fields | {"final": True} if op.final else fields
+        invocation = dict(fields)
+        if op.final:
+            invocation["final"] = True
         self.recorder.add(process, "invoke", op.f, **invocation)
 
         outcome, completion = await self._execute(worker, op)
@@ -248,12 +250,12 @@ class _Test:
             return "info", {"error": str(error)}
         finally:
             if worker.client.unaddressed:
-                what = "it sent a client messages without in_reply_to, which answer nothing"
-                self.cluster.record_problem(worker.node, what, breach=False)
+                description = "it sent a client messages without in_reply_to, which answer nothing"
+                self.cluster.record_problem(worker.node, description, breach=False)
                 worker.client.unaddressed = 0
 
     def _check_operations(self, history: History) -> Verdict:
-        """Check that each kind of operation succeeded at least once, or it was not tested."""
+        """Check that each kind of operation succeeded, since one that never did is untested."""
         attempted = {op.f for op in history if op.f not in PLANNED_FAILURES}
         succeeded = {op.f for op in history if op.type == "ok"}
         if not attempted:

@@ -36,7 +36,7 @@ class Service(Protocol):
 
 
 class _Update(NamedTuple):
-    """A new value for a key, which is given as canonical JSON."""
+    """A new value for a key. The key is canonical JSON."""
 
     key: str
     value: Any

@@ -31,7 +31,7 @@ _MODULES = (
 
 
 def public_modules() -> list[str]:
-    """Return the public modules' names: those above, and every protocol with its invariants."""
+    """Return the public modules' names: `_MODULES`, and every protocol with its invariants."""
     names = list(_MODULES)
     for module in pkgutil.walk_packages(labkit.protocols.__path__, "labkit.protocols."):
         if re.fullmatch(r"labkit\.protocols\.\w+(\.invariants)?", module.name):
@@ -76,7 +76,7 @@ def pages() -> dict[str, str]:
             indexed_ids.add(id(value))
             blocks.append("\n   ".join(lines))
             if inspect.ismodule(value):
-                blocks.append(f".. currentmodule:: {module}")  # `automodule` has changed it
+                blocks.append(f".. currentmodule:: {module}")  # `automodule` switched modules
         texts[f"api/{module}.rst"] = "\n\n".join(blocks) + "\n"
     return texts
 

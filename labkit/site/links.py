@@ -55,7 +55,7 @@ def resolve(site: Path, sources: Path, course: Path) -> None:
 
 
 class _BadLink(ValueError):
-    """The message says what is wrong with a link, as the rest of a sentence about it."""
+    """A link is invalid. The message continues a sentence that begins with its address."""
 
 
 class _Resolver:
@@ -65,7 +65,7 @@ class _Resolver:
         self._site = site
         self._sources = sources
         self._course = course
-        self._anchors = anchors  # by page
+        self._anchors = anchors  # the anchors of each page
         self._library = library_files()
         self.problems: list[str] = []
 
@@ -73,7 +73,7 @@ class _Resolver:
         """Return the replacement for the beginning of a tag that holds a link."""
         try:
             target = self._target(page, unescape(link["address"]), is_embedded=link["tag"] != "a")
-        except ValueError as error:  # `urlsplit` raises it too
+        except ValueError as error:  # a `_BadLink`, or an address that `urlsplit` rejects
             problem = f"{page.removesuffix('.html')}: {link['address']} {error}"
             if problem not in self.problems:
                 self.problems.append(problem)
@@ -111,7 +111,7 @@ class _Resolver:
         """Return the page that shows a file of the course, if the book has one."""
         sources = [path]
         if path == START:
-            sources.append(SYLLABUS)  # it takes the place of the start notebook
+            sources.append(SYLLABUS)  # in the book, the syllabus replaces the start notebook
         for source in sources:
             page = re.sub(r"\.(md|ipynb)$", ".html", source)
             if page in self._anchors:
@@ -142,7 +142,8 @@ class _Resolver:
         stock = stock_folder()
         is_labkit_guide = (stock / page).with_suffix(".md").is_file()
         if is_labkit_guide and not path.startswith("docs/"):
-            # The guides link into labkit's repository. A wheel lacks it, so they cannot be checked.
+            # The guides link to files in labkit's repository. Those links can be checked only in a
+            # clone, so with an installed wheel they are all accepted.
             is_clone = (stock / "pyproject.toml").exists()
             return (stock / path).exists() or not is_clone
         return (self._course / path).exists()

@@ -17,13 +17,13 @@ from labkit.course.handout import MANIFEST
 from labkit.site import pyodide, tools
 from labkit.site.pages import Figures
 
-# The kernel is downloaded and not installed. An ordinary JupyterLab in the same environment would
-# try to load it, and report errors.
+# The kernel is only downloaded. If it were installed, an ordinary JupyterLab in the same
+# environment would try to load it, and report errors.
 KERNEL = ("jupyterlite-pyodide-kernel", "0.8.8")
 WIDGETS = ("anywidget", "@jupyter-widgets/jupyterlab-manager")
 STARTUP = f"/lib/python{pyodide.PYTHON}/site-packages/labkit/site/browser/startup.py"
 SETTINGS = {
-    "exposeAppInBrowser": True,  # workbench.js needs it
+    "exposeAppInBrowser": True,  # workbench.js uses JupyterLab's application object
     "litePluginSettings": {
         "@jupyterlite/pyodide-kernel-extension:kernel": {
             "pyodideUrl": "./pyodide/pyodide.mjs",

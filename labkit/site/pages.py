@@ -131,10 +131,10 @@ class Page:
         if len(cell.outputs) == 1:
             markdown = cell.outputs[0].get("data", {}).get("text/markdown")
             if markdown:
-                return str(markdown)  # as part of the page, its code is highlighted
+                return str(markdown)  # left as Markdown, so that Sphinx highlights its code
 
         if isinstance(self.entry, Lab) and _calls("system_model", cell):
-            html = str(system_model(self.entry.name).html)  # labs are not executed
+            html = str(system_model(self.entry.name).html)  # a lab has no saved outputs
         else:
             html = "".join(map(_output_html, cell.outputs))
         if not html:
@@ -184,7 +184,7 @@ def _output_html(output: Any) -> str:
     for kind in IMAGE_SUFFIXES:
         if kind in data:
             content = data[kind]
-            if kind == "image/svg+xml":  # a notebook holds it as text, and the others as base64
+            if kind == "image/svg+xml":  # notebooks store SVG as text, and PNG as base64
                 content = base64.b64encode(content.encode()).decode()
             return f'<img class="figure" alt="" src="data:{kind};base64,{content}">'
 

@@ -25,8 +25,8 @@ LOCK = "pyodide-lock.json"
 RUNTIME = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip")
 # These come from PyPI, with the versions and the dependencies that Pyodide's lock file names.
 LOCKED = ("ipython", "micropip", "cloudpickle", "typing-extensions")
-# These come from PyPI without their dependencies. None stands for the version installed here,
-# because a widget's Python must match its JupyterLab extension, which is copied from here.
+# These come from PyPI without their dependencies. None stands for the locally installed version,
+# because a widget's package must match its JupyterLab extension, which is copied from that install.
 PINNED = {
     "anywidget": None,
     "ipywidgets": None,
@@ -73,7 +73,7 @@ def assemble(target: Path, cache: Path, distribution: Path | None = None) -> Non
     packages["jedi"] = _new_wheel(target, "jedi", "0", {})
     packages["labkit"] = _new_wheel(target, "labkit", "0", _library()) | {"depends": list(packages)}
 
-    # labkit does not depend on matplotlib here, so it is loaded only when a cell draws.
+    # matplotlib is not among labkit's dependencies above, so it is loaded only when a cell draws.
     if distribution:
         for name in _with_dependencies(["matplotlib"], locked):
             if name not in packages:
@@ -178,7 +178,7 @@ def _add_wheel(file: Path, files: Mapping[str, bytes]) -> dict[str, Any]:
     """
     with zipfile.ZipFile(file, "w") as archive:
         for path, content in files.items():
-            if ".data/" not in path:  # JupyterLab extensions, which the site already has
+            if ".data/" not in path:  # skip JupyterLab extensions: the site already has them
                 archive.writestr(zipfile.ZipInfo(path), content, zipfile.ZIP_DEFLATED)
     name, version, *_ = file.name.split("-")
     return {

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from labkit.catalog import CourseError
 
-ERROR_LINES = 40  # the end of a failed command's output is shown, because the cause is there
+ERROR_LINES = 40  # an error shows this many last lines of output, where the cause usually is
 
 
 def run(purpose: str, command: Sequence[str], *, folder: Path) -> None:

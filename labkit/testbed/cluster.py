@@ -66,7 +66,7 @@ class RealCluster:
         """Create a client.
 
         Args:
-            name: Its process in the history.
+            name: The name of its process in the history.
             at: The node that it talks to.
             timeout: The seconds after which it gives up on an operation.
 
@@ -197,8 +197,8 @@ class RealCluster:
         return History(list(self._recorder.events), independent=False)
 
     def stop_clients(self) -> None:
-        """End the background operations of all clients, and raise any exception that they had."""
-        with ExitStack() as stack:  # it stops every client, even if one of them raises
+        """End the background operations of all clients, and re-raise any exception in them."""
+        with ExitStack() as stack:  # the stack stops every client, even if one raises
             for client in self._clients.values():
                 stack.callback(client.stop)
 
@@ -217,7 +217,7 @@ class RealCluster:
 
     def __exit__(self, exception_type: object, *details: object) -> None:
         if exception_type is not None:
-            self._partitioned = False  # do not verify it: a second error would hide the first
+            self._partitioned = False  # skip `verify`, whose error would hide this exception
         self.close()
 
     def _record(self, fault: str, value: Any, **details: str) -> None:

@@ -1,4 +1,4 @@
-"""`Machine`: what an adapter starts its servers on.
+"""`Machine`, the environment in which an adapter starts its servers.
 
 Each method is a request to the supervisor process.
 """
@@ -53,7 +53,7 @@ class Machine:
         )
         try:
             self.folder = Path(self.request("folder"))
-        except BaseException:  # an interrupt, usually
+        except BaseException:  # usually a KeyboardInterrupt
             self._process.terminate()
             raise
         self._finalizer = weakref.finalize(self, _stop, self._process, self.folder)
@@ -82,7 +82,7 @@ class Machine:
         self.request("write", name, text)
 
     def run(self, id: str, program: str, *arguments: object) -> None:
-        """Run `program` with `arguments` on the node `id` to its end.
+        """Run `program` with `arguments` on the node `id`, and wait until it exits.
 
         Raises EngineError, with its output, on failure.
         """

@@ -68,7 +68,7 @@ class RealClient:
     the next one.
 
     Attributes:
-        name: Its process in the history.
+        name: The name of its process in the history.
         at: The node that it talks to.
         timeout: The seconds after which it gives up on an operation.
     """
@@ -92,7 +92,7 @@ class RealClient:
 
         Args:
             f: The name of the operation, such as "write".
-            key: The key that it is about.
+            key: The key that it operates on.
             value: Its argument.
 
         Returns:
@@ -110,8 +110,8 @@ class RealClient:
         """Perform operations in the background, until they end or `stop` is called.
 
         Args:
-            operations: An `Operation` or a tuple for each.
-            pause: The seconds between two of them.
+            operations: The operations, each as an `Operation` or a plain tuple.
+            pause: The seconds to wait after each operation.
         """
         self._require_idle()
         self._stopping.clear()
@@ -132,7 +132,7 @@ class RealClient:
     def stop(self) -> None:
         """End the background operations after the pending one, and disconnect.
 
-        Raises what they have raised.
+        If a background operation has raised an exception, it is raised again here.
         """
         self._stopping.set()
         background = self._background
@@ -151,7 +151,7 @@ class RealClient:
                 "client"
             )
         if self._background is not None:
-            self._background.result()  # raises its exception, if it had one
+            self._background.result()  # re-raises an exception of the background thread
 
     def _perform(self, operation: Operation) -> dict[str, Any]:
         event = {"process": self.name, **operation._asdict()}
@@ -164,7 +164,7 @@ class RealClient:
         try:
             if wait([future], self.timeout).done:
                 completion = future.result()
-        finally:  # also after a bug or an interrupt, so that the history stays well-formed
+        finally:  # record a completion even after a bug or an interrupt
             recorded = self._recorder.record(**event | completion)
             if completion["type"] == "info":
                 future.add_done_callback(lambda _: self._disconnect(attempt.connection))
@@ -199,7 +199,7 @@ class RealClient:
         return {"type": "ok", "result": result}
 
     def _disconnect(self, connection: Any) -> None:
-        with suppress(Exception):  # it may be broken, or None
+        with suppress(Exception):  # the connection may be broken, or None
             connection.close()
 
 

@@ -1,4 +1,4 @@
-"""Wait for real sockets in a function that cannot `await`."""
+"""Waits for real sockets in a function that cannot `await`."""
 
 from __future__ import annotations
 

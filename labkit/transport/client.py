@@ -59,7 +59,7 @@ class Remote:
         self._loop = asyncio.new_event_loop()
         self._numbers = count(1)
         self._codec = Codec((), "")
-        self._waiting: dict[int, asyncio.Future[Any]] = {}  # by the number of the call
+        self._waiting: dict[int, asyncio.Future[Any]] = {}  # pending replies, by call number
         try:
             certificates = Tls(tls, self.id) if tls is not None else None
             # The empty id stands for whichever node listens at that address.
@@ -102,7 +102,7 @@ class Remote:
             NodeDown: The connection is broken.
         """
         self._write(next(self._numbers), None, msg)
-        self._run(asyncio.sleep(0))  # lets the loop write it
+        self._run(asyncio.sleep(0))  # let the loop write the frame
 
     def close(self) -> None:
         """Close the connection."""
@@ -148,7 +148,7 @@ class Remote:
             try:
                 _, _, reply, message = self._codec.decode(body)
             except Unreadable as error:
-                for waiting in self._waiting.values():  # a client asks one thing at a time
+                for waiting in self._waiting.values():  # at most one call is pending
                     waiting.set_exception(
                         LabkitError(f"the reply from {self.node} cannot be read: {error}")
                     )

@@ -21,9 +21,9 @@ from labkit.transport.host import RealTime
 from labkit.transport.nested_loop import outer_loop_suspended
 from labkit.transport.tcp import Address, Endpoint
 
-SLICE = 0.01  # the seconds for which `run_async` runs the cluster before it yields
+ASYNC_SLICE = 0.01  # the seconds for which `run_async` runs the cluster before it yields
 CONNECT_TIMEOUT = 5.0  # the seconds that the nodes get to connect before the run begins anyway
-SPARE_DESCRIPTORS = 100  # for the listening sockets, clients, and the kernel's own files
+SPARE_DESCRIPTORS = 100  # file descriptors for listening sockets, clients and the kernel
 
 log = logging.getLogger("labkit.transport")
 
@@ -140,12 +140,12 @@ class TcpCluster(Cluster):
         end = self.now + (limit if seconds is None else seconds)
         if until is None:
             while self.now < end:
-                self.run(min(SLICE, end - self.now))
+                self.run(min(ASYNC_SLICE, end - self.now))
                 await asyncio.sleep(0)
             return None
         while True:
             remaining = max(end - self.now, 0.0)
-            reached = self.run(until=until, limit=min(SLICE, remaining))
+            reached = self.run(until=until, limit=min(ASYNC_SLICE, remaining))
             if reached or self.now >= end:
                 return reached
             await asyncio.sleep(0)
@@ -155,7 +155,7 @@ class TcpCluster(Cluster):
         if not self.started:
             for id in self.ids:
                 machine = self.network.machines[id]
-                if machine.boots >= 0:  # it was not crashed before the start
+                if machine.boots >= 0:  # -1 marks a machine that was crashed before the start
                     self._tcp.open(machine)
             self._drive(self._tcp.wait_until_connected(CONNECT_TIMEOUT))
         super().start()
@@ -365,4 +365,4 @@ async def _finish_tasks() -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
-    await asyncio.sleep(0)  # lets the callbacks run that close the sockets
+    await asyncio.sleep(0)  # run the callbacks that close the sockets

@@ -42,9 +42,9 @@ class PeerConnection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = transport
         self.transport.set_write_buffer_limits(high=WRITE_SIZE)
-        raw = transport.get_extra_info("socket")
-        if raw is not None and raw.type == socket.SOCK_STREAM:
-            raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        sock = transport.get_extra_info("socket")
+        if sock is not None and sock.type == socket.SOCK_STREAM:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self.endpoint.connections.add(self)
 
     def data_received(self, data: bytes) -> None:
@@ -59,9 +59,9 @@ class PeerConnection(asyncio.Protocol):
                 self.peer = self._greet(self, first)
                 self._splitter.limit = self.endpoint.max_frame
                 self.greeted.set_result(None)
-            arrived = list(bodies)
-            if arrived:
-                self.endpoint.received(self.peer, arrived)
+            complete_bodies = list(bodies)
+            if complete_bodies:
+                self.endpoint.received(self.peer, complete_bodies)
         except (FrameError, Refused) as error:
             self.close(str(error))
 
@@ -112,7 +112,7 @@ class Outgoing:
         # Each frame with its message's id, which the trace needs if the frame is dropped.
         self._frames: deque[tuple[bytes, int]] = deque()
         self.size = 0  # the bytes in the queue
-        self.paused = False  # the connection's own buffer is full
+        self.paused = False  # true while the connection's own buffer is full
         self.connection: PeerConnection | None = None
         # Without a connection, frames are queued if one is expected soon, and dropped otherwise.
         self.expects_connection = True

@@ -72,10 +72,10 @@ class FileStore(Store):
         self._id = id
         self._directory.mkdir(parents=True, exist_ok=True)
         self._lock = self._take_lock()
-        self._broken = ""  # why nothing more can be written, if that is so
-        self._log = -1  # the file descriptor
-        self._size = 0  # of the log, in bytes
-        self._compacted_size = 0  # its size after the last compaction or recovery
+        self._broken = ""  # the reason why writes are refused, or "" while the disk works
+        self._log = -1  # the log's file descriptor
+        self._size = 0  # the size of the log, in bytes
+        self._compacted_size = 0  # the size of the log after the last compaction or recovery
         try:
             path = self._directory / "log"
             (self._directory / "log.new").unlink(missing_ok=True)
@@ -91,7 +91,7 @@ class FileStore(Store):
     # --- The interface of a store
 
     def sync(self) -> dict[Any, Any]:
-        """Make the pending writes durable, in the file first.
+        """Append the pending writes to the log, and then apply them to the state in memory.
 
         Raises LabkitError if the file cannot be written.
         """
@@ -107,11 +107,12 @@ class FileStore(Store):
         """Return a write in the log's format: `[key, value, deleted]`.
 
         A replicated log is a list that changes at its end, and writing all of it each time would be
-        slow. So for a list, only the new end is written, followed by the number of items kept.
+        slow. So for a list, `value` is only the new end, and a fourth element says how many items
+        of the old list precede it.
         """
-        kept = self._unchanged_items(key, value)
-        if kept:
-            return [pack(key), pack(value[kept:]), deleted, kept]
+        prefix_length = self._unchanged_items(key, value)
+        if prefix_length:
+            return [pack(key), pack(value[prefix_length:]), deleted, prefix_length]
         return [pack(key), pack(value), deleted]
 
     def _unchanged_items(self, key: Any, value: Any) -> int:
@@ -121,12 +122,12 @@ class FileStore(Store):
             return 0
         if sum(key == other for other, _, _ in self.pending) > 1:
             return 0  # the key is written several times in this record
-        kept = 0
+        prefix_length = 0
         for old_item, item in zip(old, value, strict=False):
             if old_item is not item:
                 break
-            kept += 1
-        return kept
+            prefix_length += 1
+        return prefix_length
 
     def crash(self, rng: random.Random) -> dict[Any, Any]:
         """Lose the writes that were not synced."""
@@ -159,16 +160,16 @@ class FileStore(Store):
 
     def _compact(self) -> None:
         """Replace the log by one that holds only the current state."""
-        new = self._directory / "log.new"
+        new_log = self._directory / "log.new"
         state = [[pack(key), pack(value), False] for key, value in self.durable.items()]
         data = _record({"format": FORMAT, "version": VERSION, "id": self._id}) + _record(state)
         file = os.open(
-            new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o600
+            new_log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o600
         )
         try:
             _write(file, data)
             _sync(file)
-            os.replace(new, self._directory / "log")
+            os.replace(new_log, self._directory / "log")
             _sync_directory(self._directory)
         except BaseException as error:
             os.close(file)
@@ -212,13 +213,13 @@ class FileStore(Store):
         self._compacted_size = end
 
     def _unpacked(
-        self, key: Any, value: Any, deleted: bool, kept: int = 0
+        self, key: Any, value: Any, deleted: bool, prefix_length: int = 0
     ) -> tuple[Any, Any, bool]:
         """Reverse `_packed`."""
         key = unpack(key)
         value = unpack(value)
-        if kept:
-            value = self.durable[key][:kept] + value
+        if prefix_length:
+            value = self.durable[key][:prefix_length] + value
         return key, value, deleted
 
     def _take_lock(self) -> int:
@@ -273,6 +274,7 @@ def _checksum(length: int, body: bytes | memoryview) -> int:
 
 
 def _whole_record_after(data: bytes, start: int) -> bool:
+    """Whether an intact record begins anywhere from the offset `start` on."""
     while (start := data.find(_MARK, start)) >= 0:
         if _end_of_record(data, start) is not None:
             return True

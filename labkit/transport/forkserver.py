@@ -69,7 +69,7 @@ def _run_node(arguments: dict[str, Any], log: str, lifeline: tuple[int, int]) ->
 
 
 def _exit_when_input_ends() -> None:
-    """End the process with the fork server. This runs in a thread, since the node may be busy.
+    """Exit when the fork server does. This runs in a thread, since the node may be busy.
 
     Exiting abruptly is safe, because everything that the node has synced is already written.
     """

@@ -26,7 +26,7 @@ from labkit.errors import LabkitError
 from labkit.message import Message
 
 VERSION = 1
-MAX_FRAME = 16 << 20  # the most bytes in one packet; no message may be this large
+MAX_FRAME = 16 << 20  # the most bytes in one packet; `send` limits a message to less
 MAX_GREETING = 1 << 10  # the most bytes in the first frame, which anybody can send
 
 Packet = tuple[int, int | None, int | None, Any]  # id, call, reply, message
@@ -78,7 +78,7 @@ def greeting(message: Hello | Welcome) -> bytes:
 
 
 def read_greeting(body: bytes, kind: type[Any]) -> Any:
-    """Decode the first frame. Raises FrameError if it is no greeting, or of another version."""
+    """Decode the first frame. Raises FrameError unless it is a greeting of this version."""
     try:
         message = msgspec.msgpack.decode(body, type=kind)
     except (msgspec.MsgspecError, RecursionError, ValueError):
@@ -163,7 +163,7 @@ class Codec:
         self._decode = self._make_decoder()
 
     def encode(self, id: int, call: int | None, reply: int | None, message: Message) -> bytes:
-        """Return a packet as a frame. `send` has already checked that it can be encoded."""
+        """Return a packet as a frame. `Node.send` has checked that the message can be encoded."""
         return framed(_encode((id, call, reply, message)))
 
     def decode(self, body: bytes) -> Packet:
@@ -213,14 +213,15 @@ class Codec:
         return id, call, reply, message
 
     def _find(self, tag: str) -> type[Message] | None:
-        """Search all message classes for a name. That of a part's message is like "raft.Vote"."""
+        """Find a message class by its name, which may include a part, as in "raft.Vote"."""
         part, _, name = tag.rpartition(".")
         if part:
             kind = self._known.get(name) or self._find(name)
             return kind and kind_for(kind, part)
         candidates = [kind for kind in all_subclasses(Message) if _tag(kind) == tag]
-        own = [kind for kind in candidates if kind.__module__ == self.module]
-        return next(reversed(own or candidates), None)
+        in_own_module = [kind for kind in candidates if kind.__module__ == self.module]
+        preferred = in_own_module or candidates
+        return preferred[-1] if preferred else None
 
 
 def _tag(kind: type[Message]) -> str:

@@ -27,7 +27,8 @@ from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value
 from labkit.node import Node
 
-MAX_STEPS_PER_TURN = 1_000_000  # more must be a storm of timers or messages that takes no time
+# A turn with more steps is taken to be an endless chain of timers or messages without any delay.
+MAX_STEPS_PER_TURN = 1_000_000
 
 # `transmit(to, message, call, reply, id)`; see `labkit.transport.frames` for the three numbers.
 Transmit = Callable[[str, Any, int | None, int | None, int], None]
@@ -48,7 +49,7 @@ class RealTime:
     Attributes:
         real: The asyncio loop, whose timer starts a turn when something is due.
         loop: The virtual loop.
-        flush: Functions to call after each turn. A transport writes the turn's messages there.
+        flush: Functions to call after each turn. A transport uses one to write its messages.
         until: A condition that is tested after every step. When it is true, the clock halts.
         on_failure: Is called with the error if a turn does not end. The clock is halted then.
     """
@@ -62,8 +63,8 @@ class RealTime:
         self._origin = 0.0  # the real loop's time at which this clock would have shown 0
         self._halted_at: float | None = 0.0  # None while the clock runs
         self._limit = math.inf  # the clock never shows more than this
-        self._on_halt: asyncio.Future[None] | None = None  # what `run` waits for
-        self._alarm: asyncio.TimerHandle | None = None  # starts the next turn
+        self._on_halt: asyncio.Future[None] | None = None  # `run` waits for this future
+        self._alarm: asyncio.TimerHandle | None = None  # the timer that starts the next turn
 
     @property
     def now(self) -> float:
@@ -158,7 +159,8 @@ class Host:
     """Runs one node in real time. It is the world of the node's processes (`labkit.engine.world`).
 
     An error in the node ends its process, is recorded, and is printed with the learner's own
-    traceback. So does an endless storm of timers. `boot` then starts another process.
+    traceback. An endless chain of timers is treated in the same way. `boot` then starts another
+    process.
 
     Args:
         program: The node's class.
@@ -247,7 +249,7 @@ class Host:
         reply: int | None = None,
         id: int | None = None,
     ) -> None:
-        """Schedule a message that has arrived. Call `time.turn()` after one or many of these."""
+        """Schedule the delivery of a message that has arrived. The next `time.turn()` makes it."""
         self.time.soon(self._deliver, (message, sender, call, reply, id))
 
     def understands(self, kind: type) -> bool:
@@ -268,8 +270,8 @@ class Host:
         if process is self.process:
             process.boot()
 
-    def _deliver(self, flight: tuple[Any, str, int | None, int | None, int | None]) -> None:
-        message, sender, call, reply, id = flight
+    def _deliver(self, delivery: tuple[Any, str, int | None, int | None, int | None]) -> None:
+        message, sender, call, reply, id = delivery
         if self.process is None:
             self.record((self.now, "drop", self.id, sender, id, None, "down"))
             return

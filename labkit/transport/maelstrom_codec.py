@@ -40,7 +40,7 @@ class BodyCodec:
 
     def __init__(self, program: type[Node]):
         self._program = program
-        self._kinds: dict[str, type[Message]] = {}  # by message type
+        self._kinds: dict[str, type[Message]] = {}  # the class of each message type
         self._wire_names_cache: dict[type[Message], dict[str, str]] = {}
 
     def encode(self, message: Message) -> Body:
@@ -88,7 +88,7 @@ class BodyCodec:
         return self._kinds.get(body["type"])
 
     def _declared(self) -> Iterator[type[Message]]:
-        """Yield all message classes, with the preferred ones last so that they win a name.
+        """Yield all message classes, with the preferred ones last so that they win name clashes.
 
         Those that the program handles are preferred most, and then those of its own module.
         """
@@ -100,7 +100,7 @@ class BodyCodec:
     def _wire_names(self, kind: type[Message]) -> dict[str, str]:
         """Map the name of each field of a class to its name in a body."""
         if kind not in self._wire_names_cache:
-            names = {name: _without_keyword_mark(name) for name in kind.__struct_encode_fields__}
+            names = {name: _unescape_keyword(name) for name in kind.__struct_encode_fields__}
             if reserved := [name for name in names.values() if name in RESERVED]:
                 raise MessageError(
                     f"{kind.__name__}.{reserved[0]}: a message on stdin and stdout cannot have a "
@@ -110,7 +110,8 @@ class BodyCodec:
         return self._wire_names_cache[kind]
 
 
-def _without_keyword_mark(name: str) -> str:
+def _unescape_keyword(name: str) -> str:
+    """Turn a name such as `from_` into `from`, and leave any other name as it is."""
     bare = name.removesuffix("_")
     return bare if keyword.iskeyword(bare) else name
 

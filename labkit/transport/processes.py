@@ -199,7 +199,8 @@ def _start_fork_server(programs: Iterable[str]) -> subprocess.Popen[str]:
         stdout=subprocess.PIPE,
         text=True,
         start_new_session=True,
-        env=os.environ | {"OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES"},  # or macOS may not fork
+        # Without this setting, macOS may kill a forked process.
+        env=os.environ | {"OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES"},
     )
 
 

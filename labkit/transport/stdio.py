@@ -118,8 +118,9 @@ class _StdioNode:
         self.codec = BodyCodec(program)
         self.host: Host | None = None
         self.store: FileStore | None = None
-        self._before_init: list[tuple[str, Body]] = []  # each message with its sender
-        # A process's call numbers are huge. A `msg_id` is the small remainder after this base.
+        self._before_init: list[tuple[str, Body]] = []  # (sender, body) of each early message
+        # A process numbers its calls from a huge multiple of `CALLS_PER_BOOT`. That base is
+        # subtracted from an outgoing `msg_id`, and added to an incoming `in_reply_to`.
         self._call_base = 0
 
     def receive_line(self, line: bytes) -> None:
@@ -168,7 +169,7 @@ class _StdioNode:
             peers,
             self._transmit,
             time=self.time,
-            reaches=lambda to: True,  # clients and services are not announced
+            reaches=lambda to: True,  # `init` does not list the clients and services
             store=self.store,
             failed=lambda error: self.end(1),
         )
@@ -176,7 +177,7 @@ class _StdioNode:
         self.host.boot()
 
     def _deliver(self, sender: str, body: Body) -> None:
-        """Give a message to the node, or an error to its sender."""
+        """Deliver a message to the node, or reply with an error if it cannot take it."""
         assert self.host is not None
         call = body.get("msg_id")
         reply = body.get("in_reply_to")

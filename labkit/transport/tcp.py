@@ -41,9 +41,10 @@ QUEUE_LIMIT = 16 << 20  # the bytes that may wait for one peer
 MAX_CLIENTS = 10_000  # the clients whose ids are remembered
 MAX_ID_LENGTH = 100
 HANDSHAKE_TIMEOUT = 5.0  # the seconds that the other end has for TLS and its greeting
-MAX_REASON_LENGTH = 500  # the reason for a refusal has to fit into a greeting
+MAX_REASON_LENGTH = 500  # the reason for a refusal must fit into a greeting frame
 
-# The seconds between two attempts to connect. On this computer an attempt costs almost nothing.
+# The seconds between two attempts to connect. Attempts on loopback cost almost nothing, so their
+# pause stays shorter.
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 2.0
 LONGEST_LOCAL_PAUSE = 0.2
@@ -93,9 +94,9 @@ class Endpoint:
         self.connections: set[PeerConnection] = set()
         self.address: Address | None = None
         self.closed = False
-        self._clients: dict[str, None] = {}  # an ordered set of those who dialled and are no peers
+        self._clients: dict[str, None] = {}  # the clients' ids, as an ordered set
         self._unflushed: set[Outgoing] = set()
-        self._dial_now: dict[str, asyncio.Event] = {}  # by peer; setting one ends its pause
+        self._dial_now: dict[str, asyncio.Event] = {}  # setting a peer's event ends its backoff
         self._tasks: set[asyncio.Task[Any]] = set()
         self._listener: socket.socket | None = None
 
@@ -118,7 +119,7 @@ class Endpoint:
             self._unflushed.add(queue)
 
     def flush(self) -> None:
-        """Write what was sent since the last time, all at once."""
+        """Write the frames that were queued since the last flush."""
         while self._unflushed:
             self._unflushed.pop().flush()
 
@@ -132,10 +133,10 @@ class Endpoint:
         """
         host, port = address
         try:
-            options = socket.getaddrinfo(
+            address_infos = socket.getaddrinfo(
                 host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
             )
-            family, *_ = options[0]
+            family, *_ = address_infos[0]
             self._listener = socket.create_server((host, port), family=family)
         except OSError as error:
             raise LabkitError(
@@ -153,7 +154,7 @@ class Endpoint:
             except OSError as error:
                 if self.closed:
                     return
-                # The cause, such as too many open files, may pass.
+                # Try again, because the cause, such as too many open files, may be temporary.
                 log.warning("%s cannot accept a connection: %s", self.id, error)
                 await asyncio.sleep(0.2)
                 continue
@@ -183,7 +184,7 @@ class Endpoint:
                 accepted.close()
 
     def _read_hello(self, connection: PeerConnection, body: bytes) -> str:
-        """Answer a greeting, and return its sender's id. After a refusal, raise the reason."""
+        """Answer a greeting, and return its sender's id. A refusal is sent and then raised."""
         try:
             hello: Hello = read_greeting(body, Hello)
             self._check_hello(connection, hello)
@@ -274,7 +275,7 @@ class Endpoint:
             try:
                 connection = await self.connect(peer)
             except (OSError, Refused, TimeoutError) as error:
-                if not dial_now.is_set():  # otherwise it came up while this attempt was failing
+                if not dial_now.is_set():  # if it is set, the peer came up during this attempt
                     queue.connection_failed()
                 why = describe_error(error)
                 if why != logged_error:  # each error is logged once, not at every attempt

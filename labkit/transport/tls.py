@@ -1,9 +1,9 @@
 """Mutual TLS between nodes, for authentication and encryption.
 
-Both sides show a certificate of one lab CA, over TLS 1.3, and a certificate names the node that it
-is for (its subject alternative name is the node's id). A node that claims another id than its
-certificate's is refused. A directory holds what a node needs: `ca.pem`, `<id>.pem` and `<id>.key`;
-`labkit certificates` makes it.
+Connections use TLS 1.3. Both sides present a certificate that the cluster's own authority has
+signed, and whose subject alternative name is the node's id. A node that claims any other id is
+refused. A node needs a directory with `ca.pem`, `<id>.pem` and `<id>.key`, which
+`labkit certificates` creates.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from labkit.errors import LabkitError
 class Tls:
     """The certificates of one node, from a directory.
 
-    Raises LabkitError if they are not there, or not its own.
+    Raises LabkitError if one of the files is missing or cannot be loaded.
     """
 
     def __init__(self, directory: str | Path, id: str):

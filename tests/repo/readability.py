@@ -23,10 +23,10 @@ CHECKED = (
 )
 GENERATED = "exercises/*/given.py"
 
-# With more, a reader has to count arguments to learn what each one means. Ruff's PLR0917 sets the
-# same limit for definitions, but does not see the constructors that dataclasses generate.
+# In a longer call, a reader has to count arguments to learn what each one means. Ruff's PLR0917
+# sets the same limit for definitions, but does not see the constructors that dataclasses generate.
 MAX_POSITIONAL_ARGUMENTS = 5
-# The arguments of these all mean the same, so their positions do not matter.
+# These functions take any number of similar arguments, which cannot be passed by keyword.
 VARIADIC_FUNCTIONS = {
     "earlier",
     "print",
@@ -38,7 +38,7 @@ VARIADIC_FUNCTIONS = {
     "add_row",
     "joinpath",
 }
-# Enough for two loops and a filter.
+# The `for` and `if` clauses that a comprehension may have: enough for two loops and a filter.
 MAX_COMPREHENSION_CLAUSES = 3
 
 
@@ -57,7 +57,9 @@ def find_problems(source: str) -> list[Problem]:
     for node in ast.walk(tree):
         for rule in RULES:
             if advice := rule(node):
-                problems.add(Problem(getattr(node, "lineno", None) or node.iter.lineno, advice))
+                # The `for` clause of a comprehension has no line number of its own.
+                line = node.iter.lineno if isinstance(node, ast.comprehension) else node.lineno
+                problems.add(Problem(line, advice))
     return sorted(problems)
 
 

@@ -30,7 +30,7 @@ from labkit.maelstrom.verdict import Verdict, count, listed
 
 Anomalies = dict[str, list[str]]  # The descriptions of all instances, by the anomaly's name.
 
-MAX_MESSAGE_LENGTH = 80  # Of a message that is quoted in a finding, in characters.
+MAX_MESSAGE_LENGTH = 80  # A finding quotes at most this many characters of a message.
 
 
 class _Log:
@@ -42,7 +42,7 @@ class _Log:
         self.offsets_of: dict[str, set[int]] = defaultdict(set)
         self.acknowledged: dict[int, Op] = {}  # The send that was given each offset.
         self.polled: set[int] = set()
-        self.send_errors: dict[str, str] = {}  # By message.
+        self.send_errors: dict[str, str] = {}  # The error of each message whose send failed.
         self.sorted_offsets: list[int] = []
 
     def observe(self, offset: int, message: str, witness: str) -> None:

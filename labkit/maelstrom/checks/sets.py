@@ -147,7 +147,7 @@ def _find_impossible_reads(
     reads: list[tuple[Op, list[str]]], elements: dict[str, Element], noun: str
 ) -> list[str]:
     """Describe reads of elements that nobody had added, and reads that return an element twice."""
-    findings: dict[tuple[str, str], str] = {}  # Only the first for each problem and element.
+    findings: dict[tuple[str, str], str] = {}  # The first finding for each problem and element.
     for read, items in reads:
         distinct = set(items)
         for item in distinct:
@@ -183,18 +183,18 @@ def _mark_known(elements: dict[str, Element], reads: Reads) -> None:
 
 def _mark_last_reads(elements: dict[str, Element], reads: Reads) -> None:
     """Record the last read that returned each element, and the last read that missed it."""
-    without_present = set(elements)
-    without_absent = set(elements)
+    lacking_last_present = set(elements)
+    lacking_last_absent = set(elements)
     for read, items in reversed(reads):
-        for name in without_present & items:
+        for name in lacking_last_present & items:
             elements[name].last_present = read
-        without_present -= items
+        lacking_last_present -= items
 
-        for name in without_absent - items:
+        for name in lacking_last_absent - items:
             # A read cannot miss an element whose addition began after the read had completed.
             if elements[name].addition.invoked < _completion_index(read):
                 elements[name].last_absent = read
-                without_absent.remove(name)
+                lacking_last_absent.remove(name)
 
 
 def _mark_finally_missing(history: History, elements: dict[str, Element], reads: Reads) -> None:

@@ -4,7 +4,8 @@ Each node stores the sum of its own additions under its own key. Nobody else wri
 no addition is lost, and the counter is the sum of all keys.
 
 seq-kv may answer a read from an old state. But it applies the write of a new value to the newest
-state, and never shows a client an older state than it has seen. So a node writes before it reads.
+state, and never shows a client an older state than it has seen. So a node writes a new value
+before it reads, which makes its reads current.
 """
 
 import asyncio

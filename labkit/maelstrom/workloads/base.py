@@ -48,7 +48,7 @@ class Workload:
 
     Attributes:
         name: Its name on the command line.
-        read_only: The operations that change nothing, so that a timeout counts as a failure.
+        read_only: The operations that change nothing. Their timeouts are "fail", not "info".
         refusable: The operations that a correct system may refuse every time.
         has_final: Whether the test ends with a recovery period and final reads.
     """

@@ -45,7 +45,8 @@ class Kafka(Workload):
         self._active_keys = [str(number) for number in range(key_count)]
         self._all_keys = list(self._active_keys)
         self._send_counts: Counter[str] = Counter()
-        self._highest_offsets: dict[str, int] = {}  # Acknowledged or polled, by any client.
+        # For each key, the highest offset that any client has sent to or polled.
+        self._highest_offsets: dict[str, int] = {}
 
     def next(self, worker: Worker) -> Op:
         draw = self.rng.random()

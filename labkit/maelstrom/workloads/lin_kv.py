@@ -29,7 +29,10 @@ class _Group:
 
 
 class LinKV(Workload):
-    """Reads, writes and compare-and-sets registers. Two workers of each node share a key."""
+    """Runs reads, writes and compare-and-sets on registers.
+
+    The workers form groups with two workers for each node, and each group uses one key at a time.
+    """
 
     name = "lin-kv"
     read_only = frozenset({"read"})
@@ -37,6 +40,7 @@ class LinKV(Workload):
 
     def __init__(self, options: Options):
         super().__init__(options)
+        # Leave time for several rounds of messages between the nodes.
         self.timeout = options.timeout or max(10 * options.latency, 1.0)
         self._unused_keys = itertools.count()
         self._groups: dict[int, _Group] = {}

@@ -23,8 +23,8 @@ NEEDS_OS = (
 )
 # A browser cannot interrupt its kernel, so a cell's own code is stopped after this many seconds.
 CELL_TIME_LIMIT = 20.0
-# While Python runs, it ticks five times a second. After this many seconds without a tick it must
-# have been idle, so the cell is not in a busy loop.
+# While Python runs, `Kernel.tick` is called five times a second. After this many seconds without a
+# call, Python must have been idle, so the cell is not in a busy loop.
 IDLE_GAP = 2.0
 # Code that probably draws a figure, so that matplotlib has to be loaded before it runs.
 DRAWS = re.compile(r"matplotlib|\bfigures\b|labkit\.(labs|units)\.\w+(\.| import )display\b")
@@ -35,7 +35,7 @@ class Kernel:
 
     def __init__(self, shell: Any):
         self._shell = shell
-        self._busy_since = 0.0  # since when the cell's own code has run without a break
+        self._busy_since = 0.0  # when the cell's own code began to run without a break
         self._last_tick = 0.0
         self._stand_in: MissingMatplotlib | None = None
         if not hasattr(pyodide_js.lockfile.packages, "matplotlib"):

@@ -22,10 +22,12 @@ if TYPE_CHECKING:
 # This environment variable names an installation with a folder `bin`. If it is set, labkit looks
 # nowhere else.
 VARIABLE = "LABKIT_ENGINES"
+# The default installations, for an ordinary user and for root.
 PREFIX = "~/.labkit-engines"
 ROOT_PREFIX = "/opt/labkit-engines"
 USER = "nobody"  # the user that runs the engines in place of root
-INSTALL_LIBRARIES = "pip install etcd3gw psutil psycopg-binary psycopg valkey"  # extra `testbed`
+# This command installs the same packages as labkit's extra `testbed`.
+INSTALL_LIBRARIES = "pip install etcd3gw psutil psycopg-binary psycopg valkey"
 LOOPBACK = "127.0.0.1"
 # The seconds after which a client library gives up. A `RealClient` has usually timed out long
 # before, so this only ends the thread that it has left behind.

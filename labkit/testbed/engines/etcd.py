@@ -11,7 +11,7 @@ from typing import Any, Literal
 from labkit.testbed.engines.base import LIBRARY_TIMEOUT, LOOPBACK, Engine
 from labkit.testbed.machine import Machine
 
-ANY_KEY = "eA=="  # "x" in base64, as etcd's HTTP API wants it
+ANY_KEY = "eA=="  # "x" in base64, as etcd's HTTP API requires
 
 
 @dataclass(kw_only=True)
@@ -105,7 +105,7 @@ class Etcd(Engine):
     def leader(self) -> str | None:
         from etcd3gw.exceptions import Etcd3Exception
 
-        claims = []
+        claims = []  # (term, id) of each member that believes it is the leader
         for id in self.ids:
             with suppress(Etcd3Exception):
                 status = self._post(id, "maintenance/status", {})

@@ -18,12 +18,12 @@ REFUSALS = (
     "40001",  # serialization failure
     "40P01",  # deadlock
     "25006",  # read-only transaction
-    "0A000",  # not supported, here on a replica
+    "0A000",  # feature not supported, which a replica may report
 )
 SETTINGS = (
     f"listen_addresses={LOOPBACK}",
     "unix_socket_directories=",
-    # This keeps it in the data folder, so that a killed server leaves nothing elsewhere.
+    # Keep shared memory in the data folder, so that a killed server leaves nothing elsewhere.
     "dynamic_shared_memory_type=mmap",
     # A crash here is never a power failure, and syncing a new data folder takes seconds.
     "fsync=off",
@@ -32,7 +32,7 @@ SETTINGS = (
     "deadlock_timeout=20ms",
     "wal_retrieve_retry_interval=200ms",
     "synchronous_standby_names=*",
-    "synchronous_commit=local",  # so the replica is asynchronous, unless a connection asks for more
+    "synchronous_commit=local",  # replication is asynchronous unless a connection overrides this
 )
 INITDB_OPTIONS = (
     f"--username={USER}",

@@ -12,7 +12,7 @@ from labkit.testbed.engines.base import LIBRARY_TIMEOUT, LOOPBACK, Engine
 from labkit.testbed.machine import Machine
 
 SERVICE = "store"  # the primary's name among the Sentinels
-SENTINEL_QUORUM = 2  # a majority of the three
+SENTINEL_QUORUM = 2  # a majority of the three Sentinels
 WAIT_MILLISECONDS = 200  # shorter than a client's default timeout, so that WAIT answers first
 # With Sentinel's default periods, an old primary would be demoted only eight seconds after a
 # partition. These are in milliseconds.
@@ -83,6 +83,7 @@ class Valkey(Engine):
         """
 
     def _replicating(self) -> bool:
+        """Whether both replicas confirm a write to the primary."""
         with closing(self._client(self._servers["n1"])) as primary:
             primary.set("ready", 1)
             return bool(primary.wait(2, WAIT_MILLISECONDS) == 2)

@@ -25,7 +25,7 @@ from labkit.testbed.supervisor.network import Network
 from labkit.testbed.supervisor.processes import Processes
 
 MAX_REQUEST_BYTES = 2**24  # a request can hold a whole file
-POLL_INTERVAL = 0.2  # seconds between two checks whether the supervisor should end
+POLL_INTERVAL = 0.2  # seconds between two checks of whether the supervisor should exit
 NETWORK_METHODS = ("port", "proxy", "partition", "verify")
 PROCESS_METHODS = ("write", "run", "start", "check", "log", "crash", "restart", "pause", "resume")
 
@@ -95,7 +95,7 @@ def main() -> None:
     programs = [Path(name) for name in sys.argv[1:]]
     if is_root():
         _drop_privileges()
-    tempfile.tempdir = None  # look again for a temporary folder, which this user can write to
+    tempfile.tempdir = None  # forget the cached folder, which the new user may not write to
     folder = Path(tempfile.mkdtemp(prefix="labkit-testbed-"))
     try:
         with suppress(BrokenPipeError):

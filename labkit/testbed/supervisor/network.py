@@ -97,7 +97,7 @@ class Network:
 
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             task = asyncio.current_task()
-            self._tasks.add(task)  # the loop keeps only weak references
+            self._tasks.add(task)  # the event loop keeps only weak references to tasks
             with closing(writer), suppress(OSError, asyncio.CancelledError):
                 address = writer.get_extra_info("peername")  # None if the peer has hung up
                 source = self._owner((address[1], proxy_port)) if address else None
@@ -122,7 +122,7 @@ class Network:
     ) -> None:
         """Copy one direction of a connection.
 
-        During a partition its bytes wait, as they do in TCP, and so does its end.
+        During a partition the bytes are delayed and not lost, as in TCP. Closing is delayed too.
         """
         with closing(writer):
             with suppress(OSError):
@@ -163,6 +163,6 @@ def _links(pid: int, table: dict[str, Link]) -> set[Link]:
             connections = psutil.Process(pid).net_connections("tcp4")
             return {(end.laddr.port, end.raddr.port) for end in connections if end.raddr}
         for descriptor in os.listdir(f"/proc/{pid}/fd"):
-            with suppress(OSError, KeyError):  # it was closed meanwhile, or is no TCP socket
+            with suppress(OSError, KeyError):  # it was closed meanwhile, or is not a TCP socket
                 links.add(table[os.readlink(f"/proc/{pid}/fd/{descriptor}")])
     return links

@@ -32,7 +32,7 @@ PR_SET_CHILD_SUBREAPER = 36
 class Processes:
     """Runs `programs` in `folder`.
 
-    `running` has the processes that were started for each node, without children.
+    `running` holds the processes that were started for each node, but not their descendants.
     """
 
     def __init__(self, folder: Path, programs: list[Path]):
@@ -77,6 +77,7 @@ class Processes:
                 stdin=subprocess.DEVNULL,
                 stdout=self._logs[id],
                 stderr=subprocess.STDOUT,
+                # On Linux, the server is killed if the supervisor dies.
                 preexec_fn=lambda: _prctl(PR_SET_PDEATHSIG, signal.SIGKILL),
             )
         except OSError as error:
@@ -99,7 +100,7 @@ class Processes:
         assert isinstance(process.args, list)
         log = self.log(id)
         status = process.returncode
-        ended = "did not finish in time" if status is None else f"ended with status {status}"
+        outcome = "did not finish in time" if status is None else f"ended with status {status}"
         if "already in use" in log.lower():
             fix = (
                 "Another program has taken its port. Create the cluster again, and it gets other "
@@ -110,7 +111,7 @@ class Processes:
                 "If the log does not explain it, try the engines from conda-forge: "
                 f"`{install_command()}`."
             )
-        return EngineError(f"{Path(process.args[0]).name} on {id} {ended}. {fix} {log}")
+        return EngineError(f"{Path(process.args[0]).name} on {id} {outcome}. {fix} {log}")
 
     def log(self, id: str) -> str:
         """Return the end of a node's output, for an error message."""
@@ -121,7 +122,7 @@ class Processes:
         return "\n  ".join(["The end of its log:", *(line[:LOG_LINE_LENGTH] for line in lines)])
 
     def family(self, id: str) -> list[psutil.Process]:
-        """A node's processes and their descendants: PostgreSQL has one for each connection."""
+        """Return a node's processes and their descendants, such as PostgreSQL's backends."""
         family = []
         for process in self.running[id]:
             with suppress(psutil.Error):
