@@ -98,10 +98,10 @@ def members(archive: Path | io.BytesIO, size: int) -> Iterator[File]:
         UnreadableFile: It is damaged, names a path outside its folder, or expands too much.
     """
     try:
-        opened = zipfile.ZipFile(archive)
+        zip_file = zipfile.ZipFile(archive)
     except (zipfile.BadZipFile, OSError, ValueError, NotImplementedError):
         raise UnreadableFile("the zip is damaged or incomplete; download it again") from None
-    entries = [entry for entry in opened.infolist() if not entry.is_dir()]
+    entries = [entry for entry in zip_file.infolist() if not entry.is_dir()]
     total = sum(entry.file_size for entry in entries)
     if len(entries) > ENTRY_LIMIT or total > FILE_LIMIT + EXPANSION_LIMIT * size:
         raise UnreadableFile(
@@ -115,7 +115,7 @@ def members(archive: Path | io.BytesIO, size: int) -> Iterator[File]:
             )
         if path.parts and not _is_litter(path):
             modified = time.mktime((*entry.date_time, 0, 0, -1))
-            yield File(path, modified, partial(_read_member, opened, entry))
+            yield File(path, modified, partial(_read_member, zip_file, entry))
 
 
 def _entry_name(entry: zipfile.ZipInfo) -> str:

@@ -29,7 +29,7 @@ class Task:
 def stale(attempts: Collection[Attempt], seeds: Seeds, runs: int | None) -> list[Task]:
     """Return a task for each attempt that has no result for the present lab, labkit and seeds.
 
-    A full result is never replaced by one with fewer `runs`.
+    An up-to-date result with the full number of runs is never replaced by one with fewer `runs`.
     """
 
     @cache

@@ -82,7 +82,7 @@ class _Absent:
 
 
 def prepare() -> None:
-    """Hide the modules that a submission may not use, and make `check` and its like do nothing."""
+    """Hide the modules that a submission may not use, and make notebook commands do nothing."""
     importlib.import_module("labkit.shared_memory")  # Import it here, so that no fork has to.
 
     for name in list(sys.modules):
@@ -369,15 +369,15 @@ class Outbox(Network):
     def store(self, process: Any, key: Any, value: Any, deleted: bool) -> None:
         if self._disk_is_full and not deleted:
             raise disk_full()
-        kept = 0
+        prefix_length = 0
         # A node rewrites its whole log whenever it grows, so send only what follows the unchanged
         # prefix. The prefix is counted with iterators, because a Python loop would be slow.
         if type(key) is str and type(value) is list:
             is_unchanged = map(is_, self._stored_lists.get(key, ()), value)
-            kept = sum(takewhile(bool, is_unchanged))
+            prefix_length = sum(takewhile(bool, is_unchanged))
             self._stored_lists[key] = value
-            value = value[kept:]
-        self.effects.append(wire.Store(wire.pack(key), wire.pack(value), deleted, kept))
+            value = value[prefix_length:]
+        self.effects.append(wire.Store(wire.pack(key), wire.pack(value), deleted, prefix_length))
 
     def sync(self, process: Any) -> None:
         self.effects.append(wire.Sync())

@@ -82,7 +82,7 @@ def collect(
     Args:
         source: A zip, a folder or a single notebook.
         course: The course whose labs they are for.
-        lab: The lab that they were handed in for. By default, the notebooks say.
+        lab: The lab that they were handed in for. By default, it is read from the notebooks.
 
     Raises:
         LabkitError: There is nothing to grade, the archive is refused, or no notebook names a lab
@@ -137,7 +137,7 @@ def _stem(name: str) -> str:
     return COPY.sub("", stem).strip() or name
 
 
-# -- whose is it?
+# -- identifying the students
 
 
 def _identify_students(files: list[File], labs: Sequence[str]) -> Iterator[tuple[File, _Candidate]]:
@@ -157,7 +157,7 @@ def _identify_students(files: list[File], labs: Sequence[str]) -> Iterator[tuple
 
     for file in files:
         plain = Submission(student="", lab="", file=str(file.path), order=file.time, time=file.time)
-        top_name, *below = file.path.parts[depth:]
+        top_name, *inner_parts = file.path.parts[depth:]
         stamped_folders = [folder for folder in file.path.parents if folder in timestamps]
         if moodle := _match_moodle(file.path):
             yield file, _Candidate(_from_moodle(plain, moodle), assignment="")
@@ -168,7 +168,7 @@ def _identify_students(files: list[File], labs: Sequence[str]) -> Iterator[tuple
             submission = _from_nbgrader(plain, folder, timestamps[folder])
             yield file, _Candidate(submission, assignment=folder.name)
         else:
-            student = top_name if below else _stem(top_name)
+            student = top_name if inner_parts else _stem(top_name)
             yield file, _Candidate(replace(plain, student=student), assignment=None)
 
 
@@ -246,14 +246,14 @@ def _read_timestamp(file: File) -> float | None:
     with suppress(LabkitError, ValueError):
         text = file.read().decode().strip()
         # ISO 8601 allows neither a zone's name nor a space before an offset.
-        when = datetime.fromisoformat(re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", text))
-        if when.tzinfo is None:
-            when = when.replace(tzinfo=UTC)
-        return when.timestamp()
+        submitted = datetime.fromisoformat(re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", text))
+        if submitted.tzinfo is None:
+            submitted = submitted.replace(tzinfo=UTC)
+        return submitted.timestamp()
     return None
 
 
-# -- what is in it?
+# -- reading the notebooks
 
 
 def _read_notebooks(
@@ -300,14 +300,14 @@ def _without_outputs(notebook: Notebook) -> Notebook:
     for cell in notebook["cells"]:
         role = cells.role(cell)
         is_code = cell.get("cell_type") == "code"
-        kept: dict[str, Any] = {
+        kept_cell: dict[str, Any] = {
             "cell_type": "code" if is_code else "markdown",
             "metadata": {"labkit": {"role": role}},
             "source": _valid_unicode(cells.source_of(cell)) if is_code or role else "",
         }
         with suppress(RecursionError):
-            kept["outputs"] = _defence_outputs(cell)
-        kept_cells.append(kept)
+            kept_cell["outputs"] = _defence_outputs(cell)
+        kept_cells.append(kept_cell)
     return {"cells": kept_cells}
 
 
@@ -331,7 +331,7 @@ def code_digest(notebook: Notebook) -> str:
     return hashlib.sha256(json.dumps(content).encode()).hexdigest()
 
 
-# -- which lab is it for, and which file counts?
+# -- assigning labs, and choosing each student's file
 
 
 def _assign_labs(

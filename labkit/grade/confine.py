@@ -31,6 +31,7 @@ CAP_DAC_OVERRIDE = 1
 CAP_DAC_READ_SEARCH = 2
 LINUX_CAPABILITY_VERSION_3 = 0x20080522
 SIGKILL = 9  # The module `signal` lacks this name on Windows.
+_FD_UPPER_BOUND = 1 << 16  # All open file descriptors are assumed to be below this number.
 
 
 @functools.cache
@@ -82,10 +83,10 @@ def set_limits(memory: int, cpu: int, *, processes: bool) -> None:
         resource.setrlimit(resource.RLIMIT_NPROC, (0, 0))
 
 
-def close_all_except(*kept: int) -> None:
-    """Close every file descriptor other than the standard streams and `kept`."""
+def close_all_except(*kept_fds: int) -> None:
+    """Close every file descriptor other than the standard streams and `kept_fds`."""
     first = 3
-    for fd in (*sorted(kept), 1 << 16):
+    for fd in (*sorted(kept_fds), _FD_UPPER_BOUND):
         if first < fd:
             os.closerange(first, fd)
         first = fd + 1
@@ -105,7 +106,7 @@ def hide_memory() -> None:
 
 
 def drop_root(*, keep_reading: bool = False) -> None:
-    """Switch to the user `nobody` and drop all capabilities, if this process is root.
+    """Switch to the user `nobody` and drop the capabilities, if this process is root.
 
     Some containers forbid the switch; the capabilities are dropped anyway.
 
@@ -123,18 +124,20 @@ def drop_root(*, keep_reading: bool = False) -> None:
     _check(libc().capget(header, capabilities), "capget")
     effective = capabilities[0]
 
-    kept = 0
+    kept_capability = 0
     if keep_reading:  # Prefer the capability that allows only reading.
-        kept = effective & (1 << CAP_DAC_READ_SEARCH) or effective & (1 << CAP_DAC_OVERRIDE)
+        kept_capability = effective & (1 << CAP_DAC_READ_SEARCH) or effective & (
+            1 << CAP_DAC_OVERRIDE
+        )
 
     _prctl(PR_SET_KEEPCAPS, 1)
     # Without either capability, the process can keep reading root's files only by staying root.
-    if kept or not keep_reading:
+    if kept_capability or not keep_reading:
         with contextlib.suppress(OSError):
             os.setgroups([])
             os.setresgid(NOBODY, NOBODY, NOBODY)
             os.setresuid(NOBODY, NOBODY, NOBODY)
-    new_capabilities = struct.pack("=6I", *(kept, kept, 0), *(0, 0, 0))
+    new_capabilities = struct.pack("=6I", *(kept_capability, kept_capability, 0), *(0, 0, 0))
     _check(libc().capset(header, new_capabilities), "capset")
 
 
@@ -150,6 +153,7 @@ _CREATE_RULESET = 444
 _ADD_RULE = 445
 _RESTRICT_SELF = 446
 
+_CREATE_RULESET_VERSION = 1  # This flag asks for the ABI version instead of a new ruleset.
 _RULE_PATH_BENEATH = 1
 
 # Access rights, named as in linux/landlock.h.
@@ -164,8 +168,9 @@ _SCOPE_ABSTRACT_SOCKETS_AND_SIGNALS = 0b11
 
 
 def landlock_version() -> int:
-    """The kernel's Landlock ABI, or 0 where there is none."""
-    return max(0, libc().syscall(_CREATE_RULESET, None, ctypes.c_size_t(0), ctypes.c_uint(1)))
+    """Return the version of the kernel's Landlock ABI, or 0 if the kernel lacks Landlock."""
+    flags = ctypes.c_uint(_CREATE_RULESET_VERSION)
+    return max(0, libc().syscall(_CREATE_RULESET, None, ctypes.c_size_t(0), flags))
 
 
 def landlock(readable: Iterable[str], hidden: Sequence[str], listable: Iterable[str]) -> None:
@@ -355,7 +360,7 @@ def seccomp_works() -> bool:
     if platform.machine() not in _AUDIT_ARCHITECTURES:
         return False
     _node_filter()  # Fill the cache now, so that no fork has to build the filter.
-    # A null filter is refused with EFAULT where filters are known, with EINVAL where they are not.
+    # A kernel that supports filters refuses a null pointer with EFAULT; any other, with EINVAL.
     libc().prctl(PR_SET_SECCOMP, ctypes.c_ulong(SECCOMP_MODE_FILTER), None, None, None)
     return ctypes.get_errno() == errno.EFAULT
 
@@ -462,7 +467,7 @@ def seccomp() -> None:
 def trap_file_access() -> None:
     """Install the filter for `labkit.grade.broker`.
 
-    Together with `seccomp`, it leaves no call that takes a path.
+    With this filter and that of `seccomp`, the kernel executes no system call that takes a path.
     """
     body: list[Instruction] = []
     for name in (*BROKERED, *_NOT_BROKERED):

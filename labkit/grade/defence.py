@@ -45,7 +45,7 @@ def _output_texts(notebook: dict[str, Any]) -> Iterator[str]:
 
 
 def mark(
-    exercise: Exercise, program: Program, where: Sandbox, word: str, code: str
+    exercise: Exercise, program: Program, sandbox: Sandbox, word: str, code: str
 ) -> tuple[int, int]:
     """Mark the answers in a defence's code.
 
@@ -54,7 +54,7 @@ def mark(
     Args:
         exercise: The exercise that was defended.
         program: The student's program.
-        where: The sandbox in which it runs.
+        sandbox: The sandbox in which it runs.
         word: The instructor's word.
         code: The code from `find_code`.
 
@@ -68,7 +68,7 @@ def mark(
     """
     if not re.fullmatch(CODE, code):
         raise LabkitError(f"{code!r:.40} is not the code of a defence, such as 'ABCDA-12ef'")
-    asked = _questions(exercise, program, where, normalize_word(word))
+    asked = _questions(exercise, program, sandbox, normalize_word(word))
 
     letters = code.partition("-")[0]
     answers = []
@@ -90,13 +90,13 @@ def mark(
 
 
 def _questions(
-    exercise: Exercise, program: Program, where: Sandbox, word: str
+    exercise: Exercise, program: Program, sandbox: Sandbox, word: str
 ) -> list[DefenceQuestion]:
     budget = Budget(SubmissionLimits(cpu=exercise.budget))
     try:
         with (
             budget.enforced(),
-            Child(program.cells, exercise.nodes, where, budget, program.given) as child,
+            Child(program.cells, exercise.nodes, sandbox, budget, program.given) as child,
         ):
             child.load()
             asked = list(islice(questions(exercise, builder(child), word), QUESTION_COUNT))

@@ -178,14 +178,14 @@ class Gradebook:
     def set_roster(self, lab: str, roster: Roster, column: str) -> None:
         """Store a lab's roster, and the header of its column for the marks.
 
-        Whatever was filed under a student's name or login moves to the student's id in the roster.
+        Attempts and defences stored under a student's name or login move to the id in the roster.
         """
         with self._transaction():
             self._execute("INSERT OR IGNORE INTO labs (name) VALUES (?)", lab)
             update = "UPDATE labs SET roster = ?, roster_column = ?, roster_time = ? WHERE name = ?"
             self._execute(update, roster.data, column, time.time(), lab)
 
-            # `identify` files Moodle students who share a name under such ids.
+            # `identify` gives Moodle students who share a name an id of the form "name (LMS id)".
             participants = {
                 f"{student.name} ({student.lms_id})": student for student in roster.students
             }
@@ -221,7 +221,7 @@ class Gradebook:
         return Roster(data), column
 
     def identify(self, submissions: Sequence[Submission]) -> None:
-        """Replace each student's name in the files by the id in the roster, if there is one."""
+        """Set each submission's student to the id and the name in the roster, if it lists them."""
         latest_roster = self._roster_of(None)
         labs = {submission.lab for submission in submissions}
         lab_rosters = {lab: self._roster_of(lab) for lab in labs}
@@ -258,7 +258,7 @@ class Gradebook:
     def add(self, collected: Iterable[tuple[Submission, Notebook]]) -> None:
         """Add the submissions that are new.
 
-        Each becomes its student's current attempt, unless it is an older one.
+        Each becomes its student's current attempt, unless it is older than the current one.
         """
         insert = "INSERT OR IGNORE INTO students VALUES (?, ?)"
         with self._transaction():
@@ -395,9 +395,9 @@ class Gradebook:
 
     @contextmanager
     def publishing(self) -> Iterator[None]:
-        """Keep other graders from writing generated files meanwhile.
+        """Hold a lock that keeps other graders from writing generated files.
 
-        The lock ends with the process.
+        The lock is released even if the process is killed.
         """
         lock = sqlite3.connect(self.folder / ".lock", timeout=LOCK_TIMEOUT, isolation_level=None)
         with closing(lock):
@@ -413,9 +413,15 @@ class Gradebook:
         return path.is_file() and self._value(query, name, _digest(path)) == inputs
 
     def publish(self, name: str, content: bytes | Path, inputs: str = "") -> Path | None:
-        """Write a generated file atomically; `content` may be a `draft`.
+        """Write a generated file atomically.
 
-        If the file there was edited by hand, it is renamed first, and its new path is returned.
+        Args:
+            name: The file's path within the gradebook's folder.
+            content: Its bytes, or a file that `draft` has created.
+            inputs: Identifies what it was generated from, for `is_generated_from`.
+
+        Returns:
+            If the existing file was edited by hand, the path to which it was moved; otherwise None.
         """
         if isinstance(content, Path):
             draft = content

@@ -24,12 +24,12 @@ from labkit.grade.program import EARLIER
 from labkit.grade.referee import Referee
 from labkit.grade.sandbox import Sandbox
 
-SOURCE_LIMIT = 500_000  # characters of a program
+SOURCE_LIMIT = 500_000  # the maximum length of a student's code, in characters
 
 
 @dataclass
 class Outcome:
-    """What running a program has shown."""
+    """The status and the statistics of judging a program, from which its `Verdict` is built."""
 
     status: str
     message: str
@@ -60,7 +60,7 @@ def lab_version(lab: str) -> str:
 
 
 def lowered_runs(runs: int | None) -> str:
-    """A warning if `--seeds` or the environment limits the runs; otherwise ""."""
+    """Return a warning if `--seeds` or the environment limits the number of runs, or else ""."""
     causes = []
     if runs is not None:
         causes.append(f"--seeds {runs}")
@@ -89,9 +89,9 @@ def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
 
 
 def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
-    """The program in a saved notebook, after the course's answers to earlier labs.
+    """Return the program in a saved notebook, preceded by the course's answers to earlier labs.
 
-    Raises `CourseError`.
+    Raises `CourseError` if a file of the course is missing or invalid.
     """
     lab = current_course().lab(exercise.name)
     program = saved_program(lab, exercise.nodes, notebook)
@@ -101,7 +101,7 @@ def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
     return program
 
 
-def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> Result:
+def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) -> Result:
     """Grade a submission.
 
     Errors of the submission and of the lab become a status. Errors of the machine are raised.
@@ -117,7 +117,7 @@ def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> R
 
     outcome = _reject_without_running(exercise, program)
     if outcome is None:
-        outcome = run(exercise, program, where, job.secret, limits)
+        outcome = run(exercise, program, sandbox, job.secret, limits)
 
     verdict = Verdict(
         status=outcome.status,
@@ -131,7 +131,7 @@ def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> R
         events=outcome.events,
         seconds=round(time.monotonic() - started, 3),
         cpu=round(outcome.cpu, 3),
-        sandbox=where.name,
+        sandbox=sandbox.name,
         secret=job.secret,
         seeds=list(outcome.seeds),
         strict_runs=outcome.strict_runs,
@@ -225,7 +225,7 @@ def _counterexample(failure: Failure) -> Counterexample:
 def run(
     exercise: Exercise,
     program: Program,
-    where: Sandbox,
+    sandbox: Sandbox,
     secret: str,
     limits: SubmissionLimits | None = None,
 ) -> Outcome:
@@ -235,10 +235,10 @@ def run(
     """
     budget = Budget(limits or SubmissionLimits(cpu=exercise.budget))
     try:
-        with budget.enforced(), Referee(exercise, program, where, secret, budget) as referee:
+        with budget.enforced(), Referee(exercise, program, sandbox, secret, budget) as referee:
             referee.judge()
     except LoadError as error:
-        if lab_error := _broken_given_code(program, where):
+        if lab_error := _broken_given_code(program, sandbox):
             return lab_error
         return Outcome("wrong", f"its cells do not run: {error}", traceback=error.traceback)
     except (SubmissionError, BudgetSpent) as error:
@@ -260,11 +260,11 @@ def run(
     )
 
 
-def _broken_given_code(program: Program, where: Sandbox) -> Outcome | None:
-    """The outcome if the course's own cells fail without the student's."""
+def _broken_given_code(program: Program, sandbox: Sandbox) -> Outcome | None:
+    """Return a "lab error" outcome if the given cells fail even without the student's."""
     given = [(name, source) for name, source in program.cells if name in program.given]
     try:
-        with Child(given, (), where, given=program.given) as child:
+        with Child(given, (), sandbox, given=program.given) as child:
             child.load()
     except LoadError as error:
         return Outcome(
@@ -274,9 +274,10 @@ def _broken_given_code(program: Program, where: Sandbox) -> Outcome | None:
 
 
 def _summary(referee: Referee) -> tuple[str, str]:
-    """The status and the message of a grade.
+    """Return the status and the message of a grade.
 
-    A part without a score decides the status, or else the first problem.
+    A problem that leaves a part without a score decides the status. If there is none, the first
+    problem does.
     """
     results = referee.results
     remarks = []

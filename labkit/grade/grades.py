@@ -5,7 +5,7 @@ from typing import Any
 import msgspec
 
 INFRASTRUCTURE = "infrastructure error"
-# statuses without a score
+# A submission with one of these statuses gets no score.
 UNSCORED = (INFRASTRUCTURE, "lab error", "undecided", "unreadable", "missing", "pending")
 STATUSES = ("ok", "wrong", "timeout", "out of memory", "crashed", "tampered", *UNSCORED)
 
@@ -18,7 +18,7 @@ class Submission(msgspec.Struct, kw_only=True):
     file: str  # its path in the download
     name: str = ""  # the student's name
     layout: str = "plain"  # the download's layout: "canvas", "moodle", "nbgrader" or "plain"
-    # Canvas's user id, or Moodle's participant id, which differs between assignments
+    # Canvas's user id or Moodle's participant id. The latter differs between assignments.
     lms_id: str = ""
     feedback: str = ""  # the path that the LMS expects for the feedback page
     order: float = 0.0  # a sort key, which is higher for a later submission in the same layout
@@ -87,7 +87,7 @@ class Evidence(msgspec.Struct, kw_only=True):
     title: str = ""  # the lab's title
     code: list[tuple[str, str]] = []  # the student's cells as they were graded: (name, source)
     counterexamples: dict[str, Counterexample] = {}  # by the name of the part
-    slip: str = ""
+    slip: str = ""  # a hint about a Python mistake, such as a missing `await`
     traceback: str = ""
     printed: list[str] = []
 
@@ -110,7 +110,7 @@ class Job(msgspec.Struct):
         lab: The lab's name.
         notebook: The notebook's JSON data.
         secret: The secret from which the lab's seeds are derived.
-        runs: The most runs for each part, or None for as many as the lab asks for.
+        runs: The limit on each part's runs, or None for as many as the lab asks for.
     """
 
     lab: str

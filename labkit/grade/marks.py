@@ -65,7 +65,7 @@ class Mark:
     def review(self) -> list[str]:
         """The reasons why a person should look at this mark.
 
-        An override settles those that concern the score.
+        If the score was overridden by hand, doubts about the autograder's score are left out.
         """
         reasons = []
         if self.on_roster is False:

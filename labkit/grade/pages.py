@@ -99,7 +99,7 @@ def version() -> str:
 def _replay(example: Counterexample) -> Markup:
     try:
         return Markup(replay_of(json.loads(example.document), example.message))
-    except Exception:  # One student's odd data must not prevent the pages of the others.
+    except Exception:  # One student's malformed data must not stop the other pages.
         return Markup("<p>This run cannot be shown here.</p>")
 
 

@@ -29,12 +29,12 @@ from labkit.grade.program import EARLIER
 # budget's alarm, because each alarm restarts the wait.
 POLL_INTERVAL = 0.1
 SEND_TIMEOUT = 5  # seconds for which a process may leave its input unread
-# A process that has used no more processor time than this, in seconds, counts as idle.
+# A silent process counts as idle until it has used this many more seconds of processor time.
 IDLE_CPU = 0.01
 # The least address space for a process, in bytes. The interpreter alone takes about half of it.
 MIN_MEMORY = 64 << 20
 CPU_QUERY_INTERVAL = 2_000  # replies between two updates of the processor time in the budget
-TOTAL_PRINT_LIMIT = 10_000  # characters of output after which no more is kept
+TOTAL_PRINT_LIMIT = 10_000  # Printed output is discarded once this many characters are stored.
 
 # A confined process cannot send signals, so these come from the system or from a person.
 EXTERNAL_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP", "SIGINT", "SIGQUIT")
@@ -60,7 +60,7 @@ class LoadError(LabkitError):
         self.traceback = traceback
 
 
-# -- what is shared by all submissions
+# -- the fork servers, which all submissions share
 
 
 class ForkServer:
@@ -69,7 +69,7 @@ class ForkServer:
     With a course, its processes judge whole clusters; without one, each runs a single node.
     """
 
-    def __init__(self, where: sandbox.Sandbox, course: Course | None):
+    def __init__(self, chosen_sandbox: sandbox.Sandbox, course: Course | None):
         self.link, sandbox_end = socket.socketpair()
         module = "child" if course is None else "search"
         statement = (
@@ -78,7 +78,7 @@ class ForkServer:
             f"zygote.main({sandbox_end.fileno()}, {module}.serve)"
         )
         self._process: subprocess.Popen[bytes] = sandbox.launch(
-            where, statement, fds=(sandbox_end.fileno(),), course=course
+            chosen_sandbox, statement, fds=(sandbox_end.fileno(),), course=course
         )
         sandbox_end.close()
 
@@ -104,14 +104,16 @@ def _fork_servers() -> dict[tuple[sandbox.Sandbox, Course | None], ForkServer]:
     return {}
 
 
-def _start_zygote(where: sandbox.Sandbox, course: Course | None, program: bytes) -> socket.socket:
+def _start_zygote(
+    chosen_sandbox: sandbox.Sandbox, course: Course | None, program: bytes
+) -> socket.socket:
     """Start a zygote that holds the program, and return the connection to it."""
     servers = _fork_servers()
-    key = (where, course)
+    key = (chosen_sandbox, course)
     # The system may have killed the server, as when memory is short, so try once more with another.
     for _ in range(2):
         if key not in servers:
-            servers[key] = ForkServer(where, course)
+            servers[key] = ForkServer(chosen_sandbox, course)
         link, zygote_end = socket.socketpair()
         link.settimeout(30.0)
         with contextlib.suppress(OSError), zygote_end:
@@ -143,7 +145,7 @@ class Child:
     Args:
         cells: The name and the source of each cell.
         nodes: The names of the classes that the student must define.
-        where: The sandbox to use.
+        chosen_sandbox: The sandbox to use.
         budget: The budget to charge. By default, a new one with the default limits.
         given: The names of the cells that the exercise provides. A node whose class is not in
             `nodes` runs only these.
@@ -160,7 +162,7 @@ class Child:
         self,
         cells: Sequence[tuple[str, str]],
         nodes: Sequence[str],
-        where: sandbox.Sandbox,
+        chosen_sandbox: sandbox.Sandbox,
         budget: Budget | None = None,
         given: Sequence[str] = (),
         *,
@@ -187,13 +189,13 @@ class Child:
             cells=list(cells), given=list(given), nodes=list(nodes), cpu=int(self.limits.cpu) + 1
         )
         course = current_course() if whole else None
-        self._link = _start_zygote(where, course, wire.encode(program) + b"\n")
+        self._link = _start_zygote(chosen_sandbox, course, wire.encode(program) + b"\n")
 
     def load(self) -> None:
-        """Test that the cells run.
+        """Test that the cells run, and record the message classes that they define.
 
         Raises:
-            LoadError: They raise, or change a given message in a way that `check` refuses.
+            LoadError: The cells raise, or change a given message in a way that `check` refuses.
             SubmissionError: Their process fails.
         """
         channel = self.start()
@@ -211,7 +213,8 @@ class Child:
 
         self.messages = loaded.messages
         self._check_given_messages()
-        # The zygote has no limits, so it compiles the cells only after a limited process has.
+        # The zygote has no resource limits, so it compiles the cells only now that a confined
+        # process has compiled them successfully.
         self.command(wire.Command("compile"))
 
     def _check_given_messages(self) -> None:
@@ -330,7 +333,12 @@ class Channel:
     def exchange(self, line: bytes, name: str = "it") -> bytes:
         """Send one line and return the reply.
 
-        Raises `SubmissionError`, in which the process is called `name`.
+        Args:
+            line: The request, ending in a newline.
+            name: How error messages refer to the process.
+
+        Raises:
+            SubmissionError: The process has ended, exceeded a limit or broken the protocol.
         """
         child = self._child
         link = self._link
@@ -400,32 +408,33 @@ class Channel:
     def _wait_for_exit(self) -> wire.ExitStatus:
         """Return the process's status, after giving it a moment to exit."""
         for _ in range(20):
-            ended = self._child.command(wire.Command("ask", self._number))
-            if ended.status is not None:
+            exit_status = self._child.command(wire.Command("ask", self._number))
+            if exit_status.status is not None:
                 break
             time.sleep(0.02)
-        return ended
+        return exit_status
 
     def _diagnose_hangup(self, name: str) -> SubmissionError:
         """Find out why the connection was closed, and record that as the submission's error."""
         child = self._child
-        ended = self._wait_for_exit()
-        if ended.status is None:
+        exit_status = self._wait_for_exit()
+        if exit_status.status is None:
             return child.fail("crashed", f"{name} closed its connection to the referee")
 
-        if os.WIFEXITED(ended.status):
-            code = os.WEXITSTATUS(ended.status)
+        if os.WIFEXITED(exit_status.status):
+            code = os.WEXITSTATUS(exit_status.status)
             if code == wire.MEMORY_EXIT:
                 detail = f"{name} needed more than {self._memory >> 20} MB"
                 return child.fail("out of memory", detail)
             return child.fail("crashed", f"{name} ended its own process (exit status {code})")
 
-        number = os.WTERMSIG(ended.status)
-        # At the hard limit of processor time, the kernel sends SIGKILL instead of SIGXCPU.
-        if number == signal.SIGXCPU or ended.cpu >= child.limits.cpu - 0.5:
+        number = os.WTERMSIG(exit_status.status)
+        # At the hard limit of processor time, the kernel sends SIGKILL instead of SIGXCPU, so any
+        # signal close to the limit counts as a timeout.
+        if number == signal.SIGXCPU or exit_status.cpu >= child.limits.cpu - 0.5:
             detail = f"{name} computed for more than {child.limits.cpu:g} s in one run"
             return child.fail("timeout", detail)
-        if ended.peak > self._memory / 2:  # Probably an allocation failed in C code.
+        if exit_status.peak > self._memory / 2:  # Probably an allocation failed in C code.
             return child.fail("out of memory", f"{name} ran out of memory")
 
         signal_name = signal.Signals(number).name

@@ -36,10 +36,11 @@ from labkit.grade.sandbox import Sandbox, SandboxError
 # After a part with more events than this, its garbage is collected. Otherwise it would count
 # towards the next part's memory.
 COLLECT_AFTER_EVENTS = 3_000
-SHRINKING_RUNS = 12  # the most strict runs for shrinking a failure
+SHRINKING_RUNS = 12  # the maximum number of strict runs spent on shrinking a failure
 # How many more strict runs replace a broken search, as a multiple of `Adversary.strict_runs`.
 EXTRA_RUNS_FACTOR = 4
-# The search's events for each second of `Exercise.budget`. A reference answer needs about half.
+# How many events the search may simulate for each second of `Exercise.budget`. A reference answer
+# needs about half as many.
 SEARCH_EVENTS = 12_500
 # The processor time for one run of the search, as a multiple of the time for one event of a node.
 SEARCH_CPU_FACTOR = 5
@@ -80,7 +81,7 @@ class Referee:
     """
 
     def __init__(
-        self, exercise: Exercise, program: Program, where: Sandbox, secret: str, budget: Budget
+        self, exercise: Exercise, program: Program, sandbox: Sandbox, secret: str, budget: Budget
     ):
         self.exercise = exercise
         self.program = program
@@ -91,7 +92,7 @@ class Referee:
         self.seeds: list[int] = []
         self.events = 0
         self.searched = 0
-        self._where = where
+        self._sandbox = sandbox
         self._secret = secret
         self._budget = budget
         self._reported_causes: set[tuple[str, str]] = set()
@@ -106,7 +107,7 @@ class Referee:
 
     def _load(self) -> Child:
         child = Child(
-            self.program.cells, self.exercise.nodes, self._where, self._budget, self.program.given
+            self.program.cells, self.exercise.nodes, self._sandbox, self._budget, self.program.given
         )
         try:
             child.load()
@@ -118,7 +119,8 @@ class Referee:
     def judge(self) -> None:
         """Judge the parts in order.
 
-        An error affects only its part, and an exhausted budget also the later ones.
+        An error fails only the part in which it occurs. An exhausted budget also fails all later
+        parts.
         """
         try:
             for part in self.exercise.parts:
@@ -190,7 +192,7 @@ class Referee:
             self._finish_part(child)
 
     def _finish_part(self, child: Child) -> None:
-        """Take over the part's output and event count, and prepare for the next part."""
+        """Collect the part's printed output and event count, and prepare for the next part."""
         self.printed += child.printed
         self.events += child.events
         if child.events > COLLECT_AFTER_EVENTS:
@@ -212,8 +214,8 @@ class Referee:
         extra_runs = EXTRA_RUNS_FACTOR * part.strict_runs
         result = part.judge(judge, self._draw_seeds(part, range(seeds_used)))
 
-        # A part is undecided if more than a tenth of its runs are. With so few runs, a single one
-        # may be enough, so let a larger sample decide.
+        # A part is undecided if more than a tenth of its runs are. There are so few strict runs
+        # that a single undecided one may exceed that share, so let a larger sample decide.
         if result.status == "undecided":
             seeds = self._draw_seeds(part, range(seeds_used, seeds_used + extra_runs))
             result = part.judge(judge, seeds)
@@ -235,7 +237,8 @@ class Referee:
                 note = UNCONFIRMED
             if note:
                 self.notes.append(note)
-            if note in (BROKEN, UNCONFIRMED):  # Sabotaging the search must not avoid testing.
+            # A submission must not be able to escape testing by sabotaging the search.
+            if note in (BROKEN, UNCONFIRMED):
                 seeds = self._draw_seeds(part, range(seeds_used, seeds_used + extra_runs))
                 extra_result = part.judge(judge, seeds)
                 result = replace(extra_result, runs=result.runs + extra_result.runs)
@@ -264,7 +267,7 @@ class Referee:
         try:
             with (
                 self._budget.separate() as budget,
-                Child(cells, nodes, self._where, budget, given, whole=True) as child,
+                Child(cells, nodes, self._sandbox, budget, given, whole=True) as child,
             ):
                 return self._try_search_seeds(part, child)
         except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError) as error:
@@ -274,6 +277,7 @@ class Referee:
             return None, BROKEN
 
     def _try_search_seeds(self, part: Adversary, child: Child) -> tuple[int | None, str]:
+        """Have the search process run seeds until one fails. The result is as for `_search`."""
         events_left = SEARCH_EVENTS * self.exercise.budget
         channel = child.start(share=2)
         channel.cpu *= SEARCH_CPU_FACTOR

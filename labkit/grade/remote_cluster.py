@@ -89,7 +89,8 @@ class Builder:
     def _stand_in_node(self, name: str) -> type[Node]:
         """Return a class that represents the submission's class `name`, and never runs.
 
-        It declares a handler for all of the submission's messages, where `request` looks them up.
+        It has a handler for all of the submission's messages, because `request` finds a message's
+        class through the node's handlers.
         """
         handlers = {}
         if self._messages:
@@ -216,6 +217,7 @@ class RemoteProcess:
         return self._timer_due.get(argument.timer) == due
 
     def late(self, callback: Any, argument: Any, due: float) -> None:
+        """Run a wake-up that was delayed. The sandboxed process adjusts its timer by itself."""
         callback(argument)
 
     def stop(self) -> None:
@@ -271,7 +273,7 @@ class RemoteProcess:
             self._known_machines.update(machines)
 
     def _final_answer(self, answer: wire.Answer) -> wire.Answer:
-        """Sign and verify for the node until it has finished its step."""
+        """Answer the node's requests to sign or verify, until it sends the effects of its step."""
         for _ in range(wire.EFFECT_LIMIT):
             question = answer.question
             if question is None:
@@ -295,7 +297,7 @@ class RemoteProcess:
         self._network.record((self._network.now, kind, self.id, None, id, due, data))
 
     def _apply_send(self, effect: wire.Send) -> None:
-        # The child refuses these receivers too, but a submission can bypass its checks.
+        # The sandboxed process checks the receiver too, but a submission can bypass that check.
         to = effect.to
         target = self._network.machines.get(to)
         reach = self._machine.reach

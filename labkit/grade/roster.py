@@ -264,7 +264,7 @@ class Roster:
 
         Args:
             column: The header of the column for the marks. It is added if it is missing.
-            marks: The score and the lab's total, by student id. Other students keep what they had.
+            marks: The score and the lab's total, by student id. Other rows do not change.
         """
         header = list(self._header)
         if column not in header:
@@ -292,11 +292,13 @@ class Roster:
             score, total = marks[student.id]
             row[index] = _scaled_score(score, total, maximum)
 
-        kept = list(range(len(header)))
+        kept_columns = list(range(len(header)))
         if self.kind == "canvas":
             # Canvas would overwrite newer marks with those of the other assignments in the export.
-            kept = [n for n in kept if header[n] in (*CANVAS_IDENTITY, column)]
-        return write_sheet([[row[n] for n in kept] for row in (header, *rows)], self._delimiter)
+            kept_columns = [n for n in kept_columns if header[n] in (*CANVAS_IDENTITY, column)]
+        return write_sheet(
+            [[row[n] for n in kept_columns] for row in (header, *rows)], self._delimiter
+        )
 
 
 def _scaled_score(score: float, total: float, maximum: str) -> str:

@@ -36,7 +36,7 @@ from labkit.errors import LabkitError
 from labkit.grade import confine
 
 LABKIT = Path(labkit.__file__).resolve().parent
-# The parts of labkit that a node runs on. What is not named here does not exist for a submission.
+# The parts of labkit that a node needs. A node's process can read no other file of labkit.
 VISIBLE = (
     "__init__.py", "__pycache__", "errors.py", "display.py", "message.py", "node.py", "client.py",
     "cluster", "engine", "shared_memory",
@@ -86,7 +86,7 @@ def _site_packages() -> list[str]:
 
 
 def _python() -> str:
-    """The real interpreter: inside a virtual environment, the one it was made from."""
+    """Return the path of the interpreter; in a virtual environment, that of the base one."""
     return os.path.realpath(getattr(sys, "_base_executable", None) or sys.executable)
 
 
@@ -125,8 +125,9 @@ def _hidden_paths() -> list[str]:
 def _labkit_paths(course: Course | None) -> list[str]:
     """Return the parts of labkit that a sandbox can read.
 
-    Without a course, these are what a node runs on. With one, they also include what judges a
-    cluster: the invariants of the reference protocols, but not their nodes, which answer the labs.
+    Without a course, these are the modules that a node needs. With one, they also include the code
+    that judges a cluster, such as the invariants of the reference protocols. The protocols' nodes
+    stay hidden, because they are answers to the labs.
     """
     names = set(VISIBLE)
     if course is not None:
@@ -152,7 +153,7 @@ def _course_paths(course: Course | None) -> list[str]:
     return [str(course.file), *files, *filter(os.path.exists, compiled)]
 
 
-# -- starting
+# -- starting a sandboxed process
 
 # The grader's own environment may hold secrets, so a sandbox gets only these variables.
 _ENVIRONMENT = {
@@ -178,11 +179,13 @@ def launch(
         course: If given, it can also read this course's checks and the code that judges a cluster.
     """
     files = _broker_arguments(course) if sandbox.name in (LANDLOCK, SECCOMP) else None
+    # Without a mount namespace, `nobody` may be unable to enter the folder that holds Python.
+    keep_reading = files is not None or not (sandbox.confined or _open_to_others())
     settings = {
         "site": _site_packages(),
         "files": files,
         "landlock": sandbox.name == LANDLOCK,
-        "keep_reading": files is not None or not (sandbox.confined or _open_to_others()),
+        "keep_reading": keep_reading,
     }
     # The options -s, -P and -S keep everything but the standard library off `sys.path`.
     python = [_python(), "-s", "-P", "-S"]
@@ -284,7 +287,7 @@ def _folder_options(folders: list[str]) -> list[str]:
     return options
 
 
-# -- choosing
+# -- choosing a sandbox
 
 
 def _bubblewrap_programs() -> list[str]:

@@ -18,7 +18,7 @@ from labkit.authoring.variants import read_variants
 from labkit.catalog import Course, CourseError, Lab, cells
 
 K = 25  # the length of a k-gram, in characters of tokenized code; copydetect's default
-MIN_SHARE = 0.5  # the share of common fingerprints from which two programs are listed
+MIN_SHARE = 0.5  # Two programs are listed if at least this share of fingerprints is common.
 MIN_FINGERPRINTS = 60  # Programs with fewer are alike by chance, and are not compared.
 MAX_LENGTH = 50_000  # how many characters of a program are compared
 MAX_PAIRS = 1000  # how many of the most similar pairs are kept
@@ -73,7 +73,7 @@ def _fingerprints(tokenized: str) -> set[int]:
 def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity:
     """Compare the programs (`tokens` by student) with each other and with the course's answers.
 
-    What students were handed does not count: the stubs, the given code and the released answers.
+    Code that was handed out is ignored: the stubs, the given code and the released answers.
     Programs without a function are not compared: they are plain data, and without their strings,
     independent answers look the same.
     """
@@ -148,7 +148,7 @@ def _similar_pairs(fingerprints: Mapping[str, set[int]]) -> list[tuple[float, st
     if len(students) < 2:
         return []
 
-    # List the ones of M as (row, column). Only a fingerprint that occurs twice gets a column.
+    # List M's non-zero entries as (row, column). Only a shared fingerprint gets a column.
     sizes = np.array([len(hashes) for hashes in fingerprints.values()], dtype=np.float32)
     all_hashes = np.concatenate([np.fromiter(hashes, np.int64) for hashes in fingerprints.values()])
     _, hash_indexes, occurrences = np.unique(all_hashes, return_inverse=True, return_counts=True)

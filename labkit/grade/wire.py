@@ -23,6 +23,8 @@ LINE_LIMIT = 4 << 20  # bytes in one line
 EFFECT_LIMIT = 50_000  # effects of one event
 FIELD_LIMIT = 1_000  # fields of one message
 NAME_LIMIT = 100  # characters in the name of a class or a field
+
+# These limits keep the text in a student's feedback short.
 PRINT_LIMIT = 2_000  # characters that a node may print in one event; the rest is dropped
 REASON_LIMIT = 1_000  # characters in the one-line summary of an error
 TRACEBACK_LIMIT = 10_000  # characters in a traceback; the beginning of a longer one is dropped
@@ -79,10 +81,10 @@ class Boot(msgspec.Struct, forbid_unknown_fields=True):
     nodes: list[str]
     reach: list[str] | None  # the nodes that it may send to, or None for all
     seed: str
-    stored: Any  # the contents of its disk, packed
+    stored: Any  # the contents of its disk, converted by `pack`
     traced: bool
     hurry: bool = False  # whether there was an endless loop before: the next one is stopped sooner
-    broken: Any = None  # the disk keys that cannot be read, packed
+    broken: Any = None  # the disk keys that cannot be read, converted by `pack`
 
 
 class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
@@ -91,10 +93,10 @@ class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     seq: int
     now: float
     wake: int | None = None  # the `number` of the `Wake` that is due
-    message: Any = None  # packed
+    message: Any = None  # converted by `pack`
     sender: str | None = None
-    call: int | None = None
-    reply: int | None = None
+    call: int | None = None  # the call's id, if the message is a request
+    reply: int | None = None  # the call's id, if the message is a reply
     clock: tuple[float, float] | None = None  # the clock's offset and rate, if they have changed
     full: bool | None = None  # whether the disk is full, if that has changed
     # The nodes and clients that were added since the last event, as (id, whether it is a client).
@@ -102,7 +104,7 @@ class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 
 
 class Search(msgspec.Struct, forbid_unknown_fields=True):
-    """Tells the search process to make the adversary's run with this seed."""
+    """Tells the search process to perform the exercise's adversarial run with this seed."""
 
     exercise: str
     seed: int
@@ -119,7 +121,7 @@ class Send(_Effect, tag="send"):
     """The node sent a message."""
 
     to: str
-    message: Any  # packed
+    message: Any  # converted by `pack`
     call: int | None
     reply: int | None
 
@@ -179,8 +181,8 @@ class Error(_Effect, tag="error"):
 class Store(_Effect, tag="store"):
     """The node wrote or deleted a key on its disk."""
 
-    key: Any  # packed
-    value: Any  # packed
+    key: Any  # converted by `pack`
+    value: Any  # converted by `pack`
     deleted: bool
     # For a list: how many leading items are unchanged since the last write. `value` holds the rest.
     kept: int = 0
@@ -233,8 +235,8 @@ class Declaration(msgspec.Struct, forbid_unknown_fields=True):
 class Loaded(msgspec.Struct, forbid_unknown_fields=True):
     """Reports whether the program loads.
 
-    If it does, `messages` holds its message classes by name. If not, `reason` and `traceback` say
-    why.
+    If it does, `messages` holds its message classes by name, and `traceback` what it printed. If
+    not, `reason` and `traceback` say why.
     """
 
     ok: bool

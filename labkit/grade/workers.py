@@ -49,18 +49,18 @@ class Isolation:
     unsafe: bool = False
 
     def probe(self) -> sandbox.Sandbox:
-        """The sandbox of this machine.
+        """Return the sandbox to use on this machine.
 
-        Raises `LabkitError` if it does not protect files, unless that is accepted.
+        Raises `SandboxError` if it does not protect files, unless `unsafe` is set.
         """
-        where = sandbox.probe(self.only)
-        if not where.confined and not self.unsafe:
+        chosen_sandbox = sandbox.probe(self.only)
+        if not chosen_sandbox.confined and not self.unsafe:
             raise sandbox.SandboxError(
                 "no sandbox works on this machine, so a submission could read your files and the "
                 "other submissions. Run `labkit doctor` for advice, or accept the risk with "
                 "--unsafe"
             )
-        return where
+        return chosen_sandbox
 
 
 class Pool:
@@ -141,14 +141,14 @@ class Worker:
             self._process.wait()
 
     def close(self) -> None:
-        """End the process for good."""
+        """End the process, and prevent it from being restarted."""
         self._closed = True
         self._end()
 
 
 @contextmanager
 def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterator[Pool]:
-    """Worker processes on this machine; by default one for each core."""
+    """Provide a pool of `jobs` worker processes on this machine, by default one for each core."""
     cores = sorted(os.sched_getaffinity(0))
     size = jobs or len(cores)
     # The referee and its nodes take turns, so they are fastest on one core. Workers are pinned only
@@ -160,14 +160,14 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
         unassigned.put(worker)
     this_thread = threading.local()
 
-    def grade_here(job: Job) -> Result:
+    def grade_locally(job: Job) -> Result:
         # A worker dies with the thread that has started it, so each thread keeps its own.
         if not hasattr(this_thread, "worker"):
             this_thread.worker = unassigned.get()
         return this_thread.worker.grade(job)  # type: ignore[no-any-return]
 
     try:
-        yield Pool(size, grade_here)
+        yield Pool(size, grade_locally)
     finally:
         for worker in workers:
             worker.close()
@@ -178,9 +178,9 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
 
 @contextmanager
 def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Pool]:
-    """The workers of a Dask cluster.
+    """Provide a pool of the workers of a Dask cluster.
 
-    They need the same labkit, and get the course with each job.
+    They need the same version of labkit, and receive the course with each job.
 
     Raises `LabkitError` if Dask is not installed, or the scheduler does not answer or has no
     workers.
@@ -196,7 +196,7 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
     archive = _zip_course(course)
     version = labkit_version()
 
-    def grade_there(job: Job) -> Result:
+    def grade_remotely(job: Job) -> Result:
         try:
             future = client.submit(
                 grade_on_dask, msgspec.json.encode(job), archive, isolation, version, pure=False
@@ -215,7 +215,7 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
                 f"the Dask scheduler at {address} has no workers. Start some with `dask worker "
                 f"{address}`"
             )
-        yield Pool(threads, grade_there)
+        yield Pool(threads, grade_remotely)
 
 
 def _zip_course(course: Course) -> bytes:
@@ -255,7 +255,7 @@ def grade_on_dask(job: bytes, archive: bytes, isolation: Isolation, version: str
 def open_pool(
     course: Course, isolation: Isolation, jobs: int | None, scheduler: str | None
 ) -> AbstractContextManager[Pool]:
-    """The Dask cluster at the address `scheduler`, or else local processes."""
+    """Return a pool on the Dask cluster at the address `scheduler`, or else a local one."""
     if scheduler:
         return dask_pool(course, isolation, scheduler)
     return local_pool(course, isolation, jobs)
@@ -265,7 +265,7 @@ def open_pool(
 
 
 def _serve(settings: str) -> None:
-    # Only the command handles Ctrl-C. It then ends its workers.
+    # Ctrl-C is handled by the `labkit grade` process, which then ends its workers.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     confine.die_with_parent()
     isolation, core = msgspec.json.decode(settings, type=tuple[Isolation, int | None])

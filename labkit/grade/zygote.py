@@ -22,7 +22,7 @@ from labkit.grade.program import Code, compiled
 
 REFEREE_FD = 3  # the descriptor of a node's socket to the referee
 MAX_EXIT_STATUSES = 1000  # A zygote forgets the oldest beyond this number, to bound its memory.
-CPUCLOCK_SCHED = 2  # the kind of Linux's per-process clocks that counts all processor time
+CPUCLOCK_SCHED = 2  # Linux's id for the clock of a process's total processor time
 
 Serve = Callable[[socket.socket, wire.Program, Code | None], None]
 

@@ -66,7 +66,7 @@ def _entry(name: str) -> zipfile.ZipInfo:
     else:
         permissions = 0o644
     entry.external_attr = (stat.S_IFREG | permissions) << 16
-    # Uncompressed, the key is recognized if this file ever strays into a handout.
+    # The key is stored uncompressed, so that it is detected if this zip ends up in a handout.
     entry.compress_type = zipfile.ZIP_STORED if name == KEY else zipfile.ZIP_DEFLATED
     return entry
 
