@@ -33,7 +33,7 @@ BANKS = ("oslo", "rome", "lima")
 OWNERS = tuple(rules.OPENING)
 ROLES = {COORDINATOR: "Coordinator", **dict.fromkeys(BANKS, "Participant")}
 
-# Each account opens with 500. Two withdrawals of these amounts cannot both be covered.
+# Each account opens with 500, which covers either of these two amounts but not both.
 LARGE_AMOUNT = 300
 OTHER_LARGE_AMOUNT = 310
 UNAFFORDABLE_AMOUNT = 2000  # more than an owner has at all banks together
@@ -151,7 +151,7 @@ class Clients:
         self.resolve()
 
     def resolve(self, timeout: float = RESOLVE_DEADLINE + 0.1) -> None:
-        """Run until no bank is in doubt; by default, at most until the deadline for that."""
+        """Run until no bank is in doubt, but for at most `timeout` seconds."""
         self.s.wait_until(
             lambda: not any(self.s.state(bank)["in_doubt"] for bank in BANKS), timeout
         )

@@ -23,14 +23,13 @@ from .diagnose import COORDINATOR, about, contradiction, decisions, unexplained,
 
 OPENING = {"ann": 500, "bob": 500, "eve": 500}
 REPLY_DEADLINE = 1.0  # seconds in which the coordinator replies, whatever the banks do
-RESOLVE_DEADLINE = (
-    2.5  # seconds of a stable period in which a bank must learn an available decision
-)
+# Within this many seconds of a stable period, a bank must learn a decision that it can ask for.
+RESOLVE_DEADLINE = 2.5
 # For this many seconds after a fault or a conflicting transfer, a transfer may still be aborted.
 QUIET_PERIOD = 0.5
 MAX_IDLE_DISK = 600  # the bytes that an idle coordinator may have on its disk
-# A change of accounts is compared with every subset of the pending transactions up to this size.
-# The limit keeps the search from growing exponentially.
+# To explain a change of accounts, the rule tries every subset of the pending transactions up to
+# this size. The limit keeps that search from growing exponentially.
 MAX_SUBSET_SIZE = 4
 
 Changes = dict[str, dict[str, int]]  # bank -> account -> amount to add
@@ -357,8 +356,8 @@ def _check_balances(past: Past, step: Step) -> Finding | None:
         debits = {name: -amount for name, amount in amounts.items() if amount < 0}
         if sum(debits.values()) <= balance or just_promised.isdisjoint(debits):
             continue
-        # A transaction that the bank knows to be aborted reserves no money. Finding those is slow,
-        # so it is done only now.
+        # A transaction that the bank knows to be aborted reserves no money. Finding such
+        # transactions is slow, so it is done only when an overdraft is suspected.
         for name in list(debits):
             if decisions(past, bank, name, commit=False):
                 del debits[name]

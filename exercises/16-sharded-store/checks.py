@@ -53,7 +53,8 @@ LATENCY = (0.001, 0.01)  # all servers are in one building
 LAST_SHARD = len(KEYS) - 1
 
 # The mix of random transactions.
-HOT_SHARD_WEIGHT = 6  # extra chances for the hot shard, so that transactions meet its moves
+# The shard that moves most gets this extra weight, so that transactions overlap with its moves.
+HOT_SHARD_WEIGHT = 6
 CLAIM_PROBABILITY = 0.3  # a claim of a taken seat makes a transaction abort
 READ_OWN_WRITE_PROBABILITY = 0.15
 
@@ -139,7 +140,7 @@ class Store(Administrator):
         return self.owners[shard] or "a"
 
     def foreign_shard(self) -> int:
-        """Return a shard that has another owner than shard 0."""
+        """Return a shard whose owner differs from shard 0's, or else the last shard."""
         shards = [shard for shard, group in enumerate(self.owners) if group != self.owners[0]]
         return shards[0] if shards else LAST_SHARD
 
@@ -240,9 +241,10 @@ class Store(Administrator):
     def finish(
         self, leaves: bool = False, within: float = REPLY_TIME, settled: float = MOVE_TIME
     ) -> None:
-        """Show that the owners have the data: two groups in turn serve a shard alone.
+        """End the run, and test that the shards' owners really have the data.
 
-        Then the other servers return, and those writes must still be there.
+        Two groups in turn must accept a write while all other groups are down. Then all servers
+        return, and those writes must still be there.
 
         Args:
             leaves: Whether a group first leaves and is switched off.
@@ -300,8 +302,8 @@ class Store(Administrator):
     def hold_locks(self, move: bool) -> None:
         """Start a transaction that needs two groups, of which one is cut off.
 
-        The other must keep its locks for a long time: while it gives the shard away (`move`), or
-        else while another client reads.
+        The reachable group must keep its locks for a long time. Meanwhile its shard is moved away
+        if `move` is true; otherwise another client reads the same keys.
         """
         s = self.s
         shards = (0, self.foreign_shard())
@@ -318,14 +320,14 @@ class Store(Administrator):
         s.repair()
         s.wait(0.3)
 
-        # These two deadlock if each takes its locks in the order of its commands.
+        # Two transactions name the same keys in opposite orders, which exposes a deadlock.
         self.start_client("max", self.leader(near), *shards)
         self.start_client("ivy", self.leader(far), *reversed(shards))
 
     def abandon(self, *shards: int) -> None:
         """Let a transaction wait for a group that is cut off, and then lose its coordinator.
 
-        Its client gives up.
+        Its client does not retry, so the servers themselves must finish it.
         """
         s = self.s
         near, far = (self.owner(shard) for shard in shards)
@@ -344,7 +346,7 @@ class Store(Administrator):
 
 @scenario
 def one(s: Scenario) -> None:
-    """One group has everything. Its leader crashes twice, and restarts."""
+    """One group owns every shard. Its leader crashes twice, and restarts."""
     store = Store(s, groups=1, max_keys=3)
     store.work()
     for _ in range(2):
@@ -362,7 +364,7 @@ def unconfirmed_move(s: Scenario) -> None:
     """A shard moves just after a reply was lost.
 
     For a while its old owner does not hear that it has arrived, and a third group does not hear
-    that it has moved. Clients write to it by way of each.
+    that it has moved. Clients write to it through the third group and through the new owner.
     """
     store = Store(s, groups=2, max_keys=1)
     old, new, other = store.pool
@@ -384,7 +386,7 @@ def unconfirmed_move(s: Scenario) -> None:
 def stalled_moves(s: Scenario) -> None:
     """Some shards cannot move because a group is down.
 
-    The others must remain available. Then the leader that was waiting restarts.
+    The other shards must remain available. Then the leader that was waiting for the moves restarts.
     """
     store = Store(s, groups=2, max_keys=1)
     group = store.pool[0]
@@ -445,7 +447,7 @@ def moves(cluster: Cluster) -> None:
 def together(s: Scenario) -> None:
     """Shards stay where they are, and transactions need several of them.
 
-    Coordinators crash halfway.
+    Some coordinators crash in the middle of a transaction.
     """
     store = Store(s, groups=3, max_keys=3)
     s.wait(1.0)

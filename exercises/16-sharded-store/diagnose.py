@@ -38,7 +38,7 @@ AFTER_A_MOVE = {
     ),
     "fractured": "Do prepared transactions and their locks move with the data?",
 }
-# A move this many seconds before a transaction may still have been in progress during it.
+# A move that began up to this many seconds before a transaction may have overlapped with it.
 MOVE_DURATION = 1.0
 RIVAL_QUESTIONS = {
     "abandoned": "Its client has given up. If its coordinator has crashed, who finishes it?",

@@ -1,6 +1,6 @@
 """Rules for transactions over replicated shards.
 
-The rules on progress are imported from the lab shards.
+The rules on progress are shared with the `shards` lab, and defined there.
 """
 
 from __future__ import annotations
@@ -119,7 +119,8 @@ def _as_operation(request: Any, reply: Any) -> dict[str, Any] | None:
     return operation
 
 
-# The general checker decides. The handlers below find the common anomalies sooner, and name them.
+# The general serializability checker gives the verdict. The handlers below only detect the common
+# anomalies earlier, and explain them better.
 serializable = strict_serializability(_as_operation)
 
 
@@ -184,7 +185,7 @@ def _find_read_anomaly(reader: Transaction, transactions: list[Transaction]) -> 
 
 
 def _compare(reader: Transaction, writer: Transaction, key: str) -> Anomaly | None:
-    """Check how often one transaction has seen what another wrote to a key."""
+    """Return the anomaly, if any, in what `reader` has seen of `writer`'s write to a key."""
     word = writer.word
     occurrences = reader.seen[key].count(word)
     if occurrences > 1:

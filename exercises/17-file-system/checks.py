@@ -49,9 +49,10 @@ REQUEST_TIMEOUT = 0.35  # seconds that a client waits for a reply
 RETRY_PAUSE = 0.1  # seconds between a failed attempt and the next one
 # Long enough for a client that is not served to break the Progress rule.
 PROGRESS_WAIT = PROGRESS_DEADLINE + 0.6
-LARGE_PIECE = 8_000  # characters. They are random, so that compression cannot hide them.
+# The length of a large piece. Its characters are random, so that it cannot be compressed away.
+LARGE_PIECE = 8_000
 BANDWIDTH = 2_000_000  # bytes per second
-MAX_FILES = 4  # that a regular client keeps at a time
+MAX_FILES = 4  # the number of files that a regular client keeps at a time
 EMPTY_PIECE_PROBABILITY = 0.1  # An empty text exposes code that takes it for a missing chunk.
 AUDIT_SAMPLE = 3  # The audit reads this many of the newest pieces, and as many older ones.
 WORDS = [
@@ -151,7 +152,7 @@ class Client:
         self.rng = s.rng(name)
 
     def ask(self, to: str, kind: str, **fields: Any) -> Generator[Any, Any, Fields | None]:
-        """Send one request. Return its reply, or None unless that is of the expected class."""
+        """Send one request. Return its reply if that has the expected class, or else None."""
         if self.s.now >= self.stops_at:
             yield math.inf
         operation = yield self.s.invoke(self.name, to, kind, timeout=REQUEST_TIMEOUT, **fields)
@@ -203,7 +204,7 @@ class Client:
     def work(self, start: float = 0.3, end: float = math.inf) -> Process:
         """Create, read and remove a few files with short pieces."""
         rng = self.rng
-        piece_counts: dict[str, int] = {}  # by file
+        piece_counts: dict[str, int] = {}  # file -> its number of pieces
         yield start
         while self.s.now < end:
             if piece_counts and rng.random() < 0.5:

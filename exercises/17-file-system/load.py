@@ -8,7 +8,7 @@ from .given import Fetch, Find, Place, Store
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 RETRY_PAUSE = 0.05  # seconds between a failed attempt and the next one
-WRITE_SHARE = 0.3  # of all requests
+WRITE_SHARE = 0.3  # the share of the requests that store a file
 
 
 class Workload(Load):

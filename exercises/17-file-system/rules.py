@@ -36,7 +36,8 @@ MASTER_BYTES_PER_SECOND = 30_000  # the reference answer needs a sixth of this
 MASTER_DISK_BYTES = 1_000
 MASTER_DISK_BYTES_PER_REQUEST = 100
 
-SUCCESS_REPLY = {"Store": "Stored", "Fetch": "Text", "Remove": "Removed"}  # by request
+# For each class of request, the class of the reply that reports success.
+SUCCESS_REPLY = {"Store": "Stored", "Fetch": "Text", "Remove": "Removed"}
 CHECKSUM_HINT = (
     "Its disk was corrupted. Store a checksum with each chunk, and verify it after a restart"
 )
@@ -56,7 +57,7 @@ def running_servers(past: Past) -> list[str]:
 
 
 def chunks_of(past: Past, server: str) -> dict[str, Any]:
-    """Return a server's `chunks` attribute, or nothing if that is not a dict."""
+    """Return a server's `chunks` attribute, or an empty dict if it has another type."""
     chunks = past.state[server]["chunks"]
     return chunks if isinstance(chunks, dict) else {}
 
@@ -98,7 +99,10 @@ class Piece:
         ]
 
     def required_copies(self, past: Past, available: list[str]) -> int:
-        """Return how many replicas these servers must have, if each fault has destroyed one."""
+        """Return how many replicas the `available` servers must still have between them.
+
+        Each server that has become unavailable or corrupted excuses one missing replica.
+        """
         possible_holders = {
             node
             for node in past.nodes
@@ -449,7 +453,7 @@ def _check_disk_size(past: Past, server: str) -> Finding | None:
     # Corrupt values may stay on the disk.
     damage = [fault for fault in past.faults if fault.kind == "damage" and fault.node == server]
     damaged = sum(encoded_size(fault.data) for fault in damage)
-    # Allow bytes for an index, for a checksum with each chunk, and for tombstones.
+    # The three terms allow for an index, for a checksum with each chunk, and for tombstones.
     overhead = 500 + 100 * len(chunks) + 5 * len(past.calls)
     size = past.disk_size(server)
     if size <= 1.5 * needed + damaged + overhead:

@@ -43,7 +43,7 @@ SPARE = "client4"
 ROLES = dict.fromkeys(SERVERS, "Server") | dict.fromkeys((*CLIENTS, SPARE), "Client")
 REPLY_WAIT = PROGRESS_DEADLINE + 0.5  # long enough for a missing reply to break the Progress rule
 REQUEST_TIMEOUT = 60.0  # so long that a user never gives up
-# The other writes are of the empty string, which exposes code that takes it for a missing value.
+# Some writes store the empty string, which exposes code that mistakes it for a missing value.
 NONEMPTY_WRITE_PROBABILITY = 0.85
 
 MODEL = SystemModel(
@@ -203,7 +203,7 @@ def last_write(s: Scenario) -> None:
 
 
 def _deliver_stale_replies(s: Scenario, behind: str, late: str, third: str) -> None:
-    """Offer a read two false majorities, and then restart all servers.
+    """Send a read replies that it must not count as a majority, and then restart all servers.
 
     The read first gets two copies of the reply from `behind`, which has missed the last write.
     Then it gets the reply from `late` to an earlier read.
@@ -244,7 +244,10 @@ def _updates_in_flight(s: Scenario, *clients: str) -> list[Any]:
 
 
 def _wait_for_second_phase(s: Scenario, *clients: str) -> None:
-    """Wait until one of these clients sends a value, or sends to a server as a reply arrives."""
+    """Wait until one of these clients begins the second phase of a request.
+
+    That is when it sends a value, or reacts to a server's reply with another message to a server.
+    """
 
     def is_update(message: Envelope) -> bool:
         if message.sender not in clients:
@@ -317,7 +320,8 @@ def power_cuts(s: Scenario) -> None:
         reached, *missed = s.others(among=SERVERS)
         _power_cut(s, "client3", missed)
 
-        # Each read below lacks one server, so the first sees the partial write and the next not.
+        # Each read below is cut off from one server. The first read therefore sees the partial
+        # write, and the second one misses the only server that it reached.
         absent_servers = [missed[0], reached, missed[1]]
         if number % 3 == 2:  # the same client writes again, and cannot see its earlier write
             s.cluster.link(reached, "client3", one_way=True, cut=True)

@@ -53,7 +53,7 @@ def _sent_for(past: Past, call: Call, kind: str | None = None) -> list[Envelope]
 
 
 def _copies(past: Past, call: Call) -> list[Envelope]:
-    """Return the copies that reached a client while it worked on a call."""
+    """Return the Copy messages that reached a client while it worked on a call."""
     end = call.answer.time if call.answer else math.inf
     return _delivered_by(end, _during(call, past.received(call.node, "Copy", since=call.time)))
 

@@ -34,7 +34,7 @@ from .rules import (
 MIN_DELAY = 0.001  # the seconds that a message takes at least
 SETTLE_WAIT = SETTLE + 0.3  # long enough after a fault for the rules to judge the outcome
 
-# A quick restart of a running node makes it forget an election without anybody noticing a crash.
+# A quick restart makes a running node forget an election, although no other node notices a crash.
 QUICK_RESTART_PROBABILITY = 0.15
 # A crash between two sends of one handler tells only some nodes about an election or a winner.
 MID_HANDLER_CRASH_PROBABILITY = 0.3
@@ -158,7 +158,7 @@ def during(s: Scenario) -> None:
 
 @scenario
 def returns(s: Scenario) -> None:
-    """Nodes crash and restart, above all the highest.
+    """Nodes crash and restart, most often the highest one.
 
     In two runs out of five it restarts just as its successor wins, so that the older announcement
     arrives last.

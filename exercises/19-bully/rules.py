@@ -16,8 +16,8 @@ from .diagnose import why_usurped
 SETTLE = 1.0  # seconds after the last crash or restart in which all nodes must agree
 # For this many seconds, a node may be unaware that another has restarted or stepped down.
 MAX_STALENESS = 0.25
-# An idle cluster may send this many messages per follower in each window. A Ping and a Pong every
-# 0.1 s make 5.
+# An idle cluster may send this many messages per follower in each window. For comparison, a Ping
+# and a Pong every 0.1 s amount to 5.
 MAX_IDLE_MESSAGES = 16
 RATE_WINDOW = 0.25
 
@@ -28,7 +28,10 @@ valid_leader = Rule(
 
 @valid_leader.on_step
 def _check_followed_leader(past: Past, step: Step) -> Finding | None:
-    """Check a node's new leader. The memory maps each node to when it last may have led."""
+    """Check that a node's new leader has recently declared itself the leader.
+
+    The memory maps each node to the last time at which it may have been the leader.
+    """
     node = step.node
     leader = step.changed.get("leader")
     # A step that a crash has interrupted may have announced a win without showing it.

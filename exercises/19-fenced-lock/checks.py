@@ -184,11 +184,11 @@ def late_duplicates(s: Scenario, kind: str) -> Process:
     rng = s.rng(kind)
     while True:
         message = yield Until(s.sends(kind), FOREVER)
-        yield MIN_LATENCY / 2  # it is in flight by then, unless it was lost
+        yield MIN_LATENCY / 2  # by then the message is in flight, unless it was lost
         pending = in_flight(s.cluster.network)
         channels = {(other.sender, other.receiver, other.kind) for other in pending}
         if message and (message.sender, message.receiver, kind) in channels:
-            delay = rng.uniform(0.05, 0.6)  # up to more than a lease
+            delay = rng.uniform(0.05, 0.6)  # some copies arrive after the lease has expired
             s.cluster.duplicate(message.sender, message.receiver, kind, seconds=delay)
 
 

@@ -120,7 +120,10 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
 
 
 def why_stalled(past: Past, job: Call, since: float) -> Cause:
-    """Explain why no job has finished since a time, from the second half of that period."""
+    """Explain why no job has finished since the time `since`.
+
+    The diagnosis relies mainly on the messages in the second half of that period.
+    """
     worker = job.node
     recently = (since + past.now) / 2
     if not past.sent(worker, "Acquire", since=job.time):

@@ -81,7 +81,8 @@ def start_workload(s: Scenario, snapshots: int = 5) -> None:
     """
     rng = s.random
     branches = s.nodes()
-    for branch in branches:  # so that no design can define the cut by a time
+    # The clocks disagree, so that no design can define the cut by a time of day.
+    for branch in branches:
         s.cluster.clock(branch, offset=round(rng.uniform(-5, 5), 3))
 
     burst = rng.uniform(2.5, 2.7)
@@ -141,12 +142,13 @@ def adversary(s: Scenario) -> None:
     # The edge cases are payments of 0, many equal payments, and payments of the whole balance.
     amounts = rng.choice([range(1, 21), (0, 1, 1), (7,), (0, OPENING // 2, OPENING)])
     for branch in branches:
-        if rng.random() < 0.85:  # an idle branch sends nothing that could stand in for a marker
+        # Some branches make no payments, which exposes a design that depends on regular traffic.
+        if rng.random() < 0.85:
             max_pause = rng.choice([0.05, 0.2])
             s.spawn(payer(s, branch, seconds + MAX_LATENCY, amounts, max_pause))
 
     initiators = rng.sample(branches, rng.randint(1, len(branches)))
-    spread = rng.choice([0.0, 0.1, seconds / 2])  # of the snapshots' starting times
+    spread = rng.choice([0.0, 0.1, seconds / 2])  # the period in which all snapshots start
     earliest = rng.uniform(0, seconds - spread)
     for number in range(rng.randint(1, 5)):
         s.spawn(auditor(s, number, rng.choice(initiators), earliest + rng.uniform(0, spread)))

@@ -25,8 +25,8 @@ CREDIT_DEADLINE = 0.5
 # Seconds from the start of a snapshot until it is complete: three messages, and a margin.
 SNAPSHOT_DEADLINE = 1.5
 
-# A branch may send and receive a transfer for each payment. Beyond that it has a budget, which is
-# multiplied by the number of branches.
+# Each payment may take one transfer of up to TRANSFER_BYTES. For each branch of the bank, a branch
+# may also send and receive SETUP_BYTES once, and SNAPSHOT_BYTES for each snapshot.
 TRANSFER_BYTES = 150
 SETUP_BYTES = 100
 SNAPSHOT_BYTES = 400
@@ -61,7 +61,8 @@ class Books:
     """The payments and snapshots of a run so far."""
 
     def __init__(self) -> None:
-        self.channels: dict[tuple[str, str], list[Payment]] = defaultdict(list)  # by payer, payee
+        # (payer, payee) -> the payments on that channel, oldest first
+        self.channels: dict[tuple[str, str], list[Payment]] = defaultdict(list)
         self.payments: dict[Envelope, Payment] = {}
         # branch -> the coins that have reached it, minus those that it has sent
         self.net_received: Counter[str] = Counter()
@@ -332,7 +333,8 @@ def _check_channel(past: Past, name: str, payer: str, payee: str, reported: Any)
         for payment in payments
         if payment in states[payer].sent and payment not in states[payee].taken
     ]
-    # Compare reprs, because a learner's values need not be hashable. Only a list can be right.
+    # Compare reprs, because a learner's values need not be hashable. A report that is not a list
+    # is wrapped twice, so that it matches no amount.
     expected = Counter(repr(amount) for amount in crossing)
     amounts = reported if isinstance(reported, list) else [[reported]]
     actual = Counter(repr(amount) for amount in amounts)
@@ -366,7 +368,7 @@ def progress(defer: Defer, complete: bool = True) -> Rule:
     """Create the rule that transfers are credited and snapshots complete in time.
 
     Args:
-        defer: How deadlines count: in all time, or only in stable periods.
+        defer: Schedules a deadline. With `Past.when_stable`, only stable periods count towards it.
         complete: False if it is enough that all branches record their states.
     """
     statement = (
@@ -451,7 +453,7 @@ overhead = Rule(
     f"with n branches sends and receives at most {SETUP_BYTES}n bytes, plus {SNAPSHOT_BYTES}n for "
     "each snapshot.",
     "cost",
-    memory=Counter,  # of snapshots, and of each branch's bytes
+    memory=Counter,  # counts the snapshots, and each branch's bytes
 )
 
 

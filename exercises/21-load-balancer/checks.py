@@ -63,7 +63,7 @@ def temporary_fault(s: Scenario, server: str, kind: str, seconds: float) -> Proc
         yield seconds
         if server not in s.lost:
             s.restart(server)
-    yield 0.0
+    yield 0.0  # return control to the scenario before the caller starts another fault
 
 
 class Trouble(Nemesis):
@@ -169,7 +169,7 @@ def trouble(s: Scenario) -> None:
     kinds = pairs[s.cluster.seed % len(pairs)]
     for server, kind in zip(servers, kinds, strict=True):
         s.spawn(temporary_fault(s, server, kind, MAX_FAULT_SECONDS))
-        s.wait(MAX_FAULT_SECONDS + READMIT_TIME + 2)  # until it must have got work again
+        s.wait(MAX_FAULT_SECONDS + READMIT_TIME + 2)  # by then the server must have work again
     drain(s, REPLY_DEADLINE)
 
 
@@ -177,7 +177,7 @@ def trouble(s: Scenario) -> None:
 def regulars(s: Scenario) -> None:
     """A server is removed and added again.
 
-    Then one client places more orders than its home can take, and a balancer is lost.
+    Then one client places more orders than its home server can take, and a balancer is lost.
     """
     servers = s.nodes("Server")
     run_load(s, 6.0, rate=14.0, regulars=40)
@@ -193,7 +193,7 @@ def regulars(s: Scenario) -> None:
 
 @scenario
 def rush(s: Scenario) -> None:
-    """For five seconds there are twice as many orders as can be done, and then half as many."""
+    """The load is twice the servers' capacity for five seconds, and half of it otherwise."""
     run_load(s, 1.0, rate=20.0)
     run_load(s, 5.0, rate=80.0)
     run_load(s, 4.0, rate=20.0)
@@ -213,7 +213,7 @@ def operator(s: Scenario, changes: int) -> Process:
 def adversary(s: Scenario) -> None:
     rng = s.random
     rate = rng.uniform(6, 11)  # about what a single server completes, as only one may be left
-    clients = rng.choice([0, 4, 8, 8])  # few, so that each returns often
+    clients = rng.choice([0, 4, 8, 8])  # few clients, so that each one orders often
     star = rng.choice([0.0, 0.0, 0.5])
     run_load(s, 1.0, rate, regulars=clients, star=star)
     s.spawn(operator(s, changes=rng.choice([0, 0, 1, 3])))

@@ -1,4 +1,4 @@
-"""The rules of the load balancer lab: towards clients, towards servers, and for sticky routing.
+"""The rules of the load balancer lab: replies to clients, load on servers, and sticky routing.
 
 The course supplies the crowd and the servers, and they take instructions only from an operator. Any
 message from a balancer to a server that has an order's `number` counts as an attempt at that order.
@@ -32,7 +32,8 @@ READMIT_TIME = 3.0  # seconds after its recovery from which a server must be tre
 # A retry after this many seconds counts as a timeout, for which a balancer may eject the server.
 # An earlier retry counts as a broadcast.
 MIN_TIMEOUT = 0.3
-EXTRA_RETRIES = 15  # allowed on top of the ratio, which means little at the start of a run
+# `few_retries` allows this many retries on top of its ratio, which is too strict for a few orders.
+EXTRA_RETRIES = 15
 
 # From EJECT_TIME seconds after it broke, a server may get only a few orders, as probes.
 EJECT_TIME = 1.8
@@ -89,7 +90,7 @@ class Orders:
         self.recovered_at: dict[str, float] = defaultdict(lambda: -math.inf)
         self.timed_out_at: dict[str, float] = defaultdict(lambda: -math.inf)
 
-        # Each of these is filled by one rule.
+        # Each of the following attributes is used by a single rule.
         self.probes: Counter[int] = Counter()  # a fault's event number -> orders sent despite it
         self.homes: dict[str, str] = {}  # client -> the server of its first order
         # (client, number of announcements) -> the attempt that revealed the client's home
@@ -385,7 +386,7 @@ def _check_readmitted(past: Past) -> Finding | None:
         sent = [message for message in past.sent(since=begin) if message.time <= begin + 2]
         placed = sum(message.sender == CROWD for message in sent)
         given = sum(message.receiver == server for message in sent)
-        if placed >= 20 and given < 2:  # with fewer orders, it could be chance
+        if placed >= 20 and given < 2:  # with fewer orders, bad luck could explain it
             text = (
                 f"{server} recovered at {recovered_at:.2f} s, and got {given} of {placed} orders "
                 f"after {begin:.2f} s"
@@ -454,7 +455,8 @@ def _check_route(past: Past, attempt: Envelope) -> Finding | None:
     trusted = [other for other in servers if orders.trusted(past, other)]
     capacity = MIN_CAPACITY
     if trusted == servers:
-        # Orders that are open at removed servers may count or not, so each check is lenient.
+        # A balancer may or may not count the orders that are open at removed servers. So `limit`
+        # includes them and `capacity` does not, which makes both checks lenient.
         limit = room(open_before.total(), len(servers))
         if open_before[server] >= limit:
             text += (
@@ -568,7 +570,8 @@ def latencies(past: Past, refused: float = math.inf) -> dict[Envelope, float]:
 
     That is `refused` for an order that was refused, and infinite for one without a reply.
     """
-    first_replies: dict[str, Envelope] = {}  # by repr, as a learner's number need not be hashable
+    # The keys are the reprs of order numbers, because a learner's number need not be hashable.
+    first_replies: dict[str, Envelope] = {}
     for message in past.received(CROWD):
         if message.kind in ANSWERS:
             first_replies.setdefault(repr(message["number"]), message)

@@ -26,12 +26,13 @@ from . import rules
 from .given import PATIENCE
 from .rules import CROWD, DATABASE, SERVER, amplification, availability, honesty, retries, tiers
 
-# Orders a second. The database can process 20.
+# The rates are in orders a second. The database can process 20 a second.
 NORMAL_RATE = 11.0
 SURGE_RATE = 40.0
-SLOWDOWN = 3.0  # times the usual service time
-LOSS_RATE = 0.03  # of the messages between clients and server, in normal operation
-# In this many seconds without a fault, a retry budget that has no cap saves enough for a storm.
+SLOWDOWN = 3.0  # the factor by which a slow database's service time grows
+# The share of the messages between clients and server that are lost in normal operation.
+LOSS_RATE = 0.03
+# In this many seconds without a fault, a retry budget that has no cap can save up a retry storm.
 SAVING_TIME = 90.0
 MAX_STALL = 3.0  # seconds that the database is paused or down
 # Seconds from the end of the trouble until normal operation. Admission control at the server
@@ -101,7 +102,7 @@ def stall_database(s: Scenario) -> None:
 
 
 def crash(s: Scenario, seconds: float, delay: float = 0.0) -> None:
-    """Crash the database, which loses its queue, after `delay` seconds and a while longer."""
+    """Crash the database for `seconds`, after `delay` plus a random time. It loses its queue."""
     phase(s, delay + s.random.uniform(2.0, 8.0))
     s.crash(DATABASE)
     phase(s, seconds)
@@ -132,9 +133,9 @@ def long_outage(s: Scenario) -> None:
 
 @scenario
 def short_outage(s: Scenario) -> None:
-    """The trigger of a metastable failure.
+    """The database stalls briefly, which can trigger a metastable failure.
 
-    Two attempts for each order are more than the database can process.
+    If the clients then make two attempts for each order, the database stays overloaded.
     """
     make_links_lossy(s)
     stall_database(s)

@@ -24,18 +24,19 @@ SERVER = "server"
 DATABASE = "db"
 TIERS = (CROWD, "client", SERVER, DATABASE)
 
-# In any window, a client may send a number of messages for each of its orders, plus a burst.
+# In any WINDOW, a client may send MAX_AMPLIFICATION messages for each order, plus BURST messages.
 WINDOW = 10.0  # seconds
 MAX_AMPLIFICATION = 1.5
 BURST = 20
 
-# In normal operation, a few orders may fail by chance, plus a share of all.
+# In normal operation, CHANCE_FAILURES orders may fail, plus MAX_FAILURE_SHARE of all orders.
 CHANCE_FAILURES = 2
 MAX_FAILURE_SHARE = 0.05
 
-BACKLOG_TIME = 0.5  # a failed order that spent longer at the database is blamed on its queue
+# If an order fails after more than this many seconds at the database, its queue is blamed.
+BACKLOG_TIME = 0.5
 
-# The service counts as down while this many of a sample of consecutive orders fail.
+# The service counts as down while OUTAGE_FAILURES of OUTAGE_SAMPLE consecutive orders fail.
 OUTAGE_FAILURES = 4
 OUTAGE_SAMPLE = 10
 
@@ -128,7 +129,10 @@ def _check_tiers(past: Past, message: Envelope) -> Finding | None:
 
 @honesty.on_send("Order", "Done")
 def _check_real_work(past: Past, message: Envelope) -> Finding | None:
-    """The memory maps each order's number to "Order" once it is placed, and then to "Done"."""
+    """Report an order that no user has placed, or a Done that the database has not sent.
+
+    The memory maps each order's number to "Order" once it is placed, and then to "Done".
+    """
     number = repr(message["number"])
     sender = message.sender
     if sender in (CROWD, DATABASE):

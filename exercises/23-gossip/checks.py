@@ -109,7 +109,7 @@ def settle(s: Scenario) -> None:
 
 
 def distinct_elements(s: Scenario, number: int) -> list[int]:
-    """Return random elements. One of them is 0, which exposes code that tests for truth."""
+    """Return random elements. One is 0, which exposes code that takes it for no element."""
     elements = [0, *s.random.sample(range(1, 100), number - 1)]
     return s.random.sample(elements, number)
 
@@ -129,7 +129,8 @@ def spreads(s: Scenario) -> None:
 def heals(s: Scenario) -> None:
     """Both sides of a long partition add elements.
 
-    In half of the runs, a later add follows those that were lost, and leaves a gap before it.
+    In half of the runs, the isolated replica adds another element after the partition has healed,
+    so the others may hear of that add before the earlier ones.
     """
     alone, *rest = s.others()
     elements = distinct_elements(s, 6)
@@ -150,7 +151,7 @@ def heals(s: Scenario) -> None:
 def relays(s: Scenario) -> None:
     """An element reaches only one other replica, and its origin then crashes for good.
 
-    So does a bystander, a different one in each run.
+    An uninvolved replica crashes too, a different one in each run.
     """
     bystander = s.nodes()[s.cluster.seed % 5]
     origin, witness, *_ = s.others(bystander)
@@ -325,8 +326,8 @@ def under_load(target: Cost) -> Callable[[Cluster], None]:
     """Create the scenario that measures a broadcast.
 
     Faults follow the measurement, so that a program cannot be cheap in large clusters and reliable
-    only in small ones. The busiest replica crashes for good, and all others add elements while they
-    are cut off, so that luck does not decide.
+    only in small ones. The busiest replica crashes for good. Every other replica adds an element
+    while it is cut off, so that the verdict does not depend on which replicas are picked.
     """
 
     @scenario

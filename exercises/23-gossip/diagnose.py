@@ -56,14 +56,15 @@ class Knowledge:
 
     def __init__(self) -> None:
         self.updates: dict[Call, Update] = {}
-        self.adds: dict[int, list[Update]] = defaultdict(list)  # by element
+        self.adds: dict[int, list[Update]] = defaultdict(list)  # element -> its adds
         self.removes: dict[int, list[Update]] = defaultdict(list)
         self.possible: Counter[str] = Counter()  # node -> the updates that it may have seen
-        self.possible_at: dict[Step | None, int] = {}  # the same at each step that sent something
-        self.certain: dict[str, Certain] = defaultdict(Certain)  # by node
-        self.certain_at: dict[Call, Certain] = {}  # the same at the moment of each request
-        self.last_read: dict[str, Call] = {}  # by node
-        self.last_update = 0.0  # a time
+        # step that sent messages -> the updates that its node may have seen by then
+        self.possible_at: dict[Step | None, int] = {}
+        self.certain: dict[str, Certain] = defaultdict(Certain)  # node -> what it must know
+        self.certain_at: dict[Call, Certain] = {}  # request -> what its replica had to know then
+        self.last_read: dict[str, Call] = {}  # node -> the last read that it answered
+        self.last_update = 0.0  # when an update last reached its replica
 
     def track_step(self, past: Past, step: Step) -> None:
         """Follow the flow of information through one step."""
@@ -123,12 +124,15 @@ class Knowledge:
         return [update for update in updates if update.bit & possible]
 
     def may_observe(self, later: Update, earlier: Update) -> bool:
-        """Return whether the replica of one update may have seen another by then."""
+        """Return whether the replica that executed `later` may have seen `earlier` by then."""
         observed = self.possible[later.call.node] if later.observed is None else later.observed
         return bool(earlier.bit & observed)
 
     def missing(self, read: Call, certain: Certain) -> Update | None:
-        """Return a certain add that the read lacks, although no remove can have observed it."""
+        """Return an add that the read must reflect but lacks, if there is one.
+
+        That is an add that the replica must have seen, and that no remove can have observed.
+        """
         for element in sorted(self.adds.keys() - elements(read)):
             removes = self.visible_to(read, self.removes[element])
             for add in self.adds[element]:

@@ -227,7 +227,7 @@ class Cost(NamedTuple):
 class Delay(NamedTuple):
     """The latency of an add, which ends with the last read that lacks its element, as in Maelstrom.
 
-    So it is never overestimated. If there is no such read, `read` is the add itself.
+    This never overestimates the latency. If there is no such read, `read` is the add itself.
     """
 
     seconds: float
@@ -255,7 +255,7 @@ def _median_and_longest_delay(past: Past) -> tuple[Delay, Delay]:
 
 
 def _messages_per_operation(past: Past) -> float:
-    """Count after the warm-up, or from the start if the load was aborted."""
+    """Return the messages per operation after the warm-up, or in all if the load was aborted."""
     start = past.calls[0].time
     end = start + LOAD_SECONDS
     since = start + WARM_UP if past.now >= end else start

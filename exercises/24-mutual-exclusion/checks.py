@@ -189,8 +189,8 @@ def _why_both_entered(acquires: dict[int, list[MemoryStep]]) -> Explanation:
 
 REGISTERS = ("Register",)
 two = model_check("TwoLock", Lock, REGISTERS, (ModelSetting(n=2),), explain_lock)
-# The state space grows quickly with the number of processes, and is infinite for a lock with
-# unbounded tickets such as the bakery. So these searches are bounded.
+# The state space grows quickly with the number of processes, and is infinite for a lock whose
+# registers hold unbounded values. So these searches are bounded.
 many = model_check(
     "ManyLock",
     Lock,
@@ -242,7 +242,8 @@ two_agree = model_check(
 
 SLOW_LATENCY = 1.0  # seconds; an operation that avoids the slow links ends long before that
 REQUEST_TIMEOUT = 60.0  # so long that a client never gives up
-EMPTY_WRITE = 5  # this write is of "", which exposes code that takes that for a missing value
+# The write with this number stores "", which exposes code that mistakes it for a missing value.
+EMPTY_WRITE = 5
 
 
 class Clients:
@@ -278,7 +279,8 @@ class Clients:
         return ended
 
 
-# Each of these phases returns whether all of its operations have ended.
+# Each of the next three functions is a phase of the scenario `register`, and
+# returns whether all of its operations have ended.
 
 
 def _concurrent_writes(s: Scenario, clients: Clients) -> bool:
@@ -332,7 +334,7 @@ def register(s: Scenario) -> None:
         if not phase(s, clients):
             break
 
-    # Over five consecutive seeds, every replica is lost.
+    # Two replicas are lost. They depend on the seed, so that five consecutive seeds cover all.
     lost = [s.nodes()[(s.cluster.seed + offset) % 5] for offset in (0, 2)]
     s.lost.update(lost)
 

@@ -33,13 +33,15 @@ from labkit.protocols.tendermint import invariants
 
 from .given import TIMEOUT, valid
 
-# Two hops take at least as long as one, so Start arrives before all other messages.
+# The highest latency is twice the lowest, so no message that a node sends on receiving its Start
+# can overtake the Start of another node.
 LATENCY = (0.01, 0.02)
 DECISION_DEADLINE = 5.0  # seconds from the end of the delays to the last decision
 # How many timeouts fit into the deadline. A node that needs more than one for each missed round
 # cannot catch up with this many rounds in time.
 TIMEOUTS_PER_DEADLINE = int(DECISION_DEADLINE / TIMEOUT)
-# A scenario waits this long for a round, so that long timeouts do not outlast its delays.
+# A scenario waits this long for a round, so that a program cannot sit out the delays by using long
+# timeouts.
 ROUND_WAIT = 3 * DECISION_DEADLINE
 ATTACKED_ROUNDS = 5  # the adversary interferes with this many rounds
 FOREVER = 1000.0  # a timeout that no run reaches
@@ -395,7 +397,7 @@ def lying_script(s: Scenario, case: int, lucky: str, other: str) -> list[Lie]:
 
 @scenario
 def lies(s: Scenario) -> None:
-    """The first proposer is a puppet. It tells another kind of lie with each seed."""
+    """The first proposer is a puppet. It tells a different kind of lie with each seed."""
     lucky, other, unaware = s.others("n1")
     case = s.cluster.seed % 8
     if case in (0, 3, 4, 6):  # one node misses the proposal, so the puppet's votes are decisive
@@ -408,11 +410,11 @@ def lies(s: Scenario) -> None:
     finish(s)
 
 
-# In the following cases of the scenario `locks`, n3 is the puppet.
+# The following functions are the cases of the scenario `locks`, in which n3 is the puppet.
 
 
 def hide_value(round: int) -> tuple[Pattern, ...]:
-    """Return what a node must miss in order to prevote nil and see no quorum for the value."""
+    """Return the messages without which a node prevotes nil and sees no quorum for the value."""
     return pattern("Proposal", round), pattern("Prevote", round, "n3")
 
 
@@ -542,7 +544,8 @@ def far_behind(s: Scenario) -> None:
 def locks(s: Scenario) -> None:
     """The puppet n3 and the delays make nodes lock in different rounds.
 
-    In one run they do nothing, to expose a program that avoids these rounds.
+    In one run the puppet is silent and nothing is delayed, to expose a program that avoids these
+    rounds.
     """
     cases: tuple[Callable[[Scenario], None], ...] = (
         one_decides,
@@ -589,7 +592,10 @@ def random_script(s: Scenario, puppet: str) -> list[Lie]:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    """Puppets and twins never occur together, because there would be more than f of them."""
+    """Puppets follow random scripts, or else some nodes get twins.
+
+    The two never occur together, because more than f nodes would be Byzantine.
+    """
     puppets = s.nodes("Puppet")
     begin(s, *(random_script(s, puppet) for puppet in puppets))
     model = replace(MODEL, faults=(DelaysByRound(),)) if puppets else MODEL

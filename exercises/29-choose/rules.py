@@ -41,9 +41,9 @@ class Brief:
         title: Its heading.
         story: Who the customer is.
         workload: Where the clients are, and whether they write the same keys.
-        servers: The budget.
+        servers: How many servers the budget allows.
         write_ms: The limit on the median latency of writes, in each region that has clients.
-        read_ms: The same for reads.
+        read_ms: The limit on the median latency of reads, in each region that has clients.
         faults: Keys of `EVENTS`. Each is tried on one region after the other.
         outage: The seconds that a request may wait during such a fault.
         everywhere: Whether `outage` also applies to clients in a region that is cut off.
