@@ -32,7 +32,8 @@ from labkit.engine.values import changes
 from labkit.message import Message
 from labkit.node import Node
 
-# An explanation is filled up to this many lines. Only the effects and their guards can exceed it.
+# Lines that give context are added until an explanation has this many. The lines with the effects,
+# and the branches that led to them, are always shown.
 MAX_LINES = 5
 # How many assignments or returns an explanation follows backwards from a line.
 MAX_INPUT_DEPTH = 2
@@ -138,7 +139,8 @@ class _Call:
         condition = getattr(line.statement, "test", None)
 
         if self.raised or body[0].lineno in _header_lines(line.statement):
-            # After an exception, or with the body on the header's line, line numbers tell nothing.
+            # After an exception, or if the body is on the header's line, the next line number does
+            # not show which way the branch went.
             line.outcome = "The condition is tested." if condition else ""
         elif not isinstance(condition, ast.Constant):  # `while True` decides nothing
             outcomes = BRANCH_OUTCOMES[type(line.statement)]
@@ -166,7 +168,7 @@ class Execution:
         self._step = case.step
         self._cluster = Cluster(**case.run.arguments)
         self._stack: list[_Call] = []
-        # The attributes of the node and its parts when they were last compared, by prefix.
+        # The last snapshot of the attributes of the node and of each part, by the part's prefix.
         self._snapshots: dict[str, dict[str, Any]] = {}
         # The first event of the trace that has not been assigned to a line yet.
         self._next_event = case.step.first
@@ -219,7 +221,7 @@ class Execution:
     def _trace_random(self, frame: FrameType, event: str, value: Any) -> Any:
         """Trace a function of the `random` module, and note its result."""
         line = self._running_line
-        # A float that is drawn outside a condition is a timer's delay, which questions ignore.
+        # A float drawn outside a condition is taken for a timer's delay, which questions ignore.
         is_delay = isinstance(value, float) and not (line and line.is_branch)
         if event == "return" and not is_delay:
             name = frame.f_code.co_name
@@ -238,14 +240,14 @@ class Execution:
 
         header = _header_nodes(statement)
         names = [node for node in header if isinstance(node, ast.Name)]
-        numbers = _header_lines(statement)
+        line_numbers = _header_lines(statement)
         function = frame.f_code.co_qualname.rpartition("<locals>.")[2]
         line = Line(
             statement=statement,
-            location=f"{function}, line {numbers.start}",
-            text=dedent("".join(source[numbers.start - 1 : numbers.stop - 1])).strip(),
+            location=f"{function}, line {line_numbers.start}",
+            text=dedent("".join(source[line_numbers.start - 1 : line_numbers.stop - 1])).strip(),
             values=_values_read(header, frame),
-            guard=call.guard_of(numbers.start),
+            guard=call.guard_of(line_numbers.start),
             inputs=[call.assigned_by[name.id] for name in names if name.id in call.assigned_by],
         )
         self.lines.append(line)
@@ -280,7 +282,7 @@ class Execution:
             line.outcome = f"Returns {result}." if isinstance(result, bool) else ""
 
     def _record_effects(self) -> None:
-        """Assign the messages and changes since the last call to the line that is running."""
+        """Attribute the latest sends and changes of state to the line that is running."""
         line = self._running_line
         trace = self._cluster.trace
         for event in trace[self._next_event :]:
@@ -463,7 +465,7 @@ def _deciding_lines(lines: list[Line], question: DefenceQuestion) -> list[Line]:
         conditions.append(branches[0])  # the last branch may explain why nothing else happened
     essential = [*effects, *conditions] or lines[-1:]
 
-    # Of the identical repetitions in a loop, keep the first.
+    # If a loop repeats a line with the same outcome and effects, keep only the first repetition.
     distinct = {}
     for line in reversed(essential):
         distinct[line.statement, line.outcome, *line.sent, *line.changed] = line

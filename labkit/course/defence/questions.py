@@ -28,8 +28,8 @@ MAX_OPTIONS = 4
 # Each kind of question makes random choices and may find nothing, so it is tried several times
 # before a handler is given up.
 ATTEMPTS_PER_KIND = 3
-# These bound the work for a handler with many steps: how many are searched for a computed value,
-# and how many are compared to find one that is easy to read.
+# These bound the work for a handler with many steps: how many steps are searched for a computed
+# value, and how many are compared to find one that is easy to read.
 VALUE_SAMPLE_SIZE = 150
 READABILITY_SAMPLE_SIZE = 20
 # The share of value questions that is reserved for steps that change the value, so that "it stays
@@ -41,8 +41,8 @@ MAX_EVENT_LENGTH = 300  # the sentence that quotes the received message
 MAX_OPTION_LENGTH = 70  # it must fit on a button
 COMFORTABLE_STATE_LENGTH = 400  # a longer state is avoided if possible
 
-# The next question is about the handler with the lowest score. Each earlier question about it adds
-# 1, and these penalties are added once.
+# The next question is about the handler with the lowest score, which is the number of earlier
+# questions about it plus these penalties.
 RESTART_PENALTY = 0.25
 FEW_OUTCOMES_PENALTY = 0.5  # a handler with one or two outcomes is easy to guess
 PART_PENALTY = 1.5  # a part, such as a store's Raft, usually comes from an earlier lab
@@ -149,8 +149,8 @@ def _ask_effects(
     if len(examples) < 2:
         return None
 
-    # The first outcome is the answer. If the others are too few to fill the options, what one sends
-    # is combined with what another changes.
+    # The first outcome is the answer. If there are too few others to fill the options, more are
+    # made by combining the messages of one outcome with the changes of another.
     outcomes = list(examples)
     sends = [sent for sent, _ in outcomes]
     changes = [changed for _, changed in outcomes]
@@ -247,13 +247,13 @@ def _ask_value(
 
         kind, name = variable
         if kind:
-            ask = f"The node then sends `{kind}`. What is the value of `{name}` in that message?"
+            prompt = f"The node then sends `{kind}`. What is the value of `{name}` in that message?"
         else:
-            ask = f"What is the value of `{name}` after this step?"
+            prompt = f"What is the value of `{name}` after this step?"
         has_containers = any(option.startswith(("[", "{")) for option in options)
         return DefenceQuestion(
             kind="value",
-            text=f"{_describe_event(case.step)} {ask}",
+            text=f"{_describe_event(case.step)} {prompt}",
             options=_shuffled(options, rng),
             answer=options[0],
             about=str(handler),
@@ -278,7 +278,7 @@ def _variables(cases: Sequence[Case]) -> set[Variable]:
 def _pick_computing_step(
     variable: Variable, cases: Sequence[Case], rng: random.Random
 ) -> Case | None:
-    """Pick a step in which to ask for a variable, unless the variable needs no thought."""
+    """Pick a step in which to ask for a variable, or return None if its value is trivial."""
     usable = [case for case in cases if variable.value(case.step) is not None]
     values = {str(variable.value(case.step)) for case in usable}
     if len(values) < 2:

@@ -113,8 +113,8 @@ def collect_cases(
     for part in islice(cycle(shuffled_parts), MAX_RUNS):
         run = _run_quietly(part, build, seed=rng.randrange(1 << 30))
         roles = part.roles or dict.fromkeys(run.trace.nodes, exercise.nodes[0])
-        learners_nodes = {node: name for node, name in roles.items() if name in exercise.nodes}
-        for handler, case in _cases_in(run, learners_nodes):
+        learner_roles = {node: name for node, name in roles.items() if name in exercise.nodes}
+        for handler, case in _cases_in(run, learner_roles):
             cases[handler].append(case)
 
         events += len(run.trace)
@@ -147,7 +147,7 @@ def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler,
 
     roles = dict(roles)
     crashed_mid_step: set[str] = set()
-    clean_crashes: dict[str, int] = {}  # for each node that crashed between steps, the event's seq
+    clean_crashes: dict[str, int] = {}  # the seq of each node's crash, if it came between steps
     for step in read_steps(run.trace):
         if step.seq >= end:
             return
@@ -173,7 +173,7 @@ def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler,
 
 
 def _has_named_cause(step: Step) -> bool:
-    """Return whether a question can name the step's cause, unlike a wakeup or a "<lambda>"."""
+    """Return whether the step's cause is a message or a named timer, not a wakeup or a lambda."""
     return step.cause != "wakeup" and "<" not in step.timer
 
 

@@ -34,7 +34,7 @@ from labkit.view.question import Question, QuestionPanel
 
 QUESTION_COUNT = 5
 LETTERS = "ABCD"  # the labels of a question's options
-REPLAY_SECONDS_AFTER_STEP = 0.5  # virtual seconds
+REPLAY_SECONDS_AFTER_STEP = 0.5  # how long the replay of a step goes on, in virtual seconds
 
 NONDETERMINISM_NOTE = (
     "**Your program is not deterministic**, so this step cannot be replayed, and a defence in "
@@ -93,8 +93,8 @@ def defend(name: str, word: str | None = None, *, answers: str = "") -> None:
         )
     exercise = load(name)
     notebook = sys._getframe(1).f_globals
-    find = classes(notebook, current_course().lab(name), as_graded=word is not None)
-    build = builder(find, exercise.nodes[0])
+    find_class = classes(notebook, current_course().lab(name), as_graded=word is not None)
+    build = builder(find_class, exercise.nodes[0])
 
     if sealed.solved():
         from IPython.display import display

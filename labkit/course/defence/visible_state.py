@@ -223,7 +223,7 @@ def _reply_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]
 
 
 def _coroutine_rows(process: Process) -> Iterator[Row]:
-    """Yield a row for each suspended coroutine of the learner's."""
+    """Yield a row for each suspended coroutine in the learner's code."""
     for task in process.tasks.waiting:
         coroutine: Any = task.get_coro()
         while frame := getattr(coroutine, "cr_frame", None):

@@ -34,8 +34,8 @@ MIN_WINDOW_SECONDS = 0.5
 MAX_TIME_TICKS = 8
 THROUGHPUT_HEADROOM = 1.15  # leaves room above the highest bar
 MIN_LATENCY_RANGE = 0.05  # seconds; keeps the jitter of a fast service from looking dramatic
-# The latency axis ends at one of these times a power of ten. They are close together, so that the
-# data fills most of the plot.
+# The latency axis ends at one of these factors times a power of ten. The factors are close
+# together, so that the data fills most of the plot.
 LATENCY_RANGE_FACTORS = (1, 1.2, 1.6, 2, 3, 4, 6, 8)
 
 _TEXT_SVG = '<text x="{{ x }}" y="{{ y }}" {{ attributes|safe }} {{ ink|safe }}>{{ text }}</text>'
@@ -124,7 +124,7 @@ def _latencies_by_window(
 
 
 def _round_up(value: float, factors: Sequence[float] = (1, 2, 5)) -> float:
-    """Return the smallest factor times a power of ten that is at least `value` and 0.001."""
+    """Round up to one of the factors times a power of ten. The result is at least 0.001."""
     power_of_ten = 1e-3
     while True:
         for factor in factors:

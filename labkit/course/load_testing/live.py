@@ -24,8 +24,8 @@ from labkit.node import Node
 from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import shell
 
-REDRAW_INTERVAL = 0.5  # seconds between two versions of the chart
-POLL_INTERVAL = 0.02  # seconds; a kill or a restart may be this much late
+REDRAW_INTERVAL = 0.5  # seconds between updates of the chart
+POLL_INTERVAL = 0.02  # seconds; a kill or a restart can be late by this much
 
 _running_tests: list[LiveLoadTest] = []
 

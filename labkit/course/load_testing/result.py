@@ -17,9 +17,11 @@ from labkit.course.load_testing.chart import draw
 from labkit.course.load_testing.timing import Outage, format_duration, latency, percentile
 from labkit.display import STYLE, Displayable, markup
 
-# A gap between two replies counts as unavailability only if a client might notice it, in seconds.
+# Seconds. A shorter gap between two replies is not reported as unavailability, because a client
+# would hardly notice it.
 NOTICEABLE_GAP = 0.1
-# Real timings are noisy, so one duration counts as longer than another only from this ratio on.
+# Real timings are noisy, so a duration counts as longer than another only if it exceeds the other
+# by this factor.
 SIGNIFICANT_RATIO = 1.5
 # The budget of the linearizability checker, whose search can take exponential time.
 MAX_CHECKER_STEPS = 10_000_000
@@ -153,7 +155,7 @@ class LoadResult(Displayable):
 
     def _describe_coordinated_omission(self) -> str | None:
         """Report the p99 that a closed-loop client would have measured, if it is much lower."""
-        # Such a client would have sent only the requests that began after its previous reply.
+        # A closed-loop client sends a request only after the reply to its previous one.
         latencies: list[float] = []
         idle_since = 0.0
         for op in self.answered:

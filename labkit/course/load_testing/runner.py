@@ -21,7 +21,7 @@ MAX_RATE = 10_000
 # These are in seconds.
 FETCH_INTERVAL = 0.2  # between two fetches of the clients' history
 FETCH_TIMEOUT = 2.0
-ELECTION_TIMEOUT = 30.0  # for the first leader; it includes the start of the processes
+ELECTION_TIMEOUT = 30.0  # for the first leader, counted from when all processes listen
 
 
 class Kill(NamedTuple):
@@ -143,6 +143,7 @@ class LoadTest:
     def _is_due(self, kill: Kill) -> bool:
         if self.now < kill.time:
             return False
+        # A kill of the leader waits until there is one.
         return kill.victim != "leader" or self.leader is not None
 
     def _supervise(self, server: str) -> None:
