@@ -11,9 +11,6 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from labkit.units.choosing.choice import Choice
-from labkit.units.choosing.workload import Workload
-
 from labkit import LabkitError
 from labkit.authoring import (
     Build,
@@ -23,6 +20,8 @@ from labkit.authoring import (
     WrongAnswer,
     initial_state,
 )
+from labkit.units.choosing.choice import Choice
+from labkit.units.choosing.workload import Workload
 
 from .rules import Brief, measure
 

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from labkit.units.choosing.choice import REGIONS, Choice, round_trip
-from labkit.units.choosing.experiments import lagging, simulate
-
 from labkit import LabkitError
 from labkit.display import STYLE, Card, markup
+from labkit.units.choosing.choice import REGIONS, Choice, round_trip
+from labkit.units.choosing.experiments import lagging, simulate
 from labkit.view import Replay
 
 from .checks import BRIEFS, SYSTEMS, chosen

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
 
+from labkit import LabkitError
 from labkit.units.choosing.choice import Choice, region_of, round_trip
 from labkit.units.choosing.experiments import (
     DURATION,
@@ -17,8 +18,6 @@ from labkit.units.choosing.experiments import (
     throughput,
 )
 from labkit.units.choosing.workload import Workload
-
-from labkit import LabkitError
 
 # The longest outage that a brief may allow. A run is too short to tell a longer one from an
 # endless one.

@@ -1,9 +1,9 @@
 """The player follows an animation's focus: its captions, colours, outcome and violation."""
 
 import pytest
-from labkit.units.welcome.animations import rumour
 from playwright.sync_api import Page, expect
 
+from labkit.units.welcome.animations import rumour
 from labkit.view import Replay
 from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn

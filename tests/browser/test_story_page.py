@@ -4,10 +4,10 @@ import re
 from typing import Any
 
 import pytest
-from labkit.labs.two_phase_commit import reference as banks
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster
+from labkit.labs.two_phase_commit import reference as banks
 from labkit.protocols.load_balancing import shop
 from labkit.protocols.mutual_exclusion import Peterson
 from labkit.protocols.raft.nodes import log as raft_log

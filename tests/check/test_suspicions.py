@@ -3,6 +3,8 @@
 import math
 
 import pytest
+
+from labkit import Cluster, Node
 from labkit.labs.failure_detector.rules import (
     accuracy,
     detected,
@@ -13,8 +15,6 @@ from labkit.labs.failure_detector.rules import (
     shows_suspects,
     withdrawn,
 )
-
-from labkit import Cluster, Node
 from labkit.protocols.failure_detector.invariants import suspicions
 
 

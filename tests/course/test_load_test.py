@@ -9,11 +9,11 @@ import time
 
 import pytest
 from click.testing import CliRunner
-from labkit.labs.rpc import reference as solution
 
 from labkit.check import History, KeyValueSpec, linearizable
 from labkit.cli import main
 from labkit.course.load_testing.result import LoadResult
+from labkit.labs.rpc import reference as solution
 from tests.harness.suites import COURSE
 
 

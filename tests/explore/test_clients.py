@@ -29,13 +29,13 @@ class AskingOnce(Register):
 class NoWriteBack(AskingOnce):
     """A read returns the latest value of a majority, but does not write it back."""
 
-    def go_on(self, number):
+    def advance(self, number):
         operation = self.pending[number]
         if operation["kind"] == "read" and len(operation["answers"]) >= self.majority():
             operation["value"] = self.latest(operation)[1]
             self.complete(number)
         else:
-            super().go_on(number)
+            super().advance(number)
 
 
 write = [("n1", Write(key="x", value="1"))]

@@ -97,8 +97,7 @@ class Kernel:
             if left <= 0:
                 last = [message["msg_type"] for message in self.seen[-10:]]
                 raise AssertionError(
-                    f"the kernel did not publish it in {TIMEOUT:g} s; the last it published: "
-                    f"{last}"
+                    f"the kernel did not publish it in {TIMEOUT:g} s; the last it published: {last}"
                 )
             self.seen.append(self.client.get_iopub_msg(timeout=left))
 

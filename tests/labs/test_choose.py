@@ -5,12 +5,6 @@ from dataclasses import replace
 from itertools import product
 
 import pytest
-from labkit.labs.choose import checks
-from labkit.labs.choose.display import report, watch
-from labkit.labs.choose.rules import measure
-from labkit.units.choosing.choice import REGIONS, SETTINGS, Choice
-from labkit.units.choosing.experiments import FAULTS, forged, lagging, run, simulate, throughput
-from labkit.units.choosing.workload import Workload
 
 from labkit import LabkitError
 from labkit.authoring.audit import audit
@@ -18,6 +12,12 @@ from labkit.authoring.exercise import builder
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import import_file
 from labkit.course.steps import check_step, find_step
+from labkit.labs.choose import checks
+from labkit.labs.choose.display import report, watch
+from labkit.labs.choose.rules import measure
+from labkit.units.choosing.choice import REGIONS, SETTINGS, Choice
+from labkit.units.choosing.experiments import FAULTS, forged, lagging, run, simulate, throughput
+from labkit.units.choosing.workload import Workload
 from tests.harness.suites import COURSE, lab_suite
 
 BRIEFS = {brief.name: brief for brief in checks.BRIEFS}

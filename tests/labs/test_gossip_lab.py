@@ -5,12 +5,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from labkit.labs.gossip.rules import cost
 
 from labkit import LabkitError
 from labkit.catalog import cells
 from labkit.check import Past
 from labkit.course.steps import check_step, find_step
+from labkit.labs.gossip.rules import cost
 from tests.harness.suites import COURSE, lab_suite
 
 (UNIT,) = (unit for unit in COURSE.units if unit.name == "gossip-and-crdts")

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import nbformat
 import pytest
-from labkit.labs.history_golf.checks import exercise
-from labkit.labs.history_golf.display import SQUARES, show_map
-from labkit.labs.history_golf.reference import histories
 
 from labkit.authoring.exercise import builder
 from labkit.check import History, consistent
 from labkit.check.litmus import MODELS
 from labkit.course.steps import check_step, find_step
+from labkit.labs.history_golf.checks import exercise
+from labkit.labs.history_golf.display import SQUARES, show_map
+from labkit.labs.history_golf.reference import histories
 from labkit.view.history_editor import START
 
 UNIT = Path(__file__).parents[2] / "solutions" / "07-what-may-a-reader-see.ipynb"

@@ -1,9 +1,9 @@
 """The lab paxos: its shortest schedules are minimal, and no schedule breaks correct Paxos."""
 
 import pytest
-from labkit.labs.paxos.checks import BROKEN, exercise, judge_schedule
 
 from labkit.authoring.exercise import builder
+from labkit.labs.paxos.checks import BROKEN, exercise, judge_schedule
 
 INITIAL_STATE = ((0, 0, 0),) * 3, (((), 0, frozenset()),) * 3
 

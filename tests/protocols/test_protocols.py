@@ -3,9 +3,9 @@
 from itertools import combinations
 
 import pytest
-from labkit.labs.primary_backup import reference as primary_backup
 
 from labkit import Cluster
+from labkit.labs.primary_backup import reference as primary_backup
 from labkit.protocols import abd
 from labkit.protocols.lease_lock import Add, LockServer, Storage, Worker
 from labkit.protocols.raft import RaftLog

@@ -5,14 +5,14 @@ tasks.
 from dataclasses import replace
 
 import pytest
-from labkit.units.real_systems import steps, trials
-from labkit.units.real_systems.experiments import register_test
-from labkit.units.real_systems.simulated import LocalReads, Simulated
 
 from labkit import LabkitError
 from labkit.catalog import current_course, import_file
 from labkit.check import timeline
 from labkit.testbed import EngineError, Etcd, Valkey
+from labkit.units.real_systems import steps, trials
+from labkit.units.real_systems.experiments import register_test
+from labkit.units.real_systems.simulated import LocalReads, Simulated
 
 BY_NAME = {experiment.name: experiment for experiment in trials.EXPERIMENTS}
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from labkit.labs.primary_backup import reference as primary_backup
-
 from labkit import Cluster, Message, Node
 from labkit.engine.nemesis import nemesis
+from labkit.labs.primary_backup import reference as primary_backup
 from labkit.protocols import (
     abd,
     bully,

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import matplotlib
 import pytest
-from labkit.labs.failure_detector.display import suspicions
 from matplotlib.colors import to_hex
 
 from labkit import Cluster
 from labkit.errors import LabkitError
+from labkit.labs.failure_detector.display import suspicions
 from labkit.protocols.failure_detector import FixedTimeout
 from labkit.view import figures
 from tests.view.data_runs import gossip_run

@@ -5,9 +5,9 @@ focus says.
 import asyncio
 
 import pytest
-from labkit.units.welcome.animations import Villager, rumour
 
 from labkit import Cluster, LabkitError
+from labkit.units.welcome.animations import Villager, rumour
 from labkit.view import Replay
 from labkit.view.director import CaptionWarning, Focus, say, story
 from labkit.view.live import LiveView
