@@ -63,8 +63,8 @@ function toModel(path, bytes) {
 
 /** Saves the open documents, and downloads all work. @param {JupyterApp} app */
 export async function exportWork(app) {
-  const unsaved = openDocuments(app).filter((context) => context.model.dirty);
-  await Promise.all(unsaved.map((context) => context.save()));
+  const unsavedDocuments = openDocuments(app).filter((context) => context.model.dirty);
+  await Promise.all(unsavedDocuments.map((context) => context.save()));
 
   const models = await storedFiles();
   if (!models.length) throw new Error("you have not changed anything yet");
@@ -105,8 +105,8 @@ export async function importWork(app, file) {
   for (const model of models) {
     await createFolders(app, model.path);
     await app.serviceManager.contents.save(model.path, model);
-    const outdated = openDocuments(app).filter((context) => context.path === model.path);
-    await Promise.all(outdated.map((context) => context.revert()));
+    const outdatedDocuments = openDocuments(app).filter((context) => context.path === model.path);
+    await Promise.all(outdatedDocuments.map((context) => context.revert()));
   }
   return models.length;
 }

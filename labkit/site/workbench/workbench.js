@@ -3,7 +3,7 @@
 import { exportWork, importWork } from "./work.js";
 /** @import { JupyterApp } from "./work.js" */
 
-const BOOK = new URL("../../", import.meta.url).href;
+const BOOK_URL = new URL("../../", import.meta.url).href;
 const POLL_MILLISECONDS = 100;
 /* This is long enough to read an error and its advice. */
 const NOTIFICATION_MILLISECONDS = 8000;
@@ -28,11 +28,11 @@ function showWaitingPanel() {
   const panel = createElement("aside", { id: "labkit-waiting" });
   const text = "Python is starting in your browser. The first visit downloads about 14 MB.";
   const hideButton = createElement("button", { onclick: () => panel.remove() }, "Hide");
-  const film = createElement("iframe", {
-    src: `${BOOK}_media/film.html`,
+  const filmFrame = createElement("iframe", {
+    src: `${BOOK_URL}_media/film.html`,
     title: "Meanwhile: five Raft servers elect a leader",
   });
-  panel.append(createElement("p", { role: "status" }, text, hideButton), film);
+  panel.append(createElement("p", { role: "status" }, text, hideButton), filmFrame);
   document.body.append(panel);
   return panel;
 }
@@ -52,27 +52,27 @@ async function onExport(app) {
   }
 }
 
-/** @param {JupyterApp} app @param {HTMLInputElement} chooser */
-async function onImport(app, chooser) {
-  const [file] = chooser.files;
+/** @param {JupyterApp} app @param {HTMLInputElement} fileChooser */
+async function onImport(app, fileChooser) {
+  const [file] = fileChooser.files;
   try {
-    const count = await importWork(app, file);
-    if (count) notify(app, "success", `Imported ${count} files.`);
+    const fileCount = await importWork(app, file);
+    if (fileCount) notify(app, "success", `Imported ${fileCount} files.`);
   } catch (error) {
     const advice = "Choose a file from Export work.";
     notify(app, "error", `${file.name} was not imported: ${error.message}. ${advice}`);
   }
-  chooser.value = ""; /* Otherwise, choosing the same file again would fire no event. */
+  fileChooser.value = ""; /* Otherwise, choosing the same file again would fire no event. */
 }
 
 /** @param {JupyterApp} app */
 function addButtons(app) {
-  const chooser = createElement("input", { type: "file", accept: ".zip", hidden: true });
-  chooser.onchange = () => onImport(app, chooser);
+  const fileChooser = createElement("input", { type: "file", accept: ".zip", hidden: true });
+  fileChooser.onchange = () => onImport(app, fileChooser);
 
-  const book = createElement(
+  const bookLink = createElement(
     "a",
-    { href: `${BOOK}notebooks/index.html`, target: "_blank" },
+    { href: `${BOOK_URL}notebooks/index.html`, target: "_blank" },
     "Book",
   );
   const exportButton = createElement("button", {
@@ -83,23 +83,23 @@ function addButtons(app) {
   const importButton = createElement("button", {
     textContent: "Import work",
     title: "Continue from an exported file",
-    onclick: () => chooser.click(),
+    onclick: () => fileChooser.click(),
   });
   const buttons = createElement("nav", { id: "labkit-buttons" });
-  buttons.append(book, exportButton, importButton, chooser);
+  buttons.append(bookLink, exportButton, importButton, fileChooser);
   document.getElementById("jp-top-panel").append(buttons);
 }
 
 /** Opens a link to a guide in the book, where JupyterLite would show its source. @param {MouseEvent} event */
 function openGuide(event) {
   const link = event.target instanceof Element ? event.target.closest("a") : null;
-  const address = link?.href.replace(BOOK, "") ?? "";
-  const guide = /^lite\/files\/(?<path>.*)\.md(?:\?[^#]*)?(?<anchor>#.*)?$/.exec(address);
-  if (!guide) return;
+  const address = link?.href.replace(BOOK_URL, "") ?? "";
+  const guideMatch = /^lite\/files\/(?<path>.*)\.md(?:\?[^#]*)?(?<anchor>#.*)?$/.exec(address);
+  if (!guideMatch) return;
   event.preventDefault();
   event.stopPropagation();
-  const { path, anchor = "" } = guide.groups;
-  open(`${BOOK}${path}.html${anchor}`, "labkit-book");
+  const { path, anchor = "" } = guideMatch.groups;
+  open(`${BOOK_URL}${path}.html${anchor}`, "labkit-book");
 }
 
 const waitingPanel = showWaitingPanel();

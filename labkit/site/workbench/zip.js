@@ -7,8 +7,8 @@ const CENTRAL_SIGNATURE = 0x02014b50;
 const END_SIGNATURE = 0x06054b50;
 
 /* The sizes of the records without their names and comments, and the offsets of their fields. */
-const LOCAL = { size: 30, nameLength: 26, extraLength: 28 };
-const CENTRAL = {
+const LOCAL_HEADER = { size: 30, nameLength: 26, extraLength: 28 };
+const CENTRAL_HEADER = {
   size: 46,
   method: 10,
   crc: 16,
@@ -18,11 +18,11 @@ const CENTRAL = {
   commentLength: 32,
   localOffset: 42,
 };
-const END = { size: 22, directoryOffset: 16 };
+const END_RECORD = { size: 22, directoryOffset: 16 };
 
-const VERSION = 20; /* Version 2.0 of the format. */
-const UTF8_NAMES = 0x800; /* The flag that says that file names are in UTF-8. */
-const UNCOMPRESSED = 0;
+const ZIP_VERSION = 20; /* Version 2.0 of the format. */
+const UTF8_NAMES_FLAG = 0x800; /* The flag that says that file names are in UTF-8. */
+const METHOD_UNCOMPRESSED = 0;
 const CRC_POLYNOMIAL = 0xedb88320;
 
 /** @param {Uint8Array} bytes */
@@ -49,15 +49,15 @@ function uint32(...values) {
 
 /**
  * The fields that a file's local header and its entry in the directory have in common.
- * @param {Uint8Array} name @param {Uint8Array} bytes @param {Date} modified
+ * @param {Uint8Array} name @param {Uint8Array} bytes @param {Date} modifiedAt
  */
-function commonFields(name, bytes, modified) {
+function commonFields(name, bytes, modifiedAt) {
   /* The time and the date are bit fields in the format of MS-DOS. */
-  const time = modified.getHours() << 11 | modified.getMinutes() << 5;
-  const date = (modified.getFullYear() - 1980) << 9 | (modified.getMonth() + 1) << 5 |
-    modified.getDate();
+  const time = modifiedAt.getHours() << 11 | modifiedAt.getMinutes() << 5;
+  const date = (modifiedAt.getFullYear() - 1980) << 9 | (modifiedAt.getMonth() + 1) << 5 |
+    modifiedAt.getDate();
   return [
-    ...uint16(VERSION, UTF8_NAMES, UNCOMPRESSED, time, date),
+    ...uint16(ZIP_VERSION, UTF8_NAMES_FLAG, METHOD_UNCOMPRESSED, time, date),
     ...uint32(crc32(bytes), bytes.length, bytes.length),
     ...uint16(name.length, /* no extra field */ 0),
   ];
@@ -74,20 +74,22 @@ export function zip(files) {
     const fields = commonFields(name, bytes, now);
     parts.push(Uint8Array.from([...uint32(LOCAL_SIGNATURE), ...fields, ...name]), bytes);
 
-    directory.push(...uint32(CENTRAL_SIGNATURE), ...uint16(VERSION), ...fields);
+    directory.push(...uint32(CENTRAL_SIGNATURE), ...uint16(ZIP_VERSION), ...fields);
     directory.push(...uint16(0, 0, 0), ...uint32(0)); /* no comment, disk number or attributes */
     directory.push(...uint32(offset), ...name);
-    offset += LOCAL.size + name.length + bytes.length;
+    offset += LOCAL_HEADER.size + name.length + bytes.length;
   }
 
-  const end = [
+  const endRecord = [
     ...uint32(END_SIGNATURE),
     ...uint16(0, 0), /* disk numbers */
     ...uint16(files.size, files.size),
     ...uint32(directory.length, offset),
     ...uint16(0), /* no comment */
   ];
-  return new Blob([...parts, Uint8Array.from([...directory, ...end])], { type: "application/zip" });
+  return new Blob([...parts, Uint8Array.from([...directory, ...endRecord])], {
+    type: "application/zip",
+  });
 }
 
 /**
@@ -100,29 +102,36 @@ export async function unzip(blob) {
   const read32 = (/** @type {number} */ offset) => view.getUint32(offset, true);
 
   /* A comment may follow the end record, so search backwards for its signature. */
-  let end = view.byteLength - END.size;
-  while (end >= 0 && read32(end) !== END_SIGNATURE) end -= 1;
-  if (end < 0) throw new Error("it is not a zip file");
+  let endOffset = view.byteLength - END_RECORD.size;
+  while (endOffset >= 0 && read32(endOffset) !== END_SIGNATURE) endOffset -= 1;
+  if (endOffset < 0) throw new Error("it is not a zip file");
 
   const files = new Map();
-  let entry = read32(end + END.directoryOffset);
-  while (read32(entry) === CENTRAL_SIGNATURE) {
-    const nameStart = entry + CENTRAL.size;
-    const nameEnd = nameStart + read16(entry + CENTRAL.nameLength);
+  let entryOffset = read32(endOffset + END_RECORD.directoryOffset);
+  while (read32(entryOffset) === CENTRAL_SIGNATURE) {
+    const nameStart = entryOffset + CENTRAL_HEADER.size;
+    const nameEnd = nameStart + read16(entryOffset + CENTRAL_HEADER.nameLength);
     const path = await blob.slice(nameStart, nameEnd).text();
 
-    const header = read32(entry + CENTRAL.localOffset);
-    const dataStart = header + LOCAL.size + read16(header + LOCAL.nameLength) +
-      read16(header + LOCAL.extraLength);
-    let stream = blob.slice(dataStart, dataStart + read32(entry + CENTRAL.compressedSize)).stream();
-    if (read16(entry + CENTRAL.method) !== UNCOMPRESSED) {
+    const headerOffset = read32(entryOffset + CENTRAL_HEADER.localOffset);
+    const dataStart = headerOffset + LOCAL_HEADER.size +
+      read16(headerOffset + LOCAL_HEADER.nameLength) +
+      read16(headerOffset + LOCAL_HEADER.extraLength);
+    let stream = blob.slice(
+      dataStart,
+      dataStart + read32(entryOffset + CENTRAL_HEADER.compressedSize),
+    ).stream();
+    if (read16(entryOffset + CENTRAL_HEADER.method) !== METHOD_UNCOMPRESSED) {
       stream = stream.pipeThrough(new DecompressionStream("deflate-raw"));
     }
     const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
-    if (crc32(bytes) !== read32(entry + CENTRAL.crc)) throw new Error(`${path} is damaged`);
+    if (crc32(bytes) !== read32(entryOffset + CENTRAL_HEADER.crc)) {
+      throw new Error(`${path} is damaged`);
+    }
     if (!path.endsWith("/")) files.set(path, bytes);
 
-    entry = nameEnd + read16(entry + CENTRAL.extraLength) + read16(entry + CENTRAL.commentLength);
+    entryOffset = nameEnd + read16(entryOffset + CENTRAL_HEADER.extraLength) +
+      read16(entryOffset + CENTRAL_HEADER.commentLength);
   }
   return files;
 }

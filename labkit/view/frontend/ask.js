@@ -7,8 +7,8 @@ import { html } from "./dom.js";
 /** @import { WidgetModel } from "./types.d.ts" */
 
 /** The milliseconds without a reply after which the learner is told so. */
-const REPLY_TIMEOUT = 4000;
-const NO_REPLY = "The kernel has not replied. If it is busy, please wait. " +
+const REPLY_TIMEOUT_MILLISECONDS = 4000;
+const NO_REPLY_TEXT = "The kernel has not replied. If it is busy, please wait. " +
   "If it was restarted, run this cell again.";
 
 /**
@@ -140,10 +140,10 @@ class QuestionPanel {
       control.setAttribute("disabled", "");
     }
     const showNoReply = () => {
-      this.status.textContent = NO_REPLY;
+      this.status.textContent = NO_REPLY_TEXT;
     };
     clearTimeout(this._replyTimer);
-    this._replyTimer = setTimeout(showNoReply, REPLY_TIMEOUT);
+    this._replyTimer = setTimeout(showNoReply, REPLY_TIMEOUT_MILLISECONDS);
     try {
       this.model.send({ version: this.model.get("content").version, ...message });
     } catch {

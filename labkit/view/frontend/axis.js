@@ -8,11 +8,11 @@ import { formatSeconds, shortName } from "./words.js";
 export const AXIS_HEIGHT = 20;
 export const RIGHT_MARGIN = 12;
 export const TICK_SPACING = 110;
-const MIN_GUTTER = 52;
-const MAX_GUTTER = 116;
+const MIN_GUTTER_WIDTH = 52;
+const MAX_GUTTER_WIDTH = 116;
 
 /** While a live run plays, new events are painted at most once in this many milliseconds. */
-export const REPAINT_INTERVAL = 90;
+export const REPAINT_INTERVAL_MILLISECONDS = 90;
 
 /** One click on a zoom button scales the period shown by this factor. */
 const ZOOM_FACTOR = 1.6;
@@ -36,8 +36,12 @@ export function ticks(from, to, maxTicks) {
   const decimals = clamp(-Math.floor(Math.log10(step) + ROUNDING_SLACK), 0, MAX_DECIMALS);
 
   const labelledTimes = [];
-  const last = Math.floor(to / step + ROUNDING_SLACK);
-  for (let multiple = Math.max(0, Math.ceil(from / step)); multiple <= last; multiple += 1) {
+  const lastMultiple = Math.floor(to / step + ROUNDING_SLACK);
+  for (
+    let multiple = Math.max(0, Math.ceil(from / step));
+    multiple <= lastMultiple;
+    multiple += 1
+  ) {
     const time = multiple * step;
     labelledTimes.push({ time, text: formatSeconds(time, decimals) });
   }
@@ -69,8 +73,8 @@ export function zoomButtons(onzoom) {
  * @param {string[]} names
  */
 export function gutterWidth(names) {
-  const longest = Math.max(0, ...names.map((name) => name.length));
-  return clamp(22 + 6.3 * longest, MIN_GUTTER, MAX_GUTTER);
+  const longestNameLength = Math.max(0, ...names.map((name) => name.length));
+  return clamp(22 + 6.3 * longestNameLength, MIN_GUTTER_WIDTH, MAX_GUTTER_WIDTH);
 }
 
 /**

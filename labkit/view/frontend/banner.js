@@ -43,8 +43,8 @@ function nodesInOutcome(trace, time) {
  * @param {Mark} mark
  */
 function nodesInMark(trace, { seq, label, nodes = [] }) {
-  const mentioned = idsMentionedIn(trace, label);
-  if (mentioned.length) return mentioned;
+  const mentionedIds = idsMentionedIn(trace, label);
+  if (mentionedIds.length) return mentionedIds;
   if (nodes.length) return nodes;
   return [trace.node[seq], trace.peer[seq]];
 }

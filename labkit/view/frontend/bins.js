@@ -36,12 +36,12 @@ export class Bins {
   }
 
   _mergePairs() {
-    const merged = [];
+    const mergedBins = [];
     for (let i = 0; i < this.all.length; i += 2) {
       const [earlier, later] = this.all.slice(i, i + 2);
-      merged.push(later === undefined ? earlier : this._merge(earlier, later));
+      mergedBins.push(later === undefined ? earlier : this._merge(earlier, later));
     }
-    this.all = merged;
+    this.all = mergedBins;
     this.binSeconds *= 2;
   }
 }
@@ -83,10 +83,10 @@ export class Levels extends Bins {
   peaks(now) {
     this.at(now);
     const peaks = [];
-    let current = 0;
+    let currentLevel = 0;
     for (const bin of this.all) {
-      peaks.push(Math.max(bin.peak, current));
-      current = bin.last ?? current;
+      peaks.push(Math.max(bin.peak, currentLevel));
+      currentLevel = bin.last ?? currentLevel;
     }
     return peaks;
   }

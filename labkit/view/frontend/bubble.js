@@ -64,16 +64,16 @@ export class Bubble {
 function bestPosition(node, halfWidth, { size, centres, radius }) {
   /** At this horizontal distance between their centres, the bubble touches a node. */
   const touchDistance = halfWidth + radius;
-  const above = -radius - 32;
+  const offsetAbove = -radius - 32;
   const offsetsByPreference = [
-    [0, above],
+    [0, offsetAbove],
     [0, radius + 34],
     [touchDistance + 10, 0],
     [-touchDistance - 10, 0],
-    [halfWidth * 0.8, above],
-    [-halfWidth * 0.8, above],
+    [halfWidth * 0.8, offsetAbove],
+    [-halfWidth * 0.8, offsetAbove],
   ];
-  const others = [...centres.values()].filter((centre) => centre !== node);
+  const otherCentres = [...centres.values()].filter((centre) => centre !== node);
 
   const candidates = offsetsByPreference.map(([dx, dy]) => {
     const x = clamp(node.x + dx, halfWidth + 2, size.width - halfWidth - 2);
@@ -81,11 +81,11 @@ function bestPosition(node, halfWidth, { size, centres, radius }) {
     const isDetached = Math.abs(x - node.x) > touchDistance + 12;
     const coversOwnNode = dy === 0 && Math.abs(x - node.x) < touchDistance;
     const isOutside = y < HALF_HEIGHT || y > size.height - HALF_HEIGHT;
-    const covered = others.filter((other) =>
+    const coveredNodes = otherCentres.filter((other) =>
       Math.abs(other.x - x) < touchDistance && Math.abs(other.y - y) < HALF_HEIGHT + radius
     );
     const penalty = isDetached || coversOwnNode || isOutside ? MISFIT_PENALTY : 0;
-    return { x, y, cost: covered.length + penalty };
+    return { x, y, cost: coveredNodes.length + penalty };
   });
   return candidates.reduce((best, candidate) => (candidate.cost < best.cost ? candidate : best));
 }

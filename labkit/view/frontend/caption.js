@@ -1,6 +1,6 @@
 /* The caption beside the picture: what happens, why, and buttons for the reader's questions. */
 import { lightConeOf, relation } from "./causality.js";
-import { causesOf, eventOfCaption, SAME_INSTANT } from "./causes.js";
+import { causesOf, eventOfCaption, SAME_INSTANT_SECONDS } from "./causes.js";
 import { button, html, setChildren, setText } from "./dom.js";
 import { eventTime, isGap } from "./film.js";
 import { formatPhrase, formatSeconds } from "./words.js";
@@ -9,7 +9,7 @@ import { formatPhrase, formatSeconds } from "./words.js";
 /** @import { Caption, Cause } from "./types.d.ts" */
 
 /** A headline with more characters than this is set in smaller type. */
-const LONG_HEADLINE = 70;
+const LONG_HEADLINE_LENGTH = 70;
 const MAX_CONSEQUENCES = 4;
 
 export class CaptionPanel {
@@ -172,7 +172,9 @@ export class CaptionPanel {
     const nextCaption = laterCaptions.find((caption) => !isGap(caption));
     if (nextCaption) {
       const nextTime = eventTime(nextCaption);
-      const trigger = sends.find((send) => Math.abs(arrivalTime(send) - nextTime) < SAME_INSTANT);
+      const trigger = sends.find((send) =>
+        Math.abs(arrivalTime(send) - nextTime) < SAME_INSTANT_SECONDS
+      );
       if (trigger !== undefined) return trigger;
     }
     return sends.reduce((first, send) => (arrivalTime(send) < arrivalTime(first) ? send : first));
@@ -184,7 +186,7 @@ export class CaptionPanel {
    */
   _drawText(overline, [headline, ...explanation]) {
     setText(this.overline, overline);
-    this.headline.classList.toggle("lk-long", headline.length > LONG_HEADLINE);
+    this.headline.classList.toggle("lk-long", headline.length > LONG_HEADLINE_LENGTH);
     // No-break spaces keep "x = 7" on one line.
     setText(this.headline, headline.replaceAll(" = ", "\u00a0=\u00a0"));
     if (this.player.isLagging) {

@@ -27,10 +27,10 @@ const COUNT_WIDTH = 16;
 const MAX_QUEUE_LENGTH = 99;
 
 // The CSS classes of blocks.
-const SETTLED = "lk-block-sure";
-const TENTATIVE = "lk-block-open";
-const JUST_CHANGED = "lk-block-new";
-const OVERFLOW = "lk-block-more";
+const SETTLED_STYLE = "lk-block-sure";
+const TENTATIVE_STYLE = "lk-block-open";
+const JUST_CHANGED_STYLE = "lk-block-new";
+const OVERFLOW_STYLE = "lk-block-more";
 
 /** @typedef {{text: string, style: string}} Block `style` is one of the classes above. */
 
@@ -71,7 +71,9 @@ function blocksOf(node, carry) {
   const state = node.up ? node.attributes : node.record.disk;
   const value = state[String(carry.of)];
 
-  if (carry.keys) return Object.keys(value ?? {}).map((key) => ({ text: key, style: SETTLED }));
+  if (carry.keys) {
+    return Object.keys(value ?? {}).map((key) => ({ text: key, style: SETTLED_STYLE }));
+  }
   if (carry.kind === "cells") {
     // An attribute that is drawn alone is left out while it is None. One from a list is not.
     if (typeof carry.of === "string" && value === null) return [];
@@ -79,25 +81,25 @@ function blocksOf(node, carry) {
   }
   if (carry.kind === "log") return logBlocks(state, carry);
   const length = Math.min(MAX_QUEUE_LENGTH, sizeOf(value));
-  return Array.from({ length }, () => ({ text: "", style: SETTLED }));
+  return Array.from({ length }, () => ({ text: "", style: SETTLED_STYLE }));
 }
 
 /**
  * Return a block such as "x = 3" for each value, and one such as "y?" for each undecided key.
  * @param {Values} state
  * @param {Carry} carry
- * @param {Set<string>} changed The attributes that have just changed.
+ * @param {Set<string>} changedAttributes The attributes that have just changed.
  * @returns {Block[]}
  */
-function cellBlocks(state, carry, changed) {
+function cellBlocks(state, carry, changedAttributes) {
   const blocks = [carry.of].flat().flatMap((name) => {
-    const style = changed.has(name) ? JUST_CHANGED : SETTLED;
+    const style = changedAttributes.has(name) ? JUST_CHANGED_STYLE : SETTLED_STYLE;
     return cellTexts(name, state[name]).map((text) => ({ text, style }));
   });
 
-  const undecided = state[carry.open] ?? [];
-  for (const key of Array.isArray(undecided) ? undecided : Object.keys(undecided)) {
-    blocks.push({ text: `${brief(key, 9)}?`, style: TENTATIVE });
+  const undecidedKeys = state[carry.open] ?? [];
+  for (const key of Array.isArray(undecidedKeys) ? undecidedKeys : Object.keys(undecidedKeys)) {
+    blocks.push({ text: `${brief(key, 9)}?`, style: TENTATIVE_STYLE });
   }
   return blocks;
 }
@@ -134,7 +136,7 @@ function logBlocks(state, carry) {
   const committedCount = carry.upto === undefined ? Infinity : state[carry.upto] ?? 0;
   const blocks = entriesOf(state[String(carry.of)]).map((entry, i) => ({
     text: clip(commandOf(entry), 9),
-    style: discardedCount + i < committedCount ? SETTLED : TENTATIVE,
+    style: discardedCount + i < committedCount ? SETTLED_STYLE : TENTATIVE_STYLE,
   }));
   // A new leader's first entry often has no command.
   return blocks.filter(({ text }) => text !== NO_COMMAND);
@@ -195,18 +197,18 @@ function rowWidth(row) {
 function wrapIntoRows(blocks, width, maxRows) {
   /** @type {Block[][]} */
   const rows = [[]];
-  for (let remaining = blocks.length; remaining > 0; remaining -= 1) {
-    const block = blocks[remaining - 1];
+  for (let remainingCount = blocks.length; remainingCount > 0; remainingCount -= 1) {
+    const block = blocks[remainingCount - 1];
     const [topRow] = rows;
     const isLastRow = rows.length === maxRows;
-    const reserved = isLastRow && remaining > 1 ? OVERFLOW_BLOCK_WIDTH : 0;
+    const reservedWidth = isLastRow && remainingCount > 1 ? OVERFLOW_BLOCK_WIDTH : 0;
 
-    if (!topRow.length || rowWidth([block, ...topRow]) + reserved <= width) {
+    if (!topRow.length || rowWidth([block, ...topRow]) + reservedWidth <= width) {
       topRow.unshift(block);
     } else if (!isLastRow) {
       rows.unshift([block]);
     } else {
-      topRow.unshift({ text: `+${remaining}`, style: OVERFLOW });
+      topRow.unshift({ text: `+${remainingCount}`, style: OVERFLOW_STYLE });
       break;
     }
   }
@@ -242,13 +244,13 @@ function drawRow(row, rowIndex) {
  */
 function drawSquares(blocks, width) {
   const maxSquares = Math.max(1, Math.floor((width - COUNT_WIDTH - 2) / SQUARE_PITCH));
-  const visible = blocks.slice(-maxSquares);
+  const visibleBlocks = blocks.slice(-maxSquares);
   const showsCount = blocks.length > maxSquares;
-  const squaresWidth = visible.length * SQUARE_PITCH;
+  const squaresWidth = visibleBlocks.length * SQUARE_PITCH;
   const left = -(squaresWidth + (showsCount ? COUNT_WIDTH : 0)) / 2;
 
   /** @type {SVGElement[]} */
-  const elements = visible.map(({ style }, i) => {
+  const elements = visibleBlocks.map(({ style }, i) => {
     const x = (left + i * SQUARE_PITCH).toFixed(1);
     return svg("rect", {
       class: `lk-block ${style}`,

@@ -57,10 +57,12 @@ function originalSend(trace, seq) {
   const { kind, node, peer, data } = trace;
   if (kind[seq] === "send") return seq;
   const message = JSON.stringify(data[seq]);
-  for (let earlier = seq - 1; earlier >= 0; earlier -= 1) {
-    const isOnSameLink = node[earlier] === node[seq] && peer[earlier] === peer[seq];
-    if (kind[earlier] === "send" && isOnSameLink && JSON.stringify(data[earlier]) === message) {
-      return earlier;
+  for (let earlierSeq = seq - 1; earlierSeq >= 0; earlierSeq -= 1) {
+    const isOnSameLink = node[earlierSeq] === node[seq] && peer[earlierSeq] === peer[seq];
+    if (
+      kind[earlierSeq] === "send" && isOnSameLink && JSON.stringify(data[earlierSeq]) === message
+    ) {
+      return earlierSeq;
     }
   }
   return seq;
@@ -155,19 +157,19 @@ export function lightConeOf(trace, seq) {
   const future = futureOf(trace, seq);
   const clock = vectorClock(trace, past);
 
-  let total = 0;
-  let inPast = 0;
-  let inFuture = 0;
+  let eventCount = 0;
+  let pastCount = 0;
+  let futureCount = 0;
   for (const [id, seqs] of gather(trace, CausalGraph).eventsByNode) {
-    total += seqs.length;
-    inPast += clock.get(id) ?? 0;
-    if (future.has(id)) inFuture += seqs.length - countHappened(seqs, future.get(id));
+    eventCount += seqs.length;
+    pastCount += clock.get(id) ?? 0;
+    if (future.has(id)) futureCount += seqs.length - countHappened(seqs, future.get(id));
   }
   // The event itself was counted in both its past and its future.
   const counts = {
-    past: inPast - 1,
-    future: inFuture - 1,
-    concurrent: total - inPast - inFuture + 1,
+    past: pastCount - 1,
+    future: futureCount - 1,
+    concurrent: eventCount - pastCount - futureCount + 1,
   };
   return { seq, past, future, clock, counts };
 }

@@ -12,7 +12,7 @@ const MAX_CHAIN_LENGTH = 6;
  * The director shows simultaneous events one after another, by giving their captions slightly
  * later times. A caption within this many seconds after an event may therefore be about it.
  */
-export const SAME_INSTANT = 1e-4;
+export const SAME_INSTANT_SECONDS = 1e-4;
 
 /**
  * Find the event that a caption describes, among those of its nodes at its instant. Nodes that the
@@ -28,7 +28,7 @@ export function eventOfCaption(trace, caption) {
 
   let bestSeq = -1;
   let bestRank = Infinity;
-  for (let seq = lastSeq; seq >= 0 && trace.time[seq] >= time - SAME_INSTANT; seq -= 1) {
+  for (let seq = lastSeq; seq >= 0 && trace.time[seq] >= time - SAME_INSTANT_SECONDS; seq -= 1) {
     const nodeIndex = nodes.indexOf(trace.node[seq]);
     if (nodeIndex < 0) continue;
     const rank = 2 * nodeIndex + (trace.kind[seq] === "state" ? 0 : 1);
@@ -41,14 +41,14 @@ export function eventOfCaption(trace, caption) {
 }
 
 /**
- * Return the time at which the film shows an event. See SAME_INSTANT.
+ * Return the time at which the film shows an event. See SAME_INSTANT_SECONDS.
  * @param {Trace} trace
  * @param {number} seq
  */
 export function timeInFilm(trace, seq) {
   const { captions } = trace.film;
   const time = trace.time[seq];
-  const instantEnd = time + SAME_INSTANT;
+  const instantEnd = time + SAME_INSTANT_SECONDS;
 
   for (let i = trace.film.indexAt(time); captions[i]?.from < instantEnd; i += 1) {
     const captionTime = eventTime(captions[i]);

@@ -24,7 +24,7 @@ const LINK_FAULTS = ["loss", "latency", "duplicate", "reorder", "corrupt", "clog
 /** Messages have labels only if the nodes' centres are more than this many radii apart. */
 const MIN_SPACING_FOR_LABELS = 2.4;
 /** The style sheet has this many colours for the sides of a partition. */
-const HULL_COLOURS = 4;
+const HULL_COLOUR_COUNT = 4;
 
 // Sizes in pixels.
 /** A client's text goes below its box if the clients are further apart than this. */
@@ -296,7 +296,7 @@ export class Picture {
 
     const margin = this.radius + (this.spacing > 70 ? 17 : 8);
     const hulls = sides.map((side, i) =>
-      svg("path", { class: `lk-hull lk-hull-${i % HULL_COLOURS}`, d: hullPath(side, margin) })
+      svg("path", { class: `lk-hull lk-hull-${i % HULL_COLOUR_COUNT}`, d: hullPath(side, margin) })
     );
     this.layers.hulls.replaceChildren(...hulls);
   }
@@ -371,17 +371,17 @@ export class Picture {
     for (const { a, b, line } of this._links) {
       const nodeA = nodes.get(a);
       const nodeB = nodes.get(b);
-      const forward = `${a}>${b}`;
-      const backward = `${b}>${a}`;
-      const forwardSettings = scene.links.get(forward);
-      const backwardSettings = scene.links.get(backward);
+      const forwardLink = `${a}>${b}`;
+      const backwardLink = `${b}>${a}`;
+      const forwardSettings = scene.links.get(forwardLink);
+      const backwardSettings = scene.links.get(backwardLink);
       const settings = forwardSettings ?? backwardSettings ?? scene.links.get("*>*");
 
-      const isBusy = busyLinks.has(forward) || busyLinks.has(backward);
-      const isUnused = canJudgeUse && !trace.usedLinks.has(forward) &&
-        !trace.usedLinks.has(backward);
+      const isBusy = busyLinks.has(forwardLink) || busyLinks.has(backwardLink);
+      const isUnused = canJudgeUse && !trace.usedLinks.has(forwardLink) &&
+        !trace.usedLinks.has(backwardLink);
       const isFaulty = settings && LINK_FAULTS.some((name) => settings[name]);
-      const isSelected = [forward, backward, "*>*"].includes(selectedLink);
+      const isSelected = [forwardLink, backwardLink, "*>*"].includes(selectedLink);
       const isSevered = nodeA?.group !== nodeB?.group || forwardSettings?.cut ||
         backwardSettings?.cut;
       const hasDownEnd = nodeA?.up === false || nodeB?.up === false;
@@ -408,11 +408,11 @@ export class Picture {
    */
   _drawFlights({ flights }, emphasis, labelTexts) {
     /** @type {Set<number>} */
-    let labelled = new Set();
+    let labelledSeqs = new Set();
     if (this.spacing > MIN_SPACING_FOR_LABELS * this.radius) {
-      labelled = this.labels.draw(flights, labelTexts, this, emphasis);
+      labelledSeqs = this.labels.draw(flights, labelTexts, this, emphasis);
     }
-    this.flights.draw(flights, this, emphasis, { inStory: labelTexts, labelled });
+    this.flights.draw(flights, this, emphasis, { inStory: labelTexts, labelled: labelledSeqs });
   }
 
   /**
@@ -424,17 +424,19 @@ export class Picture {
     if (key === this._causesKey) return;
     this._causesKey = key;
 
-    const earliestFirst = [...causes].reverse();
-    const arrows = earliestFirst.flatMap(({ send }, i) => this._createCauseArrow(send, i + 1));
+    const causesEarliestFirst = [...causes].reverse();
+    const arrows = causesEarliestFirst.flatMap(({ send }, i) =>
+      this._createCauseArrow(send, i + 1)
+    );
     this.layers.causes.replaceChildren(...arrows);
   }
 
   /**
    * @param {number} send -1 for a cause that is not a message, which gets no arrow.
-   * @param {number} number
+   * @param {number} stepNumber
    * @returns {SVGElement[]}
    */
-  _createCauseArrow(send, number) {
+  _createCauseArrow(send, stepNumber) {
     const from = this.centres.get(this.trace.node[send]);
     const to = this.centres.get(this.trace.peer[send]);
     if (!from || !to) return [];
@@ -461,7 +463,7 @@ export class Picture {
         "g",
         { class: "lk-cause-number", transform: `translate(${pointAt(0.36)})` },
         svg("circle", { r: 10 }),
-        svg("text", { dy: "0.35em" }, String(number)),
+        svg("text", { dy: "0.35em" }, String(stepNumber)),
       ),
     ];
   }
@@ -543,8 +545,8 @@ export class Picture {
     // The text follows the pointer, but stays within the picture.
     setAttribute(cutText, "x", clamp(end.x, 70, this.size.width - 70));
     setAttribute(cutText, "y", Math.max(14, end.y - 10));
-    const sizes = `${firstSide.length} | ${secondSide.length}`;
-    setText(cutText, this._cutSides ? sizes : "draw between nodes");
+    const sideSizesText = `${firstSide.length} | ${secondSide.length}`;
+    setText(cutText, this._cutSides ? sideSizesText : "draw between nodes");
     if (!cutLine.isConnected) this.layers.cut.replaceChildren(cutLine, cutText);
   }
 

@@ -27,9 +27,9 @@ const COLOURS = ["green", "amber", "pink", "blue", "violet"];
 export function appearanceOf({ watched, carries }, id, time, node) {
   if (watched) {
     const changes = watched[id] ?? [];
-    const latest = upperBound(changes, time + TIME_EPSILON, ([changedAt]) => changedAt) - 1;
-    if (latest < 0) return {};
-    const [, text, colour] = changes[latest];
+    const latestIndex = upperBound(changes, time + TIME_EPSILON, ([changedAt]) => changedAt) - 1;
+    if (latestIndex < 0) return {};
+    const [, text, colour] = changes[latestIndex];
     return { text, colour };
   }
 

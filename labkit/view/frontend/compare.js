@@ -112,7 +112,11 @@ export class Comparison {
     const time = Math.min(trace.time[seq] ?? Infinity, other.time[seq] ?? Infinity);
     return [
       html("b", {}, `The runs differ from event ${seq + 1} on, at ${formatSeconds(time)}`),
-      html("span", {}, `left: ${describe(trace, seq)} · right: ${describe(other, seq)}`),
+      html(
+        "span",
+        {},
+        `left: ${describeEventWithNode(trace, seq)} · right: ${describeEventWithNode(other, seq)}`,
+      ),
       button({
         text: "Show",
         title: "Go to the first difference",
@@ -126,8 +130,9 @@ export class Comparison {
   _goToFirstDifference() {
     const { trace } = this._player;
     const seq = this._firstDifference;
-    const isOwnFirst = seq < trace.length && trace.time[seq] <= (this.other.time[seq] ?? Infinity);
-    if (isOwnFirst) this._player.goTo(seq);
+    const isThisRunEarlier = seq < trace.length &&
+      trace.time[seq] <= (this.other.time[seq] ?? Infinity);
+    if (isThisRunEarlier) this._player.goTo(seq);
     else this._goToEventOfOther(seq);
   }
 
@@ -170,7 +175,7 @@ function isSameEvent(left, right, seq) {
  * @param {Trace} trace
  * @param {number} seq
  */
-function describe(trace, seq) {
+function describeEventWithNode(trace, seq) {
   if (seq >= trace.length) return `the run ends at ${formatSeconds(trace.now)}`;
   const kind = trace.kind[seq];
   const subject = KINDS_WITHOUT_SUBJECT.has(kind) ? `${trace.node[seq]} ` : "";

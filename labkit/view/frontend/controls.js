@@ -101,9 +101,9 @@ export class Controls {
    * @param {Direction} direction
    */
   changePace(direction) {
-    const [current] = this.paceMenu.selectedOptions;
-    const options = [...current.parentElement.querySelectorAll("option")];
-    const index = clamp(options.indexOf(current) + direction, 0, options.length - 1);
+    const [currentOption] = this.paceMenu.selectedOptions;
+    const options = [...currentOption.parentElement.querySelectorAll("option")];
+    const index = clamp(options.indexOf(currentOption) + direction, 0, options.length - 1);
     this.paceMenu.value = options[index].value;
     this._applyPace();
   }
@@ -172,45 +172,49 @@ export class Controls {
   /** @param {boolean} canHeal */
   _networkButtons(canHeal) {
     const { player } = this;
-    const partition = namedButton("split", {
+    const partitionButton = namedButton("split", {
       icon: "split",
       text: "Partition",
       title: "Partition the network: select the nodes on one side, or draw a line between them",
       onclick: () => player.startChoosingPartition(),
     });
-    const allLinks = namedButton("links", {
+    const allLinksButton = namedButton("links", {
       text: "All links",
       title: "Set loss, delay and other faults for all links",
       onclick: () => player.select({ type: "link", id: "*>*" }),
     });
-    const heal = namedButton("heal", {
+    const healButton = namedButton("heal", {
       icon: "heal",
       text: "Heal",
       title: "Heal the partition",
       onclick: () => player.fault("heal", []),
     });
-    return canHeal ? [partition, allLinks, heal] : [partition, allLinks];
+    return canHeal
+      ? [partitionButton, allLinksButton, healButton]
+      : [partitionButton, allLinksButton];
   }
 
   /** Return the row's content while the reader picks the nodes of one side. */
   _partitionControls() {
     const { player } = this;
     const sides = this._chosenSides();
-    const [picked, others] = sides;
-    const hintText = picked.length ? formatGroups(sides) : "Click the nodes on one side";
+    const [pickedIds, otherIds] = sides;
+    const hintText = pickedIds.length ? formatGroups(sides) : "Click the nodes on one side";
     const hint = html("span", { class: "lk-hint" }, hintText);
-    const apply = namedButton("apply", {
+    const applyButton = namedButton("apply", {
       text: "Split",
       kind: "lk-primary",
       title: "Apply this partition",
       onclick: () => this._applyPartition(),
     });
-    const cancel = namedButton("cancel", {
+    const cancelButton = namedButton("cancel", {
       text: "Cancel",
       title: "Cancel the partition (Esc)",
       onclick: () => player.stopChoosingPartition(),
     });
-    return picked.length && others.length ? [hint, apply, cancel] : [hint, cancel];
+    return pickedIds.length && otherIds.length
+      ? [hint, applyButton, cancelButton]
+      : [hint, cancelButton];
   }
 
   _chosenSides() {

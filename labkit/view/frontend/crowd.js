@@ -160,7 +160,7 @@ export class Crowd {
     for (const id of partitionSide) this._drawRing(context, id, palette.fault);
     if (selected?.type === "node") this._drawRing(context, selected.id, palette.text);
 
-    const summary = summarize(scene, range);
+    const summary = summarizeScene(scene, range);
     setText(this.summary, summary);
     setAttribute(this.canvas, "aria-label", summary);
   }
@@ -206,13 +206,13 @@ export class Crowd {
     if (key === this._shadeOptionsKey) return;
     this._shadeOptionsKey = key;
 
-    const previous = this.shadeMenu.value;
+    const previousAttribute = this.shadeMenu.value;
     setChildren(
       this.shadeMenu,
       html("option", { value: "" }, "role"),
       names.map((name) => html("option", { value: name }, name)),
     );
-    this.shadeMenu.value = names.includes(previous) ? previous : names[0] ?? "";
+    this.shadeMenu.value = names.includes(previousAttribute) ? previousAttribute : names[0] ?? "";
   }
 
   /**
@@ -235,12 +235,12 @@ export class Crowd {
     const { cellSize } = this._grid;
     context.setTransform(scale, 0, 0, scale, 0, 0);
     for (const [index, dot] of dots.entries()) {
-      const previous = this._drawnDots[index];
-      const isUnchanged = previous?.look === dot.look && previous.shade === dot.shade &&
-        previous.color === dot.color;
+      const previousDot = this._drawnDots[index];
+      const isUnchanged = previousDot?.look === dot.look && previousDot.shade === dot.shade &&
+        previousDot.color === dot.color;
       if (isUnchanged) continue;
       const centre = this._centreOf(index);
-      if (previous) {
+      if (previousDot) {
         context.clearRect(centre.x - cellSize / 2, centre.y - cellSize / 2, cellSize, cellSize);
       }
       this._drawDot(context, centre, dot, palette);
@@ -376,7 +376,7 @@ function shadeOf(value, range) {
  * @param {Scene} scene
  * @param {ValueRange | null} range
  */
-function summarize(scene, range) {
+function summarizeScene(scene, range) {
   let summary = plural(scene.nodes.length, "node");
   if (range && range.max > range.min) summary += `: pale ${range.min}, full ${range.max}`;
   else if (range) summary += `: ${range.max} everywhere`;

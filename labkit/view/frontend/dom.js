@@ -14,7 +14,7 @@ const SVG_NAMESPACE = "http://www.w3.org/2000/svg";
  */
 export function html(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
-  populate(element, attributes, children);
+  populateElement(element, attributes, children);
   return element;
 }
 
@@ -28,7 +28,7 @@ export function html(tag, attributes = {}, ...children) {
  */
 export function svg(tag, attributes = {}, ...children) {
   const element = document.createElementNS(SVG_NAMESPACE, tag);
-  populate(element, attributes, children);
+  populateElement(element, attributes, children);
   return element;
 }
 
@@ -38,7 +38,7 @@ export function svg(tag, attributes = {}, ...children) {
  * @param {Attributes} attributes
  * @param {Child[]} children
  */
-function populate(element, attributes, children) {
+function populateElement(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
     if (value == null || value === false) continue;
     if (name.startsWith("on")) {
@@ -49,19 +49,21 @@ function populate(element, attributes, children) {
   }
 
   // While such an element has the focus, JupyterLab must not treat keys as its own shortcuts.
-  const focusable = "tabindex" in attributes || /^(button|select|input)$/i.test(element.tagName);
-  if (focusable) element.setAttribute("data-lm-suppress-shortcuts", "true");
+  const isFocusable = "tabindex" in attributes || /^(button|select|input)$/i.test(element.tagName);
+  if (isFocusable) element.setAttribute("data-lm-suppress-shortcuts", "true");
 
-  element.append(...flatten(children));
+  element.append(...flattenChildren(children));
 }
 
 /**
  * Flatten nested lists of children, and drop the absent ones.
  * @param {unknown[]} children
  */
-function flatten(children) {
-  const present = children.flat(Infinity).filter((child) => child != null && child !== false);
-  return /** @type {(Node | string)[]} */ (present);
+function flattenChildren(children) {
+  const presentChildren = children.flat(Infinity).filter((child) =>
+    child != null && child !== false
+  );
+  return /** @type {(Node | string)[]} */ (presentChildren);
 }
 
 /**
@@ -70,7 +72,7 @@ function flatten(children) {
  * @param {...Child} children
  */
 export function setChildren(element, ...children) {
-  element.replaceChildren(...flatten(children));
+  element.replaceChildren(...flattenChildren(children));
 }
 
 /**

@@ -10,7 +10,7 @@ import { button, html } from "./dom.js";
 /** The menu of a node's links has at most this many entries. */
 const MAX_LINK_OPTIONS = 200;
 /** The delay that the "Delay by" button suggests, in virtual seconds. */
-const DEFAULT_MESSAGE_DELAY = 0.1;
+const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
 
 /**
  * One input of a form: a menu if it has `choices`, and otherwise a number.
@@ -114,18 +114,18 @@ export function nodeFaultControls(player, node, otherIds) {
   const buttons = node.up ? runningNodeButtons(player, node) : stoppedNodeButtons(player, node);
   const networkControls = [];
   if (otherIds.length) {
-    const cutOff = button({
+    const cutOffButton = button({
       text: "Cut off",
       title: `A partition with ${id} alone on one side`,
       onclick: () => player.fault("partition", [[id], otherIds]),
     });
-    networkControls.push(cutOff, linkMenu(player, id, otherIds));
+    networkControls.push(cutOffButton, linkMenu(player, id, otherIds));
   }
 
   const forms = NODE_FORMS.map((form) => {
     /** @param {Values} options */
-    const apply = (options) => player.fault(form.action, [id], options);
-    return foldingForm(form, currentSettings(node, form.action), apply);
+    const applyFault = (options) => player.fault(form.action, [id], options);
+    return foldingForm(form, currentSettings(node, form.action), applyFault);
   });
   return [
     html("div", { class: "lk-row" }, buttons, networkControls),
@@ -148,29 +148,29 @@ function stoppedNodeButtons(player, { id }) {
  * @param {SceneNode} node
  */
 function runningNodeButtons(player, { id, paused }) {
-  const crash = button({
+  const crashButton = button({
     text: "Crash",
     title: `Stop ${id}: it loses everything except its disk`,
     kind: "lk-danger",
     onclick: () => player.fault("crash", [id]),
   });
-  const restart = button({
+  const restartButton = button({
     text: "Restart",
     title: `Crash and restart ${id}`,
     onclick: () => player.fault("restart", [id]),
   });
-  const pause = button({
+  const pauseButton = button({
     text: "Pause",
     title: `Pause ${id}, like a long garbage collection: incoming messages wait`,
     onclick: () => player.fault("pause", [id]),
   });
-  const resume = button({
+  const resumeButton = button({
     text: "Resume",
     title: `Resume ${id}`,
     kind: "lk-primary",
     onclick: () => player.fault("resume", [id]),
   });
-  return [crash, restart, paused ? resume : pause];
+  return [crashButton, restartButton, paused ? resumeButton : pauseButton];
 }
 
 /**
@@ -223,7 +223,7 @@ export function linkFaultControls(player, { from, to }, settings) {
   );
 
   /** @param {Values} options */
-  const apply = (options) => {
+  const applyFault = (options) => {
     if (isAllLinks) {
       player.fault("link", [], options);
     } else if (directionMenu.value === "both") {
@@ -234,10 +234,10 @@ export function linkFaultControls(player, { from, to }, settings) {
     }
   };
 
-  const cut = settings.cut
+  const cutButtonOptions = settings.cut
     ? { text: "Repair", title: "Let messages through again", kind: "lk-primary" }
     : { text: "Cut", title: "Drop every message", kind: "lk-danger" };
-  const clog = settings.clog
+  const clogButtonOptions = settings.clog
     ? { text: "Release", title: "Deliver all held messages", kind: "lk-primary" }
     : { text: "Clog", title: "Hold every message without dropping any" };
   return [
@@ -245,11 +245,11 @@ export function linkFaultControls(player, { from, to }, settings) {
       "div",
       { class: "lk-row" },
       !isAllLinks && directionMenu,
-      button({ ...cut, onclick: () => apply({ cut: !settings.cut }) }),
-      button({ ...clog, onclick: () => apply({ clog: !settings.clog }) }),
+      button({ ...cutButtonOptions, onclick: () => applyFault({ cut: !settings.cut }) }),
+      button({ ...clogButtonOptions, onclick: () => applyFault({ clog: !settings.clog }) }),
     ),
     forkNotice(player),
-    html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, apply)),
+    html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, applyFault)),
   ];
 }
 
@@ -258,19 +258,19 @@ export function linkFaultControls(player, { from, to }, settings) {
  * @param {number} messageId
  */
 export function messageFaultControls(player, messageId) {
-  const deliver = button({
+  const deliverButton = button({
     text: "Deliver now",
     title: "Deliver this message before all others",
     kind: "lk-primary",
     onclick: () => player.fault("deliver", [messageId]),
   });
-  const drop = button({
+  const dropButton = button({
     text: "Drop",
     title: "Drop this message",
     kind: "lk-danger",
     onclick: () => player.fault("drop", [messageId]),
   });
-  const duplicate = button({
+  const duplicateButton = button({
     text: "Duplicate",
     title: "Deliver this message twice",
     onclick: () => player.fault("duplicate", [messageId]),
@@ -281,20 +281,23 @@ export function messageFaultControls(player, messageId) {
     type: "number",
     min: 0,
     step: "any",
-    value: DEFAULT_MESSAGE_DELAY,
+    value: DEFAULT_MESSAGE_DELAY_SECONDS,
     "aria-label": "Seconds of delay",
   });
   const delayButton = button({
     text: "Delay by",
     title: "Delay this message",
     onclick: () => {
-      const seconds = Number(delayInput.value) || DEFAULT_MESSAGE_DELAY;
+      const seconds = Number(delayInput.value) || DEFAULT_MESSAGE_DELAY_SECONDS;
       player.fault("delay", [messageId], { seconds });
     },
   });
-  const delay = html("span", { class: "lk-pair" }, delayButton, delayInput, "s");
+  const delayControls = html("span", { class: "lk-pair" }, delayButton, delayInput, "s");
 
-  return [html("div", { class: "lk-row" }, deliver, drop, duplicate, delay), forkNotice(player)];
+  return [
+    html("div", { class: "lk-row" }, deliverButton, dropButton, duplicateButton, delayControls),
+    forkNotice(player),
+  ];
 }
 
 /** @param {Player} player */
@@ -308,9 +311,9 @@ function forkNotice(player) {
  * Create a form that is folded away until its title is clicked.
  * @param {Form} form
  * @param {Values} settings The current values of its fields.
- * @param {(options: Values) => void} apply Receives the fields that are not empty.
+ * @param {(options: Values) => void} applyFault Receives the fields that are not empty.
  */
-function foldingForm({ title, submitText, hint, fields }, settings, apply) {
+function foldingForm({ title, submitText, hint, fields }, settings, applyFault) {
   const inputs = fields.map((field) => createInput(field, settings[field.name] ?? field.value));
   const labels = fields.map(({ label, tooltip }, i) =>
     html("label", { title: tooltip }, html("span", {}, label), inputs[i])
@@ -330,7 +333,7 @@ function foldingForm({ title, submitText, hint, fields }, settings, apply) {
     for (const [i, field] of fields.entries()) {
       if (inputs[i].value !== "") options[field.name] = parseInput(field, inputs[i].value);
     }
-    if (Object.keys(options).length) apply(options);
+    if (Object.keys(options).length) applyFault(options);
   });
 
   const summary = html("summary", { tabindex: 0 }, title);

@@ -36,8 +36,8 @@ export function votesAt(caption, time) {
   /** @type {Map<string, Tally>} */
   const tallies = new Map();
   for (const [id, { from, need, later = [] }] of Object.entries(caption?.votes ?? {})) {
-    const arrived = later.filter(([, arrival]) => arrival <= time).map(([voter]) => voter);
-    tallies.set(id, { from: [...from, ...arrived], need });
+    const arrivedVoters = later.filter(([, arrival]) => arrival <= time).map(([voter]) => voter);
+    tallies.set(id, { from: [...from, ...arrivedVoters], need });
   }
   return tallies;
 }
@@ -69,8 +69,8 @@ export class Film {
 
   /** The length of the film in real seconds. */
   get duration() {
-    const last = this.captions.length - 1;
-    return last < 0 ? 0 : this._starts[last] + this._durationOf(last);
+    const lastIndex = this.captions.length - 1;
+    return lastIndex < 0 ? 0 : this._starts[lastIndex] + this._durationOf(lastIndex);
   }
 
   /**
@@ -111,8 +111,8 @@ export class Film {
    * @returns {Caption | undefined}
    */
   shownCaptionAt(time) {
-    const begun = this.captions.slice(0, this.indexAt(time) + 1);
-    return begun.findLast((caption) => {
+    const begunCaptions = this.captions.slice(0, this.indexAt(time) + 1);
+    return begunCaptions.findLast((caption) => {
       if (caption.headline) return true;
       return !isGap(caption) && eventTime(caption) <= time + TIME_EPSILON;
     });
@@ -135,8 +135,8 @@ export class Film {
    * @param {number} to
    */
   hasEventBetween(from, to) {
-    const later = this.captions.slice(this.indexAt(from) + 1);
-    return later.some((caption) => !isGap(caption) && eventTime(caption) <= to);
+    const laterCaptions = this.captions.slice(this.indexAt(from) + 1);
+    return laterCaptions.some((caption) => !isGap(caption) && eventTime(caption) <= to);
   }
 
   /**
@@ -199,14 +199,14 @@ export class Film {
     return chapters;
   }
 
-  /** @param {number} first The index of the first caption that may have changed. */
-  _reindexFrom(first) {
+  /** @param {number} firstIndex The index of the first caption that may have changed. */
+  _reindexFrom(firstIndex) {
     this.version += 1;
     this.labels = new Map(this.captions.flatMap((caption) => caption.messages ?? []));
 
-    this._starts = this._starts.slice(0, first);
-    let position = first ? this._starts[first - 1] + this._durationOf(first - 1) : 0;
-    for (let index = first; index < this.captions.length; index += 1) {
+    this._starts = this._starts.slice(0, firstIndex);
+    let position = firstIndex ? this._starts[firstIndex - 1] + this._durationOf(firstIndex - 1) : 0;
+    for (let index = firstIndex; index < this.captions.length; index += 1) {
       this._starts.push(position);
       position += this._durationOf(index);
     }

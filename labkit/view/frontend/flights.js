@@ -19,7 +19,7 @@ const TRAIL_LENGTH = 26;
 const CLICK_DISTANCE = 14;
 
 /** The size and opacity of a message that no caption mentions, relative to a mentioned one. */
-const BACKGROUND_SIZE = 0.55;
+const BACKGROUND_SCALE = 0.55;
 const BACKGROUND_OPACITY = 0.55;
 const TRAIL_OPACITY = 0.4;
 /** The opacity of a lost message's symbol, below its cross. */
@@ -103,16 +103,16 @@ export class Flights {
 
       if (isInStory || flights.length <= MAX_TRAILS) {
         // With reduced motion the trail reaches back to the sender, to show the direction.
-        const flown = Math.hypot(x - x1, y - y1);
+        const distanceFlown = Math.hypot(x - x1, y - y1);
         const maxLength = isInStory ? TRAIL_LENGTH : TRAIL_LENGTH / 2;
-        const length = reducedMotion ? flown : Math.min(maxLength, flown);
+        const length = reducedMotion ? distanceFlown : Math.min(maxLength, distanceFlown);
         context.globalAlpha = TRAIL_OPACITY * opacity;
         this._strokeTrail(-ux * length, -uy * length, isInStory ? 4 : 1.5);
       }
       if (labelled.has(seq) && !isCrossedOut) continue;
 
       context.globalAlpha = (isCrossedOut ? LOST_OPACITY : 1) * opacity;
-      this._drawSymbol(flight, glyph, isInStory ? fullSize : fullSize * BACKGROUND_SIZE);
+      this._drawSymbol(flight, glyph, isInStory ? fullSize : fullSize * BACKGROUND_SCALE);
 
       context.globalAlpha = opacity;
       if (isCrossedOut) this._strokePath(CROSS_PATH, palette.fault, 2.4);

@@ -8,7 +8,7 @@ import { FALLBACK_VIEWS, VIEWS } from "./views.js";
 /** @import { Emphasis, Handlers, Panel, Scene, View } from "./types.d.ts" */
 
 /** The milliseconds between two drawings of a view that is not drawn in every frame. */
-const SLOW_DRAW_INTERVAL = 90;
+const SLOW_DRAW_INTERVAL_MILLISECONDS = 90;
 
 /** The box of one view: its heading, and either its panel or the reason why it is empty. */
 class ViewBox {
@@ -242,7 +242,7 @@ export class Frame {
    * @returns {boolean} Whether the slower views were drawn.
    */
   draw(scene, emphasis, { drawAll, stamp, otherRun }) {
-    const isFullDraw = drawAll || stamp - this._lastFullDraw >= SLOW_DRAW_INTERVAL;
+    const isFullDraw = drawAll || stamp - this._lastFullDraw >= SLOW_DRAW_INTERVAL_MILLISECONDS;
     if (isFullDraw) this._lastFullDraw = stamp;
 
     for (const box of this._boxes.values()) box.draw(scene, emphasis, isFullDraw);
@@ -307,14 +307,14 @@ export class Frame {
 
     const boxes = [...this._boxes.values()];
     const picture = boxes.find(({ view }) => view.isStage);
-    const others = boxes.filter((box) => box !== picture);
+    const otherBoxes = boxes.filter((box) => box !== picture);
     this.stage.classList.toggle("lk-no-stage", !picture || Boolean(this._otherRun));
     if (this._otherRun) {
-      this._layOutComparison(picture, others);
+      this._layOutComparison(picture, otherBoxes);
     } else {
-      for (const box of others) this._heightKeeper.observe(box.element);
+      for (const box of otherBoxes) this._heightKeeper.observe(box.element);
       setChildren(this.stage, this.sidebar, picture?.element);
-      setChildren(this.element, others.map((box) => box.element));
+      setChildren(this.element, otherBoxes.map((box) => box.element));
     }
 
     this.resize();
@@ -325,15 +325,18 @@ export class Frame {
   /**
    * Return a box for each name, reusing the existing ones.
    * @param {string[]} names
-   * @param {Map<string, ViewBox>} existing
+   * @param {Map<string, ViewBox>} existingBoxes
    * @param {{trace: Trace, handlers: Handlers, isTwin?: boolean}} options For new boxes.
    */
-  _boxesFor(names, existing, options) {
+  _boxesFor(names, existingBoxes, options) {
     /** @type {Map<string, ViewBox>} */
     const boxes = new Map();
     for (const name of names) {
       const onclose = () => this._toggle(name);
-      boxes.set(name, existing.get(name) ?? new ViewBox(VIEWS.get(name), { ...options, onclose }));
+      boxes.set(
+        name,
+        existingBoxes.get(name) ?? new ViewBox(VIEWS.get(name), { ...options, onclose }),
+      );
     }
     return boxes;
   }
@@ -341,9 +344,9 @@ export class Frame {
   /**
    * Put every view beside the same view of the other run.
    * @param {ViewBox | undefined} picture
-   * @param {ViewBox[]} others
+   * @param {ViewBox[]} otherBoxes
    */
-  _layOutComparison(picture, others) {
+  _layOutComparison(picture, otherBoxes) {
     const { trace, handlers, name, currentName } = this._otherRun;
     this._twins = this._boxesFor(this.names, this._twins, { trace, handlers, isTwin: true });
 
@@ -364,6 +367,6 @@ export class Frame {
       html("b", { class: "lk-run-name" }, name),
     );
     setChildren(this.stage, this.sidebar, headings, picture && withTwin(picture));
-    setChildren(this.element, others.map(withTwin));
+    setChildren(this.element, otherBoxes.map(withTwin));
   }
 }

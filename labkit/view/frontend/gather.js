@@ -48,8 +48,8 @@ export const CONVENTIONAL_NAMES = {
  * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "commit".
  */
 export function attributeName(trace, id, attributes, meaning) {
-  const declared = trace.drawn[id]?.[meaning];
-  if (declared !== undefined) return declared in attributes ? declared : null;
+  const declaredName = trace.drawn[id]?.[meaning];
+  if (declaredName !== undefined) return declaredName in attributes ? declaredName : null;
   return CONVENTIONAL_NAMES[meaning].find((name) => name in attributes) ?? null;
 }
 

@@ -40,16 +40,16 @@ export function requestOf(name, names) {
 export function assignGlyphs(names) {
   /** @type {Map<string, Glyph>} */
   const glyphs = new Map();
-  let assigned = 0;
+  let assignedCount = 0;
   for (const name of names) {
     const request = requestOf(name, glyphs.keys());
     if (request) {
       glyphs.set(name, { ...glyphs.get(request), hollow: true });
     } else {
-      const shape = SHAPES[assigned % SHAPES.length];
-      const color = COLORS[assigned % COLORS.length];
+      const shape = SHAPES[assignedCount % SHAPES.length];
+      const color = COLORS[assignedCount % COLORS.length];
       glyphs.set(name, { shape, color, hollow: false });
-      assigned += 1;
+      assignedCount += 1;
     }
   }
   return glyphs;

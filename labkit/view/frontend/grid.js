@@ -13,7 +13,7 @@ import { clamp } from "./numbers.js";
 const RESERVED_WIDTH = 126;
 const COLUMN_GAP = 3;
 /** A narrower column is drawn in a condensed style. */
-const NARROW_COLUMN = 40;
+const NARROW_COLUMN_WIDTH = 40;
 
 const MIN_COLUMNS = 2;
 /** A table with more rows than this is drawn with compact rows. */
@@ -100,7 +100,7 @@ export class Grid {
   setColumnWidth(columnWidth) {
     this._pageSize = this.columnsThatFit(columnWidth);
     this.table.style.setProperty("--lk-wide", `${columnWidth}px`);
-    this.table.classList.toggle("lk-narrow", columnWidth < NARROW_COLUMN);
+    this.table.classList.toggle("lk-narrow", columnWidth < NARROW_COLUMN_WIDTH);
   }
 
   /**

@@ -34,11 +34,11 @@ export class TokenHistory {
     if (trace.kind[seq] === "crash") this._setPositions(seq, id, []);
     if (trace.kind[seq] !== "state") return;
 
-    const changed = trace.data[seq];
-    const size = readAttribute(trace, id, changed, "space");
+    const changedAttributes = trace.data[seq];
+    const size = readAttribute(trace, id, changedAttributes, "space");
     if (typeof size === "number") this._declaredSize = Math.max(this._declaredSize, size);
-    const name = attributeName(trace, id, changed, "tokens");
-    if (name !== null) this._setPositions(seq, id, positionsIn(changed[name]));
+    const name = attributeName(trace, id, changedAttributes, "tokens");
+    if (name !== null) this._setPositions(seq, id, positionsIn(changedAttributes[name]));
   }
 
   /**
@@ -75,8 +75,8 @@ export class TokenHistory {
    */
   ringSize(keyPositions) {
     if (this._declaredSize) return this._declaredSize;
-    const highest = Math.max(this._highestPosition, ...keyPositions);
-    return highest <= 1 ? 1 : 2 ** Math.ceil(Math.log2(highest + 1));
+    const highestPosition = Math.max(this._highestPosition, ...keyPositions);
+    return highestPosition <= 1 ? 1 : 2 ** Math.ceil(Math.log2(highestPosition + 1));
   }
 
   /**
@@ -85,8 +85,8 @@ export class TokenHistory {
    * @param {number[]} positions
    */
   _setPositions(seq, id, positions) {
-    const previous = this._changesByNode.get(id)?.at(-1).positions ?? [];
-    if (positions.join() === previous.join()) return;
+    const previousPositions = this._changesByNode.get(id)?.at(-1).positions ?? [];
+    if (positions.join() === previousPositions.join()) return;
     appendTo(this._changesByNode, id, { seq, positions });
     this.changeSeqs.push(seq);
     this._highestPosition = Math.max(this._highestPosition, ...positions);
@@ -174,22 +174,28 @@ export function fractionOf({ from, to }, ringSize) {
  */
 export function shares(tokens, ringSize) {
   /** @type {Map<string, number>} */
-  const byNode = new Map();
-  for (const arc of ownedArcs(tokens, ringSize)) addTo(byNode, arc.node, fractionOf(arc, ringSize));
-  return byNode;
+  const shareByNode = new Map();
+  for (const arc of ownedArcs(tokens, ringSize)) {
+    addTo(shareByNode, arc.node, fractionOf(arc, ringSize));
+  }
+  return shareByNode;
 }
 
 /**
  * Return the arcs that change their owner when the tokens change.
- * @param {Token[]} before
- * @param {Token[]} after
+ * @param {Token[]} tokensBefore
+ * @param {Token[]} tokensAfter
  * @param {number} ringSize
  * @returns {Transfer[]}
  */
-export function transfersBetween(before, after, ringSize) {
-  if (!before.length || !after.length) return [];
-  const boundaries = new Set([...before, ...after].map(({ position }) => position));
+export function transfersBetween(tokensBefore, tokensAfter, ringSize) {
+  if (!tokensBefore.length || !tokensAfter.length) return [];
+  const boundaries = new Set([...tokensBefore, ...tokensAfter].map(({ position }) => position));
   return arcsBetween([...boundaries].sort((a, b) => a - b), ringSize)
-    .map((arc) => ({ ...arc, giver: ownerOf(before, arc.to), taker: ownerOf(after, arc.to) }))
+    .map((arc) => ({
+      ...arc,
+      giver: ownerOf(tokensBefore, arc.to),
+      taker: ownerOf(tokensAfter, arc.to),
+    }))
     .filter(({ from, to, giver, taker }) => giver !== taker && to > from);
 }

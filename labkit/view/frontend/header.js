@@ -113,16 +113,18 @@ function faultPills({ counts, groups, links, nodes }) {
   }
   if (cutLinks.size) pills.push({ text: `${plural(cutLinks.size, "link")} cut`, kind: "fault" });
 
-  const paused = nodes.filter((node) => node.paused).map((node) => node.id);
-  if (paused.length) {
-    const who = paused.length > MAX_NODES_NAMED ? plural(paused.length, "node") : paused.join(", ");
-    pills.push({ text: `${who} paused`, kind: "fault" });
+  const pausedIds = nodes.filter((node) => node.paused).map((node) => node.id);
+  if (pausedIds.length) {
+    const nodesText = pausedIds.length > MAX_NODES_NAMED
+      ? plural(pausedIds.length, "node")
+      : pausedIds.join(", ");
+    pills.push({ text: `${nodesText} paused`, kind: "fault" });
   }
 
-  const failed = nodes.filter((node) => node.error).map((node) => node.id);
-  if (failed.length) {
-    const who = failed.slice(0, MAX_NODES_NAMED).join(", ");
-    pills.push({ text: `${who} raised an error`, kind: "alarm" });
+  const failedIds = nodes.filter((node) => node.error).map((node) => node.id);
+  if (failedIds.length) {
+    const nodesText = failedIds.slice(0, MAX_NODES_NAMED).join(", ");
+    pills.push({ text: `${nodesText} raised an error`, kind: "alarm" });
   }
   return pills;
 }

@@ -61,7 +61,7 @@ function parseHistory(text) {
 function parseLine(text) {
   const client = text.split(":")[0].trim();
   const operations = [...text.matchAll(OPERATION_PATTERN)].map((match) => {
-    const [whole, letter, key, value, tail] = match;
+    const [matchedText, letter, key, value, tail] = match;
     return {
       client,
       isWrite: letter.toUpperCase() === "W",
@@ -69,7 +69,7 @@ function parseLine(text) {
       value,
       isOpen: tail.endsWith("?"),
       from: match.index,
-      to: match.index + whole.length,
+      to: match.index + matchedText.length,
     };
   });
   return { client, operations };
@@ -189,8 +189,8 @@ class Editor {
     const writes = this._operations.filter((operation) => operation.isWrite);
     let value;
     if (isWrite) {
-      const highest = Math.max(0, ...writes.map((write) => Number(write.value) || 0));
-      value = String(highest + 1);
+      const highestValue = Math.max(0, ...writes.map((write) => Number(write.value) || 0));
+      value = String(highestValue + 1);
     } else {
       value = writes.findLast((write) => write.key === key)?.value ?? "nil";
     }
@@ -278,7 +278,7 @@ class Editor {
     const holdsRightEnd = box.right - startX <= HANDLE_WIDTH;
 
     // The box is replaced whenever it moves, so the listeners belong to the window.
-    const follow = (/** @type {PointerEvent} */ { clientX }) => {
+    const followPointer = (/** @type {PointerEvent} */ { clientX }) => {
       const shift = Math.round((clientX - startX) / columnWidth);
       const newFrom = holdsRightEnd ? from : from + shift;
       const newTo = holdsLeftEnd ? to : to + shift;
@@ -286,12 +286,12 @@ class Editor {
         this._move(operation, newFrom, newTo);
       }
     };
-    const stop = () => {
-      removeEventListener("pointermove", follow);
-      removeEventListener("pointerup", stop);
+    const stopDrag = () => {
+      removeEventListener("pointermove", followPointer);
+      removeEventListener("pointerup", stopDrag);
     };
-    addEventListener("pointermove", follow);
-    addEventListener("pointerup", stop);
+    addEventListener("pointermove", followPointer);
+    addEventListener("pointerup", stopDrag);
   }
 
   /**
@@ -299,10 +299,10 @@ class Editor {
    * @param {Operation} operation
    */
   _handleKey(event, operation) {
-    const step = ARROW_KEY_STEPS[event.key];
-    if (step) {
-      const from = event.shiftKey ? operation.from : operation.from + step;
-      this._move(operation, from, operation.to + step);
+    const columnStep = ARROW_KEY_STEPS[event.key];
+    if (columnStep) {
+      const from = event.shiftKey ? operation.from : operation.from + columnStep;
+      this._move(operation, from, operation.to + columnStep);
     } else if (event.key === "Delete" || event.key === "Backspace") {
       this._remove(operation);
     } else {
@@ -399,19 +399,19 @@ class Editor {
   }
 
   _drawTools() {
-    const selected = this._operations.find((operation) =>
+    const selectedOperation = this._operations.find((operation) =>
       operationId(operation) === this._selectedId
     );
-    const tools = selected
-      ? this._operationTools(selected)
+    const tools = selectedOperation
+      ? this._operationTools(selectedOperation)
       : html("span", {}, "Click an operation to change it.");
     setChildren(this._tools, this._addClientButton(), tools);
   }
 
   _addClientButton() {
     if (this._lines.length >= CLIENT_NAMES.length) return null;
-    const taken = this._lines.map(({ client }) => client);
-    const client = CLIENT_NAMES.find((name) => !taken.includes(name));
+    const takenNames = this._lines.map(({ client }) => client);
+    const client = CLIENT_NAMES.find((name) => !takenNames.includes(name));
     const onclick = () => {
       this._lines.push({ client, operations: [] });
       this._save();
@@ -451,8 +451,8 @@ class Editor {
     return dropdown("Value", values, read.value, (value) => this._edit(read, { value }));
   }
 
-  /** @param {Verdict | undefined} explained */
-  _drawVerdicts(explained) {
+  /** @param {Verdict | undefined} explainedVerdict */
+  _drawVerdicts(explainedVerdict) {
     const error = this._widget.get("error");
     if (error) {
       setChildren(this._verdicts, html("span", {}, "✗"), html("span", {}, error));
@@ -463,7 +463,7 @@ class Editor {
         type: "button",
         class: outcome,
         "data-key": model,
-        "aria-pressed": String(model === explained?.model),
+        "aria-pressed": String(model === explainedVerdict?.model),
         onclick: () => {
           this._selectedModel = model;
           this.draw();
@@ -483,16 +483,16 @@ function cssWidth(columns) {
 /**
  * @param {string} label
  * @param {string[]} options The current value is added if it is missing.
- * @param {string} current
+ * @param {string} currentValue
  * @param {(value: string) => void} onpick
  */
-function dropdown(label, options, current, onpick) {
-  const values = [...new Set([...options, current])];
+function dropdown(label, options, currentValue, onpick) {
+  const values = [...new Set([...options, currentValue])];
   /** @type {HTMLSelectElement} */
   const select = html(
     "select",
     { "aria-label": label, "data-key": label, onchange: () => onpick(select.value) },
-    values.map((value) => html("option", { selected: value === current }, value)),
+    values.map((value) => html("option", { selected: value === currentValue }, value)),
   );
   return select;
 }

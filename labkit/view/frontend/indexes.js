@@ -24,14 +24,14 @@ const boundClasses = new Map();
  */
 export function gatherWith(trace, IndexClass, argument) {
   const Base = /** @type {new (argument: Argument) => Index} */ (IndexClass);
-  const bind = () =>
+  const createBoundClass = () =>
     class extends Base {
       constructor() {
         super(argument);
       }
     };
-  const byArgument = getOrCreate(boundClasses, IndexClass, () => new Map());
-  const BoundClass = getOrCreate(byArgument, JSON.stringify(argument), bind);
+  const classesByArgument = getOrCreate(boundClasses, IndexClass, () => new Map());
+  const BoundClass = getOrCreate(classesByArgument, JSON.stringify(argument), createBoundClass);
   return /** @type {T} */ (gather(trace, BoundClass));
 }
 
@@ -106,14 +106,14 @@ export function currentIndex(items, count) {
  * @param {Trace} trace
  * @param {number} seq
  * @param {string[]} meanings Such as "term"; see gather.js.
- * @param {Values} before What was known before the event.
+ * @param {Values} attributesBefore What was known before the event.
  * @returns {Values}
  */
-export function updatedAttributes(trace, seq, meanings, before) {
-  const after = { ...before };
+export function updatedAttributes(trace, seq, meanings, attributesBefore) {
+  const attributesAfter = { ...attributesBefore };
   for (const meaning of meanings) {
     const value = readAttribute(trace, trace.node[seq], trace.data[seq], meaning);
-    if (value !== undefined) after[meaning] = value;
+    if (value !== undefined) attributesAfter[meaning] = value;
   }
-  return after;
+  return attributesAfter;
 }

@@ -132,11 +132,11 @@ export class Inspector {
    * @param {boolean} needsNewControls
    */
   _drawNode(node, scene, needsNewControls) {
-    const focused = this._focusedChild();
+    const focusedChild = this._focusedChild();
     if (needsNewControls) this._drawNodeControls(node, scene);
     setText(this.element.querySelector("header span"), nodeStatus(node));
     this._drawNodeDetails(node, scene);
-    if (focused && !focused.isConnected) this._focusReplacementOf(focused);
+    if (focusedChild && !focusedChild.isConnected) this._focusReplacementOf(focusedChild);
   }
 
   /**
@@ -144,8 +144,8 @@ export class Inspector {
    * @param {Scene} scene
    */
   _drawNodeControls(node, scene) {
-    const forms = () => [...this.element.querySelectorAll("details")];
-    const openTitles = forms().filter((form) => form.open).map((form) => form.dataset.fold);
+    const findForms = () => [...this.element.querySelectorAll("details")];
+    const openTitles = findForms().filter((form) => form.open).map((form) => form.dataset.fold);
 
     const otherIds = scene.nodes.map(({ id }) => id).filter((id) => id !== node.id);
     const controls = this.isLive && nodeFaultControls(this.player, node, otherIds);
@@ -153,7 +153,7 @@ export class Inspector {
     this._nodeRowsKey = "";
     setChildren(this.element, this._closableHeader(node.id), controls, this._nodeDetails);
 
-    for (const form of forms()) form.open = openTitles.includes(form.dataset.fold);
+    for (const form of findForms()) form.open = openTitles.includes(form.dataset.fold);
   }
 
   /**
@@ -198,16 +198,16 @@ export class Inspector {
 
   /**
    * Give the focus to the control that has replaced a removed one.
-   * @param {HTMLElement} removed
+   * @param {HTMLElement} removedControl
    */
-  _focusReplacementOf(removed) {
-    const { attribute } = removed.dataset;
+  _focusReplacementOf(removedControl) {
+    const { attribute } = removedControl.dataset;
     let replacement;
     if (attribute) {
       replacement = this.element.querySelector(`[data-attribute="${CSS.escape(attribute)}"]`);
     } else {
       const controls = [...this.element.querySelectorAll("button, summary")];
-      replacement = controls.find((control) => control.textContent === removed.textContent);
+      replacement = controls.find((control) => control.textContent === removedControl.textContent);
       replacement ??= this.element.querySelector(".lk-row button");
     }
     /** @type {HTMLElement} */ (replacement ?? this.element).focus({ preventScroll: true });
@@ -223,28 +223,28 @@ export class Inspector {
   _drawLink(link, { links }, needsNewControls) {
     const [from, to] = link.split(">");
     // A more specific setting overrides a more general one.
-    const forward = {
+    const forwardSettings = {
       ...links.get("*>*"),
       ...links.get(`${from}>*`),
       ...links.get(`*>${to}`),
       ...links.get(link),
     };
-    const backward = { ...links.get("*>*"), ...links.get(`${to}>${from}`) };
-    const settingsKey = JSON.stringify([forward, backward]);
+    const backwardSettings = { ...links.get("*>*"), ...links.get(`${to}>${from}`) };
+    const settingsKey = JSON.stringify([forwardSettings, backwardSettings]);
     if (!needsNewControls && settingsKey === this._linkSettingsKey) return;
     this._linkSettingsKey = settingsKey;
 
     const wasFormOpen = this.element.querySelector("details")?.open;
     const focusedText = this._focusedChild()?.textContent;
 
-    const controls = this.isLive && linkFaultControls(this.player, { from, to }, forward);
+    const controls = this.isLive && linkFaultControls(this.player, { from, to }, forwardSettings);
     if (from === "*") {
-      const settings = definitionList([["set to", describeLinkSettings(forward)]]);
+      const settings = definitionList([["set to", describeLinkSettings(forwardSettings)]]);
       setChildren(this.element, this._closableHeader("All links"), controls, settings);
     } else {
       const settings = definitionList([
-        [`${from} → ${to}`, describeLinkSettings(forward)],
-        [`${to} → ${from}`, describeLinkSettings(backward)],
+        [`${from} → ${to}`, describeLinkSettings(forwardSettings)],
+        [`${to} → ${from}`, describeLinkSettings(backwardSettings)],
       ]);
       const title = this._closableHeader(`${from} – ${to}`);
       setChildren(this.element, title, controls, settings, this._linkButtons(from, to));
@@ -348,9 +348,9 @@ export class Inspector {
 
     const messageButtons = [];
     const isArrival = trace.kind[first] === "deliver" || trace.kind[first] === "drop";
-    const received = isArrival ? trace.match[first] : -1;
-    if (received >= 0) {
-      messageButtons.push(this._messageChip(received, `from ${trace.node[received]}`));
+    const receivedSend = isArrival ? trace.match[first] : -1;
+    if (receivedSend >= 0) {
+      messageButtons.push(this._messageChip(receivedSend, `from ${trace.node[receivedSend]}`));
     }
 
     const sends = [];
@@ -392,10 +392,10 @@ export class Inspector {
 /**
  * @param {string} title
  * @param {string} subtitle
- * @param {Child} [extra]
+ * @param {Child} [extraContent]
  */
-function header(title, subtitle, extra) {
-  return html("header", {}, html("b", {}, title), html("span", {}, subtitle), extra);
+function header(title, subtitle, extraContent) {
+  return html("header", {}, html("b", {}, title), html("span", {}, subtitle), extraContent);
 }
 
 /**

@@ -12,7 +12,7 @@ const MAX_TEXT_LENGTH = 26;
 const MAX_LOST_PROGRESS = 0.9;
 
 // Sizes in pixels.
-const HEIGHT = 27;
+const LABEL_HEIGHT = 27;
 const LETTER_WIDTH = 7.9;
 const PADDING = 24;
 /** The distance from a node, which leaves room for its votes and its crown. */
@@ -50,13 +50,13 @@ export class Labels {
       )
       .sort((a, b) => a.seq - b.seq);
     // Labels that are visible already are placed first, so that they do not flicker.
-    const visible = candidates.filter(({ seq }) => this._elements.has(seq));
-    const others = candidates.filter(({ seq }) => !this._elements.has(seq));
+    const shownFlights = candidates.filter(({ seq }) => this._elements.has(seq));
+    const otherFlights = candidates.filter(({ seq }) => !this._elements.has(seq));
 
     /** @type {Map<number, Box>} */
     const boxes = new Map();
     const sendersAndTexts = new Set();
-    for (const flight of [...visible, ...others]) {
+    for (const flight of [...shownFlights, ...otherFlights]) {
       const text = clip(texts.get(flight.seq), MAX_TEXT_LENGTH);
       const senderAndText = `${flight.from} ${text}`;
       if (sendersAndTexts.has(senderAndText)) continue; // A broadcast needs only one label.
@@ -64,7 +64,7 @@ export class Labels {
       const box = placeLabel(flight, text, geometry, reducedMotion);
       if (!box) continue;
       if ([...centres.values()].some((centre) => coversNode(box, centre, radius))) continue;
-      if ([...boxes.values()].some((other) => overlap(box, other))) continue;
+      if ([...boxes.values()].some((other) => boxesOverlap(box, other))) continue;
 
       sendersAndTexts.add(senderAndText);
       boxes.set(flight.seq, box);
@@ -110,7 +110,7 @@ export class Labels {
     const element = svg(
       "g",
       { "data-seq": seq },
-      svg("rect", { height: HEIGHT, y: -HEIGHT / 2, rx: HEIGHT / 2 }),
+      svg("rect", { height: LABEL_HEIGHT, y: -LABEL_HEIGHT / 2, rx: LABEL_HEIGHT / 2 }),
       svg("text", { dy: "0.35em" }),
     );
     this._elements.set(seq, element);
@@ -141,7 +141,7 @@ function placeLabel(flight, text, { size, centres, radius }, reducedMotion) {
   const { length, ux, uy } = direction(sender, centres.get(flight.to));
   const scale = labelScale(radius);
   const halfWidth = scale * (textWidth(text) * LETTER_WIDTH + PADDING) / 2;
-  const halfHeight = scale * HEIGHT / 2;
+  const halfHeight = scale * LABEL_HEIGHT / 2;
 
   // The distance from the label's centre to its edge, in the direction of flight.
   const extent = Math.min(halfWidth / Math.abs(ux), halfHeight / Math.abs(uy));
@@ -154,7 +154,7 @@ function placeLabel(flight, text, { size, centres, radius }, reducedMotion) {
   const distance = inset + (length - 2 * inset) * progress;
 
   const marginX = halfWidth + 2;
-  const marginY = HEIGHT / 2 + 2;
+  const marginY = LABEL_HEIGHT / 2 + 2;
   return {
     x: clamp(sender.x + ux * distance, marginX, size.width - marginX),
     y: clamp(sender.y + uy * distance, marginY, size.height - marginY),
@@ -170,7 +170,7 @@ function placeLabel(flight, text, { size, centres, radius }, reducedMotion) {
  */
 function coversNode({ x, y, halfWidth, scale }, node, radius) {
   const dx = Math.max(0, Math.abs(node.x - x) - halfWidth);
-  const dy = Math.max(0, Math.abs(node.y - y) - (scale * HEIGHT) / 2);
+  const dy = Math.max(0, Math.abs(node.y - y) - (scale * LABEL_HEIGHT) / 2);
   return Math.hypot(dx, dy) < radius + 2;
 }
 
@@ -178,9 +178,9 @@ function coversNode({ x, y, halfWidth, scale }, node, radius) {
  * @param {Box} first
  * @param {Box} second
  */
-function overlap(first, second) {
+function boxesOverlap(first, second) {
   const overlapsInX =
     Math.abs(first.x - second.x) < first.halfWidth + second.halfWidth + LABEL_CLEARANCE;
-  const overlapsInY = Math.abs(first.y - second.y) < HEIGHT + LABEL_CLEARANCE;
+  const overlapsInY = Math.abs(first.y - second.y) < LABEL_HEIGHT + LABEL_CLEARANCE;
   return overlapsInX && overlapsInY;
 }

@@ -7,7 +7,7 @@ import {
   AXIS_HEIGHT,
   fitToGutter,
   gutterWidth,
-  REPAINT_INTERVAL,
+  REPAINT_INTERVAL_MILLISECONDS,
   RIGHT_MARGIN,
   TICK_SPACING,
   ticks,
@@ -24,19 +24,19 @@ const TOP_MARGIN = 6;
 const NAME_HEIGHT = 12;
 
 /** The content extends beyond the window's right edge by this fraction of the window. */
-const CONTENT_RESERVE = 0.4;
+const CONTENT_RESERVE_FRACTION = 0.4;
 const MIN_WINDOW_SECONDS = 0.002;
 /** The window may extend this fraction beyond either end of the run, so that no bar is cut off. */
-const RUN_MARGIN = 0.02;
+const RUN_MARGIN_FRACTION = 0.02;
 
 /* Positions of the cursor, as fractions of the window. During playback the window scrolls to keep
-   the cursor at `SCROLL_AT`. If the cursor leaves to the left, or jumps far to the right, the
-   window jumps too. */
-const SCROLL_AT = 0.9;
-const JUMP_LEFT_BELOW = 0.02;
-const AFTER_JUMP_LEFT = 0.3;
-const JUMP_RIGHT_ABOVE = 1.3;
-const AFTER_JUMP_RIGHT = 0.5;
+   the cursor at `SCROLL_AT_FRACTION`. If the cursor leaves to the left, or jumps far to the right,
+   the window jumps too. */
+const SCROLL_AT_FRACTION = 0.9;
+const JUMP_LEFT_BELOW_FRACTION = 0.02;
+const FRACTION_AFTER_JUMP_LEFT = 0.3;
+const JUMP_RIGHT_ABOVE_FRACTION = 1.3;
+const FRACTION_AFTER_JUMP_RIGHT = 0.5;
 
 /**
  * The period that a view is asked to paint, and its coordinates.
@@ -108,8 +108,12 @@ export class Lanes {
       this._ticks,
       this._cursor,
     );
-    const zoom = html("div", { class: "lk-zoom" }, zoomButtons((factor) => this._zoom(factor)));
-    this.element = html("div", { class: "lk-lanes" }, this._picture, zoom);
+    const zoomControls = html(
+      "div",
+      { class: "lk-zoom" },
+      zoomButtons((factor) => this._zoom(factor)),
+    );
+    this.element = html("div", { class: "lk-lanes" }, this._picture, zoomControls);
     this._listenToPointer();
   }
 
@@ -177,18 +181,22 @@ export class Lanes {
   _updateWindow() {
     const { now } = this._trace;
     if (!this._hasFixedLength) {
-      const ideal = this._options.idealSeconds(this._width - this._gutter);
-      this._windowSeconds = Math.min(ideal, Math.max(now * (1 + RUN_MARGIN), 0.05));
+      const idealSeconds = this._options.idealSeconds(this._width - this._gutter);
+      this._windowSeconds = Math.min(idealSeconds, Math.max(now * (1 + RUN_MARGIN_FRACTION), 0.05));
     }
 
     const time = this._cursorTime;
     const seconds = this._windowSeconds;
     let start = this._windowStart;
-    if (time < start + seconds * JUMP_LEFT_BELOW) start = time - seconds * AFTER_JUMP_LEFT;
-    else if (time > start + seconds * JUMP_RIGHT_ABOVE) start = time - seconds * AFTER_JUMP_RIGHT;
-    else if (time > start + seconds * SCROLL_AT) start = time - seconds * SCROLL_AT;
-    const latestStart = now - seconds * SCROLL_AT;
-    this._windowStart = Math.max(-RUN_MARGIN * seconds, Math.min(start, latestStart));
+    if (time < start + seconds * JUMP_LEFT_BELOW_FRACTION) {
+      start = time - seconds * FRACTION_AFTER_JUMP_LEFT;
+    } else if (time > start + seconds * JUMP_RIGHT_ABOVE_FRACTION) {
+      start = time - seconds * FRACTION_AFTER_JUMP_RIGHT;
+    } else if (time > start + seconds * SCROLL_AT_FRACTION) {
+      start = time - seconds * SCROLL_AT_FRACTION;
+    }
+    const latestStart = now - seconds * SCROLL_AT_FRACTION;
+    this._windowStart = Math.max(-RUN_MARGIN_FRACTION * seconds, Math.min(start, latestStart));
   }
 
   /** Size the picture and name its lanes, if the lanes or the width have changed. */
@@ -227,12 +235,12 @@ export class Lanes {
 
   /** Paint the content again if it has changed, or no longer covers the window. */
   _updateContent() {
-    const contentSeconds = this._windowSeconds * (1 + CONTENT_RESERVE);
+    const contentSeconds = this._windowSeconds * (1 + CONTENT_RESERVE_FRACTION);
     const coversWindow = this._windowStart >= this._contentStart &&
       this._windowStart + this._windowSeconds <= this._contentStart + contentSeconds;
     const contentKey = `${this._windowSeconds} ${this._options.contentKey()}`;
     const traceKey = `${this._trace.length} ${this._trace.now}`;
-    const isThrottled = performance.now() - this._lastPaintTime < REPAINT_INTERVAL;
+    const isThrottled = performance.now() - this._lastPaintTime < REPAINT_INTERVAL_MILLISECONDS;
     const needsNewEvents = traceKey !== this._traceKey && !isThrottled;
     if (contentKey === this._contentKey && coversWindow && !needsNewEvents) return;
 

@@ -8,7 +8,7 @@ const MIN_RADIUS = 8;
 /** A node with a larger radius has room for words below it, and gets wider margins. */
 export const LARGE_RADIUS = 26;
 /** A picture that is wider than this gets wider margins. */
-const WIDE_PICTURE = 560;
+const WIDE_PICTURE_WIDTH = 560;
 /** The nodes' arrangement is stretched to at most this many times its height. */
 const MAX_ASPECT_RATIO = 1.9;
 /** However small the picture, one unit of a position is at least this many pixels. */
@@ -73,7 +73,7 @@ function requiredSpacing(radius) {
  * @returns {Transform}
  */
 function fitTransform({ width, height }, radius, hasClients) {
-  const isWide = width > WIDE_PICTURE;
+  const isWide = width > WIDE_PICTURE_WIDTH;
   const clientColumnWidth = isWide ? 118 : 70;
   const left = hasClients ? clientColumnWidth : 0;
   let margin = { top: 10, bottom: 18, side: 12 };
@@ -97,15 +97,15 @@ function fitTransform({ width, height }, radius, hasClients) {
  * @param {Transform} transform
  */
 function smallestDistance(positions, { scaleX, scaleY }) {
-  let smallest = Infinity;
+  let minDistance = Infinity;
   for (let i = 0; i < positions.length; i += 1) {
     for (let j = i + 1; j < positions.length; j += 1) {
       const dx = (positions[i][0] - positions[j][0]) * scaleX;
       const dy = (positions[i][1] - positions[j][1]) * scaleY;
-      smallest = Math.min(smallest, Math.hypot(dx, dy));
+      minDistance = Math.min(minDistance, Math.hypot(dx, dy));
     }
   }
-  return smallest;
+  return minDistance;
 }
 
 /**

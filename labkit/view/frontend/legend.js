@@ -31,10 +31,10 @@ export class Legend {
     const entries = types
       .slice(0, MAX_MESSAGE_TYPES)
       .map((type) => symbolEntry(messageSymbol(glyphs.get(type)), type));
-    const omitted = types.slice(MAX_MESSAGE_TYPES);
-    if (omitted.length) {
-      const title = omitted.join(", ");
-      entries.push(html("span", { class: "lk-sign", title }, `and ${omitted.length} more`));
+    const omittedTypes = types.slice(MAX_MESSAGE_TYPES);
+    if (omittedTypes.length) {
+      const title = omittedTypes.join(", ");
+      entries.push(html("span", { class: "lk-sign", title }, `and ${omittedTypes.length} more`));
     }
     if (types.length) {
       const cross = svg("path", { d: "M-5 -5L5 5M5 -5L-5 5", class: "lk-x-sign" });

@@ -20,13 +20,13 @@ const RADIUS_PER_LETTER = 2.9;
 /** The average width of a letter, relative to the font size. */
 const LETTER_ASPECT = 0.57;
 // Text that would be smaller than this, in pixels, is omitted.
-const MIN_NAME_SIZE = 7.5;
-const MIN_DETAIL_SIZE = 8.4;
+const MIN_NAME_FONT_SIZE = 7.5;
+const MIN_DETAIL_FONT_SIZE = 8.4;
 
 // The limits of a timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full
 // turn as one arc.
-const MIN_ARC = 0.004;
-const MAX_ARC = 0.9999;
+const MIN_ARC_TURNS = 0.004;
+const MAX_ARC_TURNS = 0.9999;
 
 /**
  * What the picture knows about a node besides its state.
@@ -110,13 +110,21 @@ export class NodeShape {
     setAttribute(this.circle, "r", radius);
     setAttribute(this.focusRing, "r", radius + 8);
 
-    const arm = radius * 0.72;
-    setAttribute(this.cross, "d", `M${-arm} ${-arm}L${arm} ${arm}M${arm} ${-arm}L${-arm} ${arm}`);
+    const armLength = radius * 0.72;
+    setAttribute(
+      this.cross,
+      "d",
+      `M${-armLength} ${-armLength}L${armLength} ${armLength}M${armLength} ${-armLength}L${-armLength} ${armLength}`,
+    );
     const crownScale = (radius / 30 + 0.1).toFixed(2);
     setAttribute(this.crown, "transform", `translate(0 ${-radius - 2}) scale(${crownScale})`);
-    const corner = radius * 0.78;
-    setAttribute(this.badge, "transform", `translate(${formatPoint(corner, -corner)})`);
-    setAttribute(this.checkMark, "transform", `translate(${formatPoint(-corner, -corner)})`);
+    const cornerOffset = radius * 0.78;
+    setAttribute(this.badge, "transform", `translate(${formatPoint(cornerOffset, -cornerOffset)})`);
+    setAttribute(
+      this.checkMark,
+      "transform",
+      `translate(${formatPoint(-cornerOffset, -cornerOffset)})`,
+    );
   }
 
   /**
@@ -160,8 +168,8 @@ export class NodeShape {
   _drawTimer({ timer }, { tally }) {
     const hasRoom = !tally && this.radius >= MIN_RADIUS_FOR_DETAILS;
     let path = "";
-    if (hasRoom && timer && timer.fraction > MIN_ARC) {
-      path = arcPath(this.radius + 5, 0, Math.min(timer.fraction, MAX_ARC));
+    if (hasRoom && timer && timer.fraction > MIN_ARC_TURNS) {
+      path = arcPath(this.radius + 5, 0, Math.min(timer.fraction, MAX_ARC_TURNS));
     }
     setAttribute(this.timerArc, "d", path);
   }
@@ -210,8 +218,8 @@ export class NodeShape {
     }
     this._drawTextInside(details, watchedText ? "" : node.short);
 
-    const sizeBelow = textBelow ? Math.max(10, fittingFontSize(textBelow, 14, width)) : 0;
-    drawTextLine(this.textBelow, textBelow, { size: sizeBelow, y: radius + 14 });
+    const fontSizeBelow = textBelow ? Math.max(10, fittingFontSize(textBelow, 14, width)) : 0;
+    drawTextLine(this.textBelow, textBelow, { size: fontSizeBelow, y: radius + 14 });
 
     const blocksTop = radius + (radius > LARGE_RADIUS ? 13 : 7);
     this.carry.draw(node, textBelow ? undefined : carry, {
@@ -235,7 +243,7 @@ export class NodeShape {
     /** @type {string[]} */
     let lines = [];
     if (radius >= MIN_RADIUS_FOR_DETAILS) {
-      lines = details.filter((text) => detailSize(text) >= MIN_DETAIL_SIZE);
+      lines = details.filter((text) => detailSize(text) >= MIN_DETAIL_FONT_SIZE);
       if (!lines.length && fallback) lines = [fallback];
     }
 
@@ -244,7 +252,10 @@ export class NodeShape {
     const lineHeight = radius * 0.36;
     const nameY = -lineHeight * nameShift;
     const nameSize = fittingFontSize(this.id, Math.min(20, radius * 0.46), radius * 1.72);
-    drawTextLine(this.name, this.id, { size: nameSize >= MIN_NAME_SIZE ? nameSize : 0, y: nameY });
+    drawTextLine(this.name, this.id, {
+      size: nameSize >= MIN_NAME_FONT_SIZE ? nameSize : 0,
+      y: nameY,
+    });
 
     for (const [i, element] of this.detailLines.entries()) {
       const text = lines[i] ?? "";

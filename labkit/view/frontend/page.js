@@ -37,16 +37,16 @@ export function watchTheme(root, onchange) {
 
   /** @type {Palette | null} */
   let cachedPalette = null;
-  const invalidate = () => {
+  const invalidatePalette = () => {
     cachedPalette = null;
     onchange();
   };
 
   // The theme comes from the system, from the host of a replay (replay.js), or from the notebook.
   const darkMode = matchMedia("(prefers-color-scheme: dark)");
-  darkMode.addEventListener("change", invalidate);
-  root.addEventListener("themechange", invalidate);
-  const observer = new MutationObserver(invalidate);
+  darkMode.addEventListener("change", invalidatePalette);
+  root.addEventListener("themechange", invalidatePalette);
+  const observer = new MutationObserver(invalidatePalette);
   observer.observe(document.body, {
     attributes: true,
     attributeFilter: ["data-jp-theme-light", "data-jp-theme-name", "class"],
@@ -58,7 +58,7 @@ export function watchTheme(root, onchange) {
       return cachedPalette;
     },
     dispose() {
-      darkMode.removeEventListener("change", invalidate);
+      darkMode.removeEventListener("change", invalidatePalette);
       observer.disconnect();
     },
   };

@@ -19,8 +19,8 @@ const PENDING_FAULT_SPEEDUP = 5;
 
 // The cluster counts as lagging once playback stalls for this fraction of the time. It recovers at
 // a lower fraction, so that the notice does not flicker.
-const LAG_BEGINS_AT = 0.4;
-const LAG_ENDS_AT = 0.1;
+const LAG_BEGIN_THRESHOLD = 0.4;
+const LAG_END_THRESHOLD = 0.1;
 
 export class Playback extends Steps {
   playing = false;
@@ -96,9 +96,9 @@ export class Playback extends Steps {
    * @override
    */
   seek(time, count) {
-    const earliest = count ? 0 : this.film.start;
-    this.time = clamp(time, earliest, this.trace.now);
-    this.count = count == null || time < earliest ? this.trace.countAt(this.time) : count;
+    const earliestTime = count ? 0 : this.film.start;
+    this.time = clamp(time, earliestTime, this.trace.now);
+    this.count = count == null || time < earliestTime ? this.trace.countAt(this.time) : count;
     this.furthestTime = Math.max(this.furthestTime, this.time);
     this.pausedWhileDriving = false;
     this._smoothTime = null;
@@ -157,8 +157,10 @@ export class Playback extends Steps {
   /** Ask the cluster to run on if its lead over the cursor has become too small. */
   keepClusterAhead() {
     if (!this.playing || !this.drivesCluster) return;
-    const lead = Math.max(MIN_LEAD_VIRTUAL_SECONDS, MIN_LEAD_REAL_SECONDS * this.rate);
-    if (this.trace.now - this.time < lead) this.port.advance(this.time + lead * LEAD_OVERSHOOT);
+    const leadSeconds = Math.max(MIN_LEAD_VIRTUAL_SECONDS, MIN_LEAD_REAL_SECONDS * this.rate);
+    if (this.trace.now - this.time < leadSeconds) {
+      this.port.advance(this.time + leadSeconds * LEAD_OVERSHOOT);
+    }
   }
 
   /**
@@ -169,21 +171,24 @@ export class Playback extends Steps {
 
   /**
    * Move the cursor on by one animation frame.
-   * @param {number} elapsed Real seconds since the previous frame.
+   * @param {number} elapsedSeconds Real seconds since the previous frame.
    */
-  advanceCursor(elapsed) {
+  advanceCursor(elapsedSeconds) {
     const { film, trace } = this;
     film.setOpenEnded(this.drivesCluster);
 
     const speedup = this.pendingFaults.size ? PENDING_FAULT_SPEEDUP : 1;
     const previousTime = this._smoothTime ?? this.time;
-    let targetTime = this._timeAfter(previousTime, elapsed * speedup);
+    let targetTime = this._timeAfter(previousTime, elapsedSeconds * speedup);
     // A lagging cluster sends its events in bursts. Playing at its average rate evens them out.
-    const clusterProgress = elapsed * this._clusterRate;
+    const clusterProgress = elapsedSeconds * this._clusterRate;
     if (this.isLagging) targetTime = Math.min(targetTime, previousTime + clusterProgress);
     const smoothTime = Math.min(targetTime, trace.now);
     this._smoothTime = smoothTime;
-    this._measureLag(this.drivesCluster && targetTime >= trace.now - clusterProgress, elapsed);
+    this._measureLag(
+      this.drivesCluster && targetTime >= trace.now - clusterProgress,
+      elapsedSeconds,
+    );
 
     // A live animation pauses when it reaches its outcome.
     const outcomeTime = film.outcome?.from ?? Infinity;
@@ -223,17 +228,17 @@ export class Playback extends Steps {
    * Return the virtual time after some real time of playback. At the film's own pace this advances
    * `_position`, because a caption may take real time but no virtual time.
    * @param {number} time The virtual time before.
-   * @param {number} elapsed Real seconds.
+   * @param {number} elapsedSeconds Real seconds.
    */
-  _timeAfter(time, elapsed) {
+  _timeAfter(time, elapsedSeconds) {
     const { film } = this;
-    if (this.speed !== null && !this.reducedMotion) return time + elapsed * this.speed;
+    if (this.speed !== null && !this.reducedMotion) return time + elapsedSeconds * this.speed;
 
     if (this._position === null || this._positionVersion !== film.version) {
       this._position = film.position(time);
       this._positionVersion = film.version;
     }
-    this._position += elapsed * this.paceFactor;
+    this._position += elapsedSeconds * this.paceFactor;
     if (this._position >= film.duration) return Math.max(time, this.trace.now);
     return film.timeAt(this._position);
   }
@@ -250,16 +255,17 @@ export class Playback extends Steps {
   /**
    * Update `isLagging`, using exponential moving averages over about one real second.
    * @param {boolean} isStalled Whether playback has caught up with the cluster in this frame.
-   * @param {number} elapsed Real seconds since the previous frame.
+   * @param {number} elapsedSeconds Real seconds since the previous frame.
    */
-  _measureLag(isStalled, elapsed) {
-    const weight = Math.min(1, elapsed);
-    const produced = Math.max(0, this.trace.now - this._previousNow);
-    const currentRate = produced / Math.max(elapsed, 0.001); // The first frame has no duration.
+  _measureLag(isStalled, elapsedSeconds) {
+    const weight = Math.min(1, elapsedSeconds);
+    const producedSeconds = Math.max(0, this.trace.now - this._previousNow);
+    const currentRate = producedSeconds / Math.max(elapsedSeconds, 0.001); // The first frame has no duration.
     this._previousNow = this.trace.now;
 
     this._clusterRate += (currentRate - this._clusterRate) * weight;
     this._stalledFraction += ((isStalled ? 1 : 0) - this._stalledFraction) * weight;
-    this.isLagging = this._stalledFraction > (this.isLagging ? LAG_ENDS_AT : LAG_BEGINS_AT);
+    this.isLagging =
+      this._stalledFraction > (this.isLagging ? LAG_END_THRESHOLD : LAG_BEGIN_THRESHOLD);
   }
 }

@@ -186,15 +186,15 @@ export class Player extends Playback {
    * Add events from the kernel. The parameters are those of `Trace.append`.
    * @param {EventColumns} columns
    * @param {number | undefined} now
-   * @param {number} skip
+   * @param {number} skipCount
    */
-  appendEvents(columns, now, skip) {
+  appendEvents(columns, now, skipCount) {
     const { trace, pendingFaults } = this;
     const wasAtPresent = this.atNow || this.pausedWhileDriving;
     const previousLength = trace.length;
     const previousNodeCount = trace.nodes.length;
 
-    trace.append(columns, now, skip);
+    trace.append(columns, now, skipCount);
     if (trace.nodes.length > previousNodeCount) this.frame.rebuild();
 
     // A fault that was injected while paused is shown at once.
@@ -259,13 +259,13 @@ export class Player extends Playback {
 
   /**
    * Show another run beside this one.
-   * @param {Trace | null} other Null ends the comparison.
+   * @param {Trace | null} otherTrace Null ends the comparison.
    * @param {Parameters<Comparison["setOther"]>[1]} [details]
    */
-  compare(other, details) {
-    this.comparison.setOther(other, details);
+  compare(otherTrace, details) {
+    this.comparison.setOther(otherTrace, details);
     this._glyphs = null;
-    if (!other && this.session) this.session.compared = null;
+    if (!otherTrace && this.session) this.session.compared = null;
     this.frame.resize({ force: true });
     this.refresh();
   }
@@ -384,7 +384,7 @@ export class Player extends Playback {
    */
   refresh() {
     if (this.disposed || this._frameRequest) return;
-    this._frameRequest = requestAnimationFrame((stamp) => this._onAnimationFrame(stamp));
+    this._frameRequest = requestAnimationFrame((timestamp) => this._onAnimationFrame(timestamp));
   }
 
   _resize() {
@@ -392,30 +392,30 @@ export class Player extends Playback {
     this.refresh();
   }
 
-  /** @param {number} stamp In milliseconds. */
-  _onAnimationFrame(stamp) {
+  /** @param {number} timestamp In milliseconds. */
+  _onAnimationFrame(timestamp) {
     this._frameRequest = 0;
     if (this.disposed) return;
 
     const isFirstFrame = this.lastFrameStamp === null;
     if (this.playing) {
-      const elapsed = isFirstFrame ? 0 : (stamp - this.lastFrameStamp) / 1000;
-      this.lastFrameStamp = stamp;
-      this.advanceCursor(Math.min(MAX_FRAME_SECONDS, elapsed));
+      const elapsedSeconds = isFirstFrame ? 0 : (timestamp - this.lastFrameStamp) / 1000;
+      this.lastFrameStamp = timestamp;
+      this.advanceCursor(Math.min(MAX_FRAME_SECONDS, elapsedSeconds));
     }
     if (this.playing) this.refresh();
 
     // The first and last frames of playback draw everything, which includes the Play button.
-    if (this._isVisible) this.draw(isFirstFrame || !this.playing, stamp);
+    if (this._isVisible) this.draw(isFirstFrame || !this.playing, timestamp);
   }
 
   /**
    * Draw the page. The picture, caption, timeline and clock are drawn in every frame, and the rest
    * about ten times a second.
    * @param {boolean} drawAll Draw the rest even if it is not due.
-   * @param {number} [stamp] The frame's timestamp in milliseconds.
+   * @param {number} [timestamp] The frame's timestamp in milliseconds.
    */
-  draw(drawAll, stamp = performance.now()) {
+  draw(drawAll, timestamp = performance.now()) {
     this.scene = this._sceneAtCursor();
     this.captionPanel.draw();
     this._drawTimeline();
@@ -426,7 +426,7 @@ export class Player extends Playback {
     const hasMovedOn = this._hasStoryMovedOn();
     const drewAll = this.frame.draw(this.scene, emphasis, {
       drawAll: drawAll || hasMovedOn,
-      stamp,
+      stamp: timestamp,
       otherRun: this.comparison.otherRunAtCursor(emphasis),
     });
     if (!drewAll) return;

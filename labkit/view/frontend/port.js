@@ -12,7 +12,7 @@
 /** Limits the unanswered "advance" requests, so that they do not pile up in a busy kernel. */
 const MAX_PENDING_ADVANCES = 2;
 /** The milliseconds without an answer after which the kernel is taken to be busy or gone. */
-const REPLY_TIMEOUT = 6000;
+const REPLY_TIMEOUT_MILLISECONDS = 6000;
 
 /**
  * Work out how a batch of events continues a trace.
@@ -126,7 +126,7 @@ export class KernelPort {
     const alreadyReceived = { have: trace.length, captions: trace.film.captions.length };
     this.model.send({ run: this.run, ...alreadyReceived, ...request });
     clearTimeout(this._replyTimer);
-    this._replyTimer = setTimeout(() => this._setKernelSilent(true), REPLY_TIMEOUT);
+    this._replyTimer = setTimeout(() => this._setKernelSilent(true), REPLY_TIMEOUT_MILLISECONDS);
   }
 
   _pullMissingEvents() {

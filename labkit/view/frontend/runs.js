@@ -38,8 +38,8 @@ export class RunStrip {
     if (key === this._drawnKey) return;
     this._drawnKey = key;
 
-    const focused = focusedElement(this.element);
-    const focusedRun = this.element.contains(focused) ? focused.dataset.run : undefined;
+    const activeElement = focusedElement(this.element);
+    const focusedRun = this.element.contains(activeElement) ? activeElement.dataset.run : undefined;
     const endTime = Math.max(1e-6, ...runs.map(timeReached));
     setChildren(this.element, this._subtreeRows(runs[0], 0, endTime));
     if (focusedRun !== undefined) {

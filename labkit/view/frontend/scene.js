@@ -20,11 +20,11 @@ const MIN_ASSUMED_FLIGHT_TIME = 0.02;
 /** A recording rounds planned arrivals to the microsecond. */
 const ARRIVAL_EPSILON = 1e-6;
 /** The `fading` of a cross that is fully visible. It is not 0, which would mean "still flying". */
-const UNFADED = 1e-3;
+const MIN_FADING = 1e-3;
 
 /** The most characters of an attribute's value in a node's label, and on its badge. */
-const LABEL_LENGTH = 8;
-const BADGE_LENGTH = 3;
+const MAX_LABEL_LENGTH = 8;
+const MAX_BADGE_LENGTH = 3;
 
 const ELECTION_TIMER_NAME = /elect|timeout|expire|suspect|lease|fail/i;
 const CANDIDATE_ROLES = new Set([
@@ -97,9 +97,9 @@ export function scene(trace, time, options = {}) {
 function partitionSides(trace, world) {
   const { groups } = world;
   if (!groups) return null;
-  const named = new Set(groups.flat());
-  const unnamed = trace.nodes.filter((id) => world.nodes.get(id)?.member && !named.has(id));
-  return unnamed.length ? [...groups, unnamed] : groups;
+  const namedIds = new Set(groups.flat());
+  const unnamedIds = trace.nodes.filter((id) => world.nodes.get(id)?.member && !namedIds.has(id));
+  return unnamedIds.length ? [...groups, unnamedIds] : groups;
 }
 
 /**
@@ -110,8 +110,9 @@ function partitionSides(trace, world) {
 function countCutOff(nodes, groups) {
   if (!groups) return 0;
   const sizes = groups.map((group) => group.length);
-  const largest = sizes.indexOf(Math.max(...sizes));
-  return nodes.filter((node) => node.up && node.group >= 0 && node.group !== largest).length;
+  const largestGroupIndex = sizes.indexOf(Math.max(...sizes));
+  return nodes.filter((node) => node.up && node.group >= 0 && node.group !== largestGroupIndex)
+    .length;
 }
 
 /**
@@ -134,10 +135,12 @@ function sceneNode(trace, record, { time, stepStart, recent, noted, groups }) {
   const term = typeof termValue === "number" ? termValue : null;
 
   /** @type {Set<string>} */
-  const changed = new Set();
+  const changedAttributes = new Set();
   for (const name in changedAt) {
     const seq = changedAt[name];
-    if (seq >= stepStart || (recent > 0 && trace.time[seq] > time - recent)) changed.add(name);
+    if (seq >= stepStart || (recent > 0 && trace.time[seq] > time - recent)) {
+      changedAttributes.add(name);
+    }
   }
   const showsNote = note && (note.seq >= stepStart || note.time > time - noted);
 
@@ -147,13 +150,13 @@ function sceneNode(trace, record, { time, stepStart, recent, noted, groups }) {
     boot,
     look: lookOf(record, role),
     role,
-    changed,
+    changed: changedAttributes,
     record,
     paused: up && record.paused,
     term,
     label: labelOf(state, drawn.label, term),
-    short: drawn.label in state ? brief(state[drawn.label], LABEL_LENGTH) : "",
-    badge: drawn.badge in state ? brief(state[drawn.badge], BADGE_LENGTH) : "",
+    short: drawn.label in state ? brief(state[drawn.label], MAX_LABEL_LENGTH) : "",
+    badge: drawn.badge in state ? brief(state[drawn.badge], MAX_BADGE_LENGTH) : "",
     attributes: state,
     timer: timerToDraw(record, time),
     note: showsNote ? note.text : null,
@@ -183,7 +186,7 @@ function lookOf({ up, boot }, role) {
 function labelOf(state, attribute, term) {
   if (!(attribute in state)) return term === null ? "" : `term ${term}`;
   if (state[attribute] === "") return "";
-  return `${attribute.replaceAll("_", " ")} ${brief(state[attribute], LABEL_LENGTH)}`;
+  return `${attribute.replaceAll("_", " ")} ${brief(state[attribute], MAX_LABEL_LENGTH)}`;
 }
 
 /**
@@ -199,12 +202,12 @@ function timerToDraw(record, time) {
   const candidates = electionTimers.length ? electionTimers : timers;
   if (!candidates.length) return null;
 
-  const earliest = candidates.reduce((best, timer) => (timer.due < best.due ? timer : best));
-  const { name, set, due } = earliest;
+  const earliestTimer = candidates.reduce((best, timer) => (timer.due < best.due ? timer : best));
+  const { name, set, due } = earliestTimer;
   if (due == null) return null;
-  const left = Math.max(0, due - time);
-  const fraction = due > set ? Math.min(1, left / (due - set)) : 0;
-  return { name, due, left, fraction };
+  const secondsLeft = Math.max(0, due - time);
+  const fraction = due > set ? Math.min(1, secondsLeft / (due - set)) : 0;
+  return { name, due, left: secondsLeft, fraction };
 }
 
 /**
@@ -236,12 +239,12 @@ export function flightEnd(trace, seq) {
  * @param {World} world
  * @param {number} time
  * @param {number} count
- * @param {number} fade
+ * @param {number} fadeSeconds
  */
-function flightsAt(trace, world, time, count, fade) {
+function flightsAt(trace, world, time, count, fadeSeconds) {
   const captionedLosses = lossesInCaption(trace, time);
   const sends = [...world.flying, ...captionedLosses];
-  const oldestVisibleDrop = time - trace.longestFlight - fade;
+  const oldestVisibleDrop = time - trace.longestFlight - fadeSeconds;
   for (let i = upperBound(trace.drops, count - 1) - 1; i >= 0; i -= 1) {
     const drop = trace.drops[i];
     if (trace.time[drop] < oldestVisibleDrop || sends.length > MAX_FLIGHT_CANDIDATES) break;
@@ -255,21 +258,23 @@ function flightsAt(trace, world, time, count, fade) {
     let fading = 0;
     if (lost && time >= end - ARRIVAL_EPSILON) {
       // A cross stays for as long as the caption is about it.
-      const faded = captionedLosses.has(seq) ? 0 : (time - end) / (fade || TIME_EPSILON);
-      fading = Math.max(UNFADED, faded);
+      const fadedFraction = captionedLosses.has(seq)
+        ? 0
+        : (time - end) / (fadeSeconds || TIME_EPSILON);
+      fading = Math.max(MIN_FADING, fadedFraction);
     }
     if (fading >= 1) continue;
 
     const sentAt = trace.time[seq];
     const stopsAt = Math.min(end, trace.waitingSince.get(seq) ?? end);
-    const flown = stopsAt > sentAt ? clamp((time - sentAt) / (stopsAt - sentAt), 0, 1) : 1;
+    const flownFraction = stopsAt > sentAt ? clamp((time - sentAt) / (stopsAt - sentAt), 0, 1) : 1;
     const hasEnded = trace.match[seq] >= 0 && trace.match[seq] < count;
     flights.push({
       seq,
       from: trace.node[seq],
       to: trace.peer[seq],
       name: trace.name(seq),
-      progress: flown * stop,
+      progress: flownFraction * stop,
       lost: lost && (hasEnded || stop < 1),
       fading,
       duplicate: trace.kind[seq] === "duplicate",

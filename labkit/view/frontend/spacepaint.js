@@ -19,7 +19,7 @@ const MIN_ROW_HEIGHT_FOR_CLOCKS = 22;
 const CLOCK_CHARACTER_WIDTH = 5.3;
 
 /** A symbol this far outside a period, as a fraction of the window, may still reach into it. */
-export const SYMBOL_OVERHANG = 0.02;
+export const SYMBOL_OVERHANG_FRACTION = 0.02;
 const FULL_CIRCLE = 2 * Math.PI;
 
 /** @type {Record<string, string>} */
@@ -158,12 +158,12 @@ function paintPartitions({ ctx, trace, x, bottom, palette }, from, to) {
  */
 function partitionPeriods({ moments, time, now }, from, to) {
   // Begin at the last partition or heal before the period.
-  let first = Math.max(0, upperBound(moments, from, ({ seq }) => time[seq]) - 1);
-  while (first > 0 && !isPartitionOrHeal(moments[first].kind)) first -= 1;
+  let firstIndex = Math.max(0, upperBound(moments, from, ({ seq }) => time[seq]) - 1);
+  while (firstIndex > 0 && !isPartitionOrHeal(moments[firstIndex].kind)) firstIndex -= 1;
 
   const periods = [];
   let start = null;
-  for (let i = first; i < moments.length && time[moments[i].seq] < to; i += 1) {
+  for (let i = firstIndex; i < moments.length && time[moments[i].seq] < to; i += 1) {
     const { seq, kind } = moments[i];
     if (kind === "partition") start ??= time[seq];
     if (kind === "heal" && start !== null) {
@@ -204,8 +204,8 @@ function paintNodeLines(sheet, from, to) {
       appendTo(linesByLook, "client", { x1: left, y1: y, x2: x(trace.now), y2: y });
       continue;
     }
-    const first = Math.max(0, upperBound(spans, from, (span) => span.time) - 1);
-    for (let i = first; i < spans.length && spans[i].time < to; i += 1) {
+    const firstIndex = Math.max(0, upperBound(spans, from, (span) => span.time) - 1);
+    for (let i = firstIndex; i < spans.length && spans[i].time < to; i += 1) {
       const start = Math.max(spans[i].time, from - windowSeconds);
       const end = Math.min(spans[i + 1]?.time ?? trace.now, to);
       appendTo(linesByLook, lookOf(spans[i]), { x1: x(start), y1: y, x2: x(end), y2: y });
@@ -230,11 +230,11 @@ function lookOf({ role, up }) {
  */
 export function messageLines({ trace, x, rowY, stride }, from, to) {
   const { sends, time, node, peer } = trace;
-  const first = upperBound(sends, from - trace.longestFlight, (seq) => time[seq]);
-  const stop = upperBound(sends, to, (seq) => time[seq]);
+  const firstIndex = upperBound(sends, from - trace.longestFlight, (seq) => time[seq]);
+  const endIndex = upperBound(sends, to, (seq) => time[seq]);
   const lines = [];
   // Starting at a multiple of the stride selects the same messages for every period.
-  for (let i = Math.ceil(first / stride) * stride; i < stop; i += stride) {
+  for (let i = Math.ceil(firstIndex / stride) * stride; i < endIndex; i += stride) {
     const seq = sends[i];
     const senderY = rowY.get(node[seq]);
     const receiverY = rowY.get(peer[seq]);
@@ -354,12 +354,12 @@ function representativeEvents({ trace, rowY, cone }, from, to) {
   const bestByPoint = new Map();
   for (const id of rowY.keys()) {
     const seqs = eventsByNode.get(id) ?? [];
-    const first = upperBound(seqs, from, (seq) => time[seq]);
-    const stop = upperBound(seqs, to, (seq) => time[seq]);
-    for (const seq of seqs.slice(first, stop)) {
+    const firstIndex = upperBound(seqs, from, (seq) => time[seq]);
+    const endIndex = upperBound(seqs, to, (seq) => time[seq]);
+    for (const seq of seqs.slice(firstIndex, endIndex)) {
       const point = `${id} ${time[seq]}`;
-      const best = bestByPoint.get(point);
-      if (best === undefined || rank(seq) >= rank(best)) bestByPoint.set(point, seq);
+      const bestSeq = bestByPoint.get(point);
+      if (bestSeq === undefined || rank(seq) >= rank(bestSeq)) bestByPoint.set(point, seq);
     }
   }
   return [...bestByPoint.values()];
@@ -414,16 +414,16 @@ function paintEventSymbol({ ctx, trace, x, rowY, rowHeight, palette, cone }, seq
 function paintClocks({ ctx, trace, x, rowY, rowHeight, palette, cone }, events) {
   ctx.font = "10px system-ui, sans-serif";
   /** @type {Map<string, number>} For each row, the x from which it is free of labels. */
-  const freeFrom = new Map();
+  const freeXByNode = new Map();
   for (const seq of events) {
     const id = trace.node[seq];
     const left = x(trace.time[seq]) + 4;
-    if (left < (freeFrom.get(id) ?? -Infinity)) continue;
+    if (left < (freeXByNode.get(id) ?? -Infinity)) continue;
 
     const clock = vectorClock(trace, pastOf(trace, seq));
     const text = trace.nodes.map((node) => clock.get(node) ?? 0).join(" ");
     const width = text.length * CLOCK_CHARACTER_WIDTH;
-    freeFrom.set(id, left + width + 6);
+    freeXByNode.set(id, left + width + 6);
 
     const y = rowY.get(id) - Math.min(10, rowHeight * 0.4);
     ctx.fillStyle = palette.panel;
@@ -444,13 +444,13 @@ function paintClocks({ ctx, trace, x, rowY, rowHeight, palette, cone }, events) 
 function paintFaults(sheet, from, to) {
   const { ctx, trace, x, rowY, rowHeight, bottom, windowSeconds, palette } = sheet;
   const { moments, time, node } = trace;
-  const overhang = windowSeconds * SYMBOL_OVERHANG;
-  const first = upperBound(moments, from - overhang, ({ seq }) => time[seq]);
-  const stop = upperBound(moments, to + overhang, ({ seq }) => time[seq]);
+  const overhangSeconds = windowSeconds * SYMBOL_OVERHANG_FRACTION;
+  const firstIndex = upperBound(moments, from - overhangSeconds, ({ seq }) => time[seq]);
+  const endIndex = upperBound(moments, to + overhangSeconds, ({ seq }) => time[seq]);
   const radius = clamp(rowHeight * 0.34, 4, 8);
 
   ctx.textAlign = "center";
-  for (const { seq, kind } of moments.slice(first, stop)) {
+  for (const { seq, kind } of moments.slice(firstIndex, endIndex)) {
     const cx = x(time[seq]);
     if (isPartitionOrHeal(kind)) {
       const style = { colour: palette.fault, width: 1.2, dash: kind === "heal" ? [2, 4] : [5, 3] };
@@ -478,10 +478,10 @@ function paintFaults(sheet, from, to) {
  * @param {number} to
  */
 function paintMarks({ ctx, trace, x, bottom, windowSeconds, palette, mark }, from, to) {
-  const overhang = windowSeconds * SYMBOL_OVERHANG;
+  const overhangSeconds = windowSeconds * SYMBOL_OVERHANG_FRACTION;
   ctx.strokeStyle = palette.fault;
   for (const { seq, time } of trace.marks) {
-    if (time < from - overhang || time > to + overhang) continue;
+    if (time < from - overhangSeconds || time > to + overhangSeconds) continue;
     ctx.lineWidth = seq === mark?.seq ? 2.5 : 1.5;
     ctx.strokeRect(x(time) - 3, 1.5, 6, bottom - 3);
   }

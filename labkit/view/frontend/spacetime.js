@@ -8,7 +8,7 @@ import {
   AXIS_HEIGHT,
   fitToGutter,
   gutterWidth,
-  REPAINT_INTERVAL,
+  REPAINT_INTERVAL_MILLISECONDS,
   RIGHT_MARGIN,
   TICK_SPACING,
   ticks,
@@ -18,7 +18,7 @@ import { isNodeEvent, lightConeOf } from "./causality.js";
 import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { clamp, upperBound } from "./numbers.js";
 import { canvasScale } from "./page.js";
-import { messageLines, paintPeriod, strokeLines, SYMBOL_OVERHANG } from "./spacepaint.js";
+import { messageLines, paintPeriod, strokeLines, SYMBOL_OVERHANG_FRACTION } from "./spacepaint.js";
 import { clip, describeEvent, messageFields, plural, repr } from "./words.js";
 
 /** @import { LightCone } from "./causality.js" */
@@ -40,16 +40,16 @@ const PICK_DISTANCE = 6;
 const TOOLTIP_WIDTH = 250;
 
 /** The layer extends beyond the window's right edge by this fraction of the window. */
-const LAYER_RESERVE = 0.35;
+const LAYER_RESERVE_FRACTION = 0.35;
 /** These events change how an earlier message is drawn. */
 const RETROACTIVE_KINDS = new Set(["retime", "wait"]);
 
 /* Thresholds for the number of messages in the window. Its length is chosen so that they can be
    told apart. If the reader zooms out, they become paler, and finally only a sample is drawn. They
    stay pale until there are clearly fewer, so that the diagram does not flicker. */
-const IDEAL_MESSAGES = 220;
-const START_DENSE_MESSAGES = 300;
-const STOP_DENSE_MESSAGES = 180;
+const IDEAL_MESSAGES_PER_WINDOW = 220;
+const MESSAGES_TO_START_DENSE_MODE = 300;
+const MESSAGES_TO_STOP_DENSE_MODE = 180;
 const MAX_DRAWN_MESSAGES = 700;
 /** If not all nodes have a row, about this fraction of the messages is between nodes that do. */
 const DRAWN_FRACTION_OF_LARGE_CLUSTER = 0.05;
@@ -65,13 +65,13 @@ const MIN_ZOOMED_WINDOW_SECONDS = 0.005;
 const RESIZE_FACTOR = Math.exp(0.7);
 
 /* Positions of the cursor, as fractions of the window. During playback the window scrolls to keep
-   the cursor at `SCROLL_AT`. If the cursor leaves to the left, or jumps far to the right, the
-   window jumps too. */
-const SCROLL_AT = 0.86;
-const JUMP_LEFT_BELOW = 0.04;
-const AFTER_JUMP_LEFT = 0.35;
-const JUMP_RIGHT_ABOVE = 1.2;
-const AFTER_JUMP_RIGHT = 0.5;
+   the cursor at `SCROLL_AT_FRACTION`. If the cursor leaves to the left, or jumps far to the right,
+   the window jumps too. */
+const SCROLL_AT_FRACTION = 0.86;
+const JUMP_LEFT_BELOW_FRACTION = 0.04;
+const FRACTION_AFTER_JUMP_LEFT = 0.35;
+const JUMP_RIGHT_ABOVE_FRACTION = 1.2;
+const FRACTION_AFTER_JUMP_RIGHT = 0.5;
 
 export class SpaceTime {
   /* The layout, in CSS pixels. */
@@ -140,12 +140,12 @@ export class SpaceTime {
       "aria-live": "polite",
       hidden: true,
     });
-    const zoom = zoomButtons((factor) => this._zoom(factor));
+    const zoomControls = zoomButtons((factor) => this._zoom(factor));
     this.element = html(
       "div",
       { class: "lk-spacetime lk-panel" },
       this._canvas,
-      html("div", { class: "lk-zoom" }, this._causesButton, zoom),
+      html("div", { class: "lk-zoom" }, this._causesButton, zoomControls),
       this._tooltip,
       this._causesNote,
     );
@@ -229,21 +229,21 @@ export class SpaceTime {
     const { nodes, sends, node, peer } = this._trace;
     if (nodes.length <= MAX_NODE_ROWS) return nodes;
 
-    const chosen = new Set();
-    const selected = this._selectedNode;
-    if (selected) {
-      chosen.add(selected);
-      for (let i = sends.length - 1; i >= 0 && chosen.size < MAX_NODE_ROWS / 2; i -= 1) {
+    const chosenIds = new Set();
+    const selectedId = this._selectedNode;
+    if (selectedId) {
+      chosenIds.add(selectedId);
+      for (let i = sends.length - 1; i >= 0 && chosenIds.size < MAX_NODE_ROWS / 2; i -= 1) {
         const seq = sends[i];
-        if (node[seq] === selected) chosen.add(peer[seq]);
-        else if (peer[seq] === selected) chosen.add(node[seq]);
+        if (node[seq] === selectedId) chosenIds.add(peer[seq]);
+        else if (peer[seq] === selectedId) chosenIds.add(node[seq]);
       }
     }
     for (const id of nodes) {
-      if (chosen.size >= MAX_NODE_ROWS) break;
-      chosen.add(id);
+      if (chosenIds.size >= MAX_NODE_ROWS) break;
+      chosenIds.add(id);
     }
-    return nodes.filter((id) => chosen.has(id));
+    return nodes.filter((id) => chosenIds.has(id));
   }
 
   /* --- The window and its coordinates --- */
@@ -265,19 +265,22 @@ export class SpaceTime {
   /** Fit the window's length to the recent rate of messages, and to the length of the run. */
   _chooseWindowLength() {
     const { now, sends, time, longestFlight } = this._trace;
-    const sample = sends.slice(-RATE_SAMPLE_SIZE);
+    const recentSends = sends.slice(-RATE_SAMPLE_SIZE);
     let secondsPerMessage = 0;
-    if (sample.length > MIN_RATE_SAMPLE_SIZE) {
-      secondsPerMessage = (time[sample.at(-1)] - time[sample[0]]) / sample.length;
+    if (recentSends.length > MIN_RATE_SAMPLE_SIZE) {
+      secondsPerMessage = (time[recentSends.at(-1)] - time[recentSends[0]]) / recentSends.length;
     }
-    const ideal = Math.max(
-      secondsPerMessage * IDEAL_MESSAGES,
+    const idealSeconds = Math.max(
+      secondsPerMessage * IDEAL_MESSAGES_PER_WINDOW,
       longestFlight * MIN_FLIGHTS_PER_WINDOW,
       MIN_AUTOMATIC_WINDOW_SECONDS,
     );
-    const previous = this._idealWindowSeconds;
-    if (ideal > previous * RESIZE_FACTOR || ideal < previous / RESIZE_FACTOR) {
-      this._idealWindowSeconds = ideal;
+    const previousSeconds = this._idealWindowSeconds;
+    if (
+      idealSeconds > previousSeconds * RESIZE_FACTOR ||
+      idealSeconds < previousSeconds / RESIZE_FACTOR
+    ) {
+      this._idealWindowSeconds = idealSeconds;
     }
     this._windowSeconds = Math.min(this._idealWindowSeconds, Math.max(now, 1));
   }
@@ -287,10 +290,14 @@ export class SpaceTime {
     const time = this._cursorTime;
     const seconds = this._windowSeconds;
     let start = this._windowStart;
-    if (time < start + seconds * JUMP_LEFT_BELOW) start = time - seconds * AFTER_JUMP_LEFT;
-    else if (time > start + seconds * JUMP_RIGHT_ABOVE) start = time - seconds * AFTER_JUMP_RIGHT;
-    else if (time > start + seconds * SCROLL_AT) start = time - seconds * SCROLL_AT;
-    const latestStart = this._trace.now - seconds * SCROLL_AT;
+    if (time < start + seconds * JUMP_LEFT_BELOW_FRACTION) {
+      start = time - seconds * FRACTION_AFTER_JUMP_LEFT;
+    } else if (time > start + seconds * JUMP_RIGHT_ABOVE_FRACTION) {
+      start = time - seconds * FRACTION_AFTER_JUMP_RIGHT;
+    } else if (time > start + seconds * SCROLL_AT_FRACTION) {
+      start = time - seconds * SCROLL_AT_FRACTION;
+    }
+    const latestStart = this._trace.now - seconds * SCROLL_AT_FRACTION;
     this._windowStart = Math.max(0, Math.min(start, latestStart));
   }
 
@@ -300,7 +307,7 @@ export class SpaceTime {
 
   /** The time at the layer's right edge. */
   get _layerEnd() {
-    return this._layerStart + this._windowSeconds * (1 + LAYER_RESERVE);
+    return this._layerStart + this._windowSeconds * (1 + LAYER_RESERVE_FRACTION);
   }
 
   get _pixelsPerSecond() {
@@ -383,14 +390,14 @@ export class SpaceTime {
    */
   _updateLayer(scene, { marked, glyphs, playing }, selectedMessage, palette) {
     const trace = this._trace;
-    const highlighted = [selectedMessage, this._hovered, ...marked.flights];
+    const highlightedSends = [selectedMessage, this._hovered, ...marked.flights];
     const appearanceKey = [
       this._windowSeconds,
       this._width,
       this._height,
       this._pixelRatio,
       palette.text,
-      highlighted,
+      highlightedSends,
       scene.mark?.seq,
       trace.marks.length,
       this._cone?.seq,
@@ -400,14 +407,15 @@ export class SpaceTime {
       this._windowStart < this._layerStart;
     const mustScroll = this._windowEnd > this._layerEnd;
     const hasGrown = trace.length !== this._paintedEvents || trace.now !== this._paintedUntil;
-    const isThrottled = playing && performance.now() - this._lastPaintTime < REPAINT_INTERVAL;
+    const isThrottled = playing &&
+      performance.now() - this._lastPaintTime < REPAINT_INTERVAL_MILLISECONDS;
     if (!isOutdated && !mustScroll && (!hasGrown || isThrottled)) return;
 
     const density = this._messageDensity();
     let from;
     if (isOutdated || !this._canExtendLayer(density)) {
       this._resetLayer(density);
-      from = this._layerStart - this._windowSeconds * SYMBOL_OVERHANG;
+      from = this._layerStart - this._windowSeconds * SYMBOL_OVERHANG_FRACTION;
     } else {
       const validUntil = Math.min(this._paintedUntil, this._layerEnd);
       if (mustScroll) this._scrollLayer();
@@ -431,7 +439,7 @@ export class SpaceTime {
       isDense: this._isDense,
       palette,
       glyphs,
-      highlighted: new Set(highlighted),
+      highlighted: new Set(highlightedSends),
       cone: this._cone,
       mark: scene.mark,
     };
@@ -441,13 +449,14 @@ export class SpaceTime {
   /** Decide how to thin out the messages in the window. */
   _messageDensity() {
     const { sends, time, nodes, longestFlight } = this._trace;
-    const first = upperBound(sends, this._windowStart - longestFlight, (seq) => time[seq]);
-    const stop = upperBound(sends, this._windowEnd, (seq) => time[seq]);
-    let count = stop - first;
-    if (nodes.length > MAX_NODE_ROWS) count *= DRAWN_FRACTION_OF_LARGE_CLUSTER;
+    const firstIndex = upperBound(sends, this._windowStart - longestFlight, (seq) => time[seq]);
+    const endIndex = upperBound(sends, this._windowEnd, (seq) => time[seq]);
+    let messageCount = endIndex - firstIndex;
+    if (nodes.length > MAX_NODE_ROWS) messageCount *= DRAWN_FRACTION_OF_LARGE_CLUSTER;
     return {
-      stride: Math.max(1, Math.ceil(count / MAX_DRAWN_MESSAGES)),
-      isDense: count > (this._isDense ? STOP_DENSE_MESSAGES : START_DENSE_MESSAGES),
+      stride: Math.max(1, Math.ceil(messageCount / MAX_DRAWN_MESSAGES)),
+      isDense:
+        messageCount > (this._isDense ? MESSAGES_TO_STOP_DENSE_MODE : MESSAGES_TO_START_DENSE_MODE),
     };
   }
 
@@ -473,7 +482,7 @@ export class SpaceTime {
     this._layerStart = startPixel / devicePixelsPerSecond;
     this._stride = stride;
     this._isDense = isDense;
-    this._layer.width = Math.round(this._width * (1 + LAYER_RESERVE) * this._pixelRatio);
+    this._layer.width = Math.round(this._width * (1 + LAYER_RESERVE_FRACTION) * this._pixelRatio);
     this._layer.height = this._canvas.height;
   }
 
@@ -615,18 +624,18 @@ export class SpaceTime {
     if (!this._windowSeconds) return null; // Nothing has been drawn yet.
     const time = this._timeAt(x);
     const tolerance = PICK_DISTANCE / this._pixelsPerSecond;
-    const onLayer = { x: x + this._scrollOffset, y };
+    const pointOnLayer = { x: x + this._scrollOffset, y };
 
-    let closest = null;
+    let closestSend = null;
     let closestDistance = PICK_DISTANCE;
     for (const line of messageLines(this._geometry(), time - tolerance, time + tolerance)) {
-      const distance = distanceToSegment(onLayer, line);
+      const distance = distanceToSegment(pointOnLayer, line);
       if (distance < closestDistance) {
-        closest = line.seq;
+        closestSend = line.seq;
         closestDistance = distance;
       }
     }
-    return closest;
+    return closestSend;
   }
 
   /** @param {number | null} send */

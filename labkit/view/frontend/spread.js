@@ -117,14 +117,14 @@ export class Spread {
    */
   _takeNumber(trace, seq, value) {
     const id = trace.node[seq];
-    const previous = this._currentNumber.get(id) ?? -Infinity;
+    const previousNumber = this._currentNumber.get(id) ?? -Infinity;
     this._currentNumber.set(id, value);
     this._addNumber(value);
 
-    const first = upperBound(this._numbers, Math.min(previous, value));
-    const stop = upperBound(this._numbers, Math.max(previous, value));
-    for (const number of this._numbers.slice(first, stop)) {
-      if (value > previous) this._learn(trace, seq, String(number));
+    const firstIndex = upperBound(this._numbers, Math.min(previousNumber, value));
+    const endIndex = upperBound(this._numbers, Math.max(previousNumber, value));
+    for (const number of this._numbers.slice(firstIndex, endIndex)) {
+      if (value > previousNumber) this._learn(trace, seq, String(number));
       else this._forget(trace, seq, String(number));
     }
   }
@@ -136,15 +136,15 @@ export class Spread {
   _addNumber(value) {
     const index = upperBound(this._numbers, value);
     if (this._numbers[index - 1] === value) return;
-    const higher = this.rumours.get(String(this._numbers[index]));
+    const higherRumour = this.rumours.get(String(this._numbers[index]));
     this._numbers.splice(index, 0, value);
 
     const key = String(value);
     const byNode = new Map();
-    for (const [id, knowledge] of higher?.byNode ?? []) {
+    for (const [id, knowledge] of higherRumour?.byNode ?? []) {
       byNode.set(id, { ...knowledge, seqs: [...knowledge.seqs] });
       const knownKeys = this._keysKnownTo(id);
-      if (knownKeys.has(higher.key)) knownKeys.add(key);
+      if (knownKeys.has(higherRumour.key)) knownKeys.add(key);
     }
     this.rumours.set(key, { key, text: `${this._attribute} ${value}`, byNode });
   }

@@ -22,11 +22,11 @@ function encodeUnit({ kind, type, from, to, name, node }) {
 }
 
 /**
- * @param {string} encoded
+ * @param {string} encodedUnit
  * @returns {Unit}
  */
-function decodeUnit(encoded) {
-  const [kind, type, from, to, name, node] = JSON.parse(encoded);
+function decodeUnit(encodedUnit) {
+  const [kind, type, from, to, name, node] = JSON.parse(encodedUnit);
   return { kind, type, from, to, name, node };
 }
 
@@ -70,8 +70,8 @@ function stopsAt(trace, unit, seq) {
  * @returns {number} The event's seq, or -1 if there is none.
  */
 export function findStop(trace, unit, count, direction) {
-  const first = direction > 0 ? count : trace.stepAt(count)[0] - 1;
-  for (let seq = first; seq >= 0 && seq < trace.length; seq += direction) {
+  const firstSeq = direction > 0 ? count : trace.stepAt(count)[0] - 1;
+  for (let seq = firstSeq; seq >= 0 && seq < trace.length; seq += direction) {
     if (stopsAt(trace, unit, seq)) return seq;
   }
   return -1;
@@ -103,16 +103,18 @@ export class UnitMenu {
     if (key === this.drawnKey) return;
     this.drawnKey = key;
 
-    const basic = Object.keys(BASIC_UNIT_NAMES).map((kind) => ({ kind }));
-    const messages = types.map((type) => ({ kind: "message", type }));
-    const changes = attributes.map((name) => ({ kind: "change", name }));
+    const basicUnits = Object.keys(BASIC_UNIT_NAMES).map((kind) => ({ kind }));
+    const messageUnits = types.map((type) => ({ kind: "message", type }));
+    const changeUnits = attributes.map((name) => ({ kind: "change", name }));
     // The inspector can choose units that are not listed, such as the messages of one link.
-    const isListed = [...basic, ...messages, ...changes].map(encodeUnit).includes(currentValue);
+    const isListed = [...basicUnits, ...messageUnits, ...changeUnits].map(encodeUnit).includes(
+      currentValue,
+    );
     setChildren(
       this.element,
-      optionGroup("Step by", isListed ? basic : [currentUnit, ...basic], currentValue),
-      optionGroup("Messages of type", messages, currentValue),
-      optionGroup("Changes of", changes, currentValue),
+      optionGroup("Step by", isListed ? basicUnits : [currentUnit, ...basicUnits], currentValue),
+      optionGroup("Messages of type", messageUnits, currentValue),
+      optionGroup("Changes of", changeUnits, currentValue),
     );
     this.element.value = currentValue;
   }

@@ -14,8 +14,8 @@ import { describeStep, formatPhrase, formatSeconds } from "./words.js";
 /** @import { Direction, Selection, Unit } from "./types.d.ts" */
 
 // A step beyond the end of a live run advances the cluster until the step has happened. Attempt n
-// advances it by n * ADVANCE_INCREMENT, so the search gives up after 6.5 virtual seconds.
-const ADVANCE_INCREMENT = 0.02;
+// advances it by n * ADVANCE_INCREMENT_SECONDS, so the search gives up after 6.5 virtual seconds.
+const ADVANCE_INCREMENT_SECONDS = 0.02;
 const MAX_ADVANCE_ATTEMPTS = 25;
 
 export class Steps {
@@ -149,8 +149,8 @@ export class Steps {
     } else if (this._advanceAttempts < MAX_ADVANCE_ATTEMPTS) {
       this._advanceCluster();
     } else if (unit) {
-      const until = formatSeconds(trace.now);
-      this.announce(`The cluster ran until ${until} without: ${describeUnit(unit)}`);
+      const endTimeText = formatSeconds(trace.now);
+      this.announce(`The cluster ran until ${endTimeText} without: ${describeUnit(unit)}`);
       this._stopWaiting();
       this.goNow();
     }
@@ -213,15 +213,15 @@ export class Steps {
   /** Return the events that have a caption or a mark, in order. */
   _notableEvents() {
     const { trace } = this;
-    const captioned = trace.film.captions
+    const captionedEvents = trace.film.captions
       .filter((caption) => !isGap(caption))
       .map((caption) => ({
         seq: eventOfCaption(trace, caption),
         time: eventTime(caption),
         text: formatPhrase(caption.words),
       }));
-    const marked = trace.marks.map(({ seq, time, label }) => ({ seq, time, text: label }));
-    return [...captioned, ...marked]
+    const markedEvents = trace.marks.map(({ seq, time, label }) => ({ seq, time, text: label }));
+    return [...captionedEvents, ...markedEvents]
       .filter(({ seq }) => seq >= 0 && seq < trace.length)
       .sort((a, b) => a.seq - b.seq || a.time - b.time);
   }
@@ -236,7 +236,7 @@ export class Steps {
 
   _advanceCluster() {
     this._advanceAttempts += 1;
-    this.port.advance(this.trace.now + ADVANCE_INCREMENT * this._advanceAttempts);
+    this.port.advance(this.trace.now + ADVANCE_INCREMENT_SECONDS * this._advanceAttempts);
   }
 
   _stopWaiting() {

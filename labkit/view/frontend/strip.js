@@ -14,7 +14,7 @@ const TICK_LABEL_WIDTH = 30;
 /** A value above zero is raised by this much if it would otherwise look like zero. */
 const MIN_VISIBLE_HEIGHT = 1.5;
 /** Symbols snap to a grid of this size, which limits their number. */
-const SYMBOL_GRID = 3;
+const SYMBOL_GRID_PIXELS = 3;
 /** The widths of a table below which it gets narrower columns, or stacks the name and the value. */
 const MEDIUM_TABLE_WIDTH = 820;
 const NARROW_TABLE_WIDTH = 520;
@@ -97,8 +97,11 @@ export class Strip {
     if (shapesKey !== this._shapesKey) {
       this._shapesKey = shapesKey;
       this._endTime = endTime(trace);
-      const visible = shapes().filter(({ d }) => d);
-      setChildren(this._shapes, visible.map(({ kind, d }) => svg("path", { class: kind, d })));
+      const visibleShapes = shapes().filter(({ d }) => d);
+      setChildren(
+        this._shapes,
+        visibleShapes.map(({ kind, d }) => svg("path", { class: kind, d })),
+      );
     }
 
     const x = Math.min(this.width - 0.8, this.x(time)).toFixed(1);
@@ -138,7 +141,9 @@ export class Strip {
    * @param {(x: number) => string} symbolPath
    */
   symbolsPath(times, symbolPath) {
-    const xs = new Set(times.map((time) => Math.round(this.x(time) / SYMBOL_GRID) * SYMBOL_GRID));
+    const xs = new Set(
+      times.map((time) => Math.round(this.x(time) / SYMBOL_GRID_PIXELS) * SYMBOL_GRID_PIXELS),
+    );
     return [...xs].map(symbolPath).join("");
   }
 }

@@ -11,7 +11,7 @@ import { formatPhrase, formatSeconds } from "./words.js";
 /** @import { Bookmark, Chapter } from "./types.d.ts" */
 
 /** The pixels that the pointer must move before a click becomes a drag. */
-const DRAG_THRESHOLD = 5;
+const DRAG_THRESHOLD_PIXELS = 5;
 /** A timeline that scrolls shows the current chapter at this fraction of its width. */
 const SCROLL_ANCHOR = 0.4;
 
@@ -79,8 +79,8 @@ export class Timeline {
     }
 
     const chapter = this._chapters[currentIndex];
-    const clock = `${formatSeconds(time)} of ${formatSeconds(now)}`;
-    const valueText = chapter ? `${formatPhrase(chapter.name)}, ${clock}` : clock;
+    const clockText = `${formatSeconds(time)} of ${formatSeconds(now)}`;
+    const valueText = chapter ? `${formatPhrase(chapter.name)}, ${clockText}` : clockText;
     setAttribute(this.element, "aria-valuemax", now.toFixed(3));
     setAttribute(this.element, "aria-valuenow", time.toFixed(3));
     setAttribute(this.element, "aria-valuetext", valueText);
@@ -189,7 +189,7 @@ export class Timeline {
       // On a touch screen, a drag scrolls the timeline instead of moving the cursor.
       if (pressedAtX === null || event.pointerType === "touch") return;
       if (!isDragging) {
-        if (Math.abs(event.clientX - pressedAtX) < DRAG_THRESHOLD) return;
+        if (Math.abs(event.clientX - pressedAtX) < DRAG_THRESHOLD_PIXELS) return;
         element.setPointerCapture(event.pointerId);
         isDragging = true;
       }

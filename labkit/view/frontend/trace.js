@@ -53,13 +53,15 @@ export function isLeaderRole(role) {
  */
 function stripPartPrefix(kind, data, prefix) {
   /** @param {string} name */
-  const strip = (name) => (name.startsWith(prefix) ? name.slice(prefix.length) : name);
+  const stripPrefix = (name) => (name.startsWith(prefix) ? name.slice(prefix.length) : name);
 
   if (kind === "state" || kind === "disk") {
-    return Object.fromEntries(Object.entries(data).map(([name, value]) => [strip(name), value]));
+    return Object.fromEntries(
+      Object.entries(data).map(([name, value]) => [stripPrefix(name), value]),
+    );
   }
-  if (typeof data === "string" && (kind === "set" || kind === "timer")) return strip(data);
-  if (typeof data?.$ === "string") return { ...data, $: strip(data.$) };
+  if (typeof data === "string" && (kind === "set" || kind === "timer")) return stripPrefix(data);
+  if (typeof data?.$ === "string") return { ...data, $: stripPrefix(data.$) };
   return data;
 }
 
@@ -159,10 +161,10 @@ export class Trace {
    * Add events at the end.
    * @param {EventColumns} columns
    * @param {number} [now] How far the run has advanced, which may be beyond its last event.
-   * @param {number} [skip] How many leading events to ignore, because the trace has them already.
+   * @param {number} [skipCount] How many leading events to ignore, because the trace has them already.
    */
-  append(columns, now, skip = 0) {
-    for (let i = skip; i < columns.time.length; i += 1) {
+  append(columns, now, skipCount = 0) {
+    for (let i = skipCount; i < columns.time.length; i += 1) {
       const seq = this.length;
       for (const name of COLUMNS) /** @type {Value[]} */ (this[name]).push(columns[name][i]);
       this.match.push(-1);
@@ -203,8 +205,8 @@ export class Trace {
    * @param {number} seq Any event of the message.
    */
   sendFor(seq) {
-    const other = this.match[seq];
-    return other >= 0 && other < seq ? other : seq;
+    const matchedSeq = this.match[seq];
+    return matchedSeq >= 0 && matchedSeq < seq ? matchedSeq : seq;
   }
 
   /**
@@ -340,13 +342,13 @@ export class Trace {
   /**
    * Add a node that joined a live run after the header was sent.
    * @param {string} id
-   * @param {string} original The node whose program it runs.
+   * @param {string} originalId The node whose program it runs.
    */
-  _addNode(id, original) {
+  _addNode(id, originalId) {
     this.nodes.push(id);
     this.roleSpans.set(id, []);
     this._knownIds.add(id);
-    if (this.drawn[original]) this.drawn[id] = this.drawn[original];
+    if (this.drawn[originalId]) this.drawn[id] = this.drawn[originalId];
   }
 
   /** @param {number} seq */

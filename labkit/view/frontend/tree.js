@@ -51,11 +51,11 @@ export class RunTree {
    */
   show(run, { time = this.player.time, count, toEnd = false } = {}) {
     if (run === this.current && !toEnd) return;
-    const focused = focusedElement(this.root);
-    const hadFocus = this.root.contains(focused);
+    const activeElement = focusedElement(this.root);
+    const hadFocus = this.root.contains(activeElement);
     // An event count means the same in the other run only among the events that both share.
-    const shared = run === this.current ? 0 : this._sharedCount(this.current, run);
-    if (shared > 0 && this.player.count <= shared) count ??= this.player.count;
+    const sharedCount = run === this.current ? 0 : this._sharedCount(this.current, run);
+    if (sharedCount > 0 && this.player.count <= sharedCount) count ??= this.player.count;
 
     const { speed, paceFactor, selected, unit } = this.player;
     const views = this.player.frame.names;
@@ -68,7 +68,7 @@ export class RunTree {
     else player.seek(time, count);
 
     this.compare(this.compared === run ? null : this.compared);
-    if (hadFocus) this._restoreFocus(focused);
+    if (hadFocus) this._restoreFocus(activeElement);
   }
 
   /**
@@ -82,13 +82,13 @@ export class RunTree {
       return;
     }
     this._fetchEvents(run);
-    const other = this.trace(run);
-    this.player.compare(other, {
+    const otherTrace = this.trace(run);
+    this.player.compare(otherTrace, {
       name: this._heading(run),
       own: this._heading(this.current),
       shared: Math.min(
         this._sharedCount(this.current, run),
-        other.length,
+        otherTrace.length,
         this.player.trace.length,
       ),
     });
@@ -115,13 +115,15 @@ export class RunTree {
 
   /**
    * Give the focus to the new player: to its run's button, if a run's button had the focus before.
-   * @param {HTMLElement} previous
+   * @param {HTMLElement} previousFocus
    */
-  _restoreFocus(previous) {
+  _restoreFocus(previousFocus) {
     this.player.draw(true); // This creates the buttons.
     /** @type {HTMLElement | null} */
     const runButton = this.root.querySelector(`[data-run="${this.current}"]`);
-    const target = runButton && previous.hasAttribute("data-run") ? runButton : this.player.root;
+    const target = runButton && previousFocus.hasAttribute("data-run")
+      ? runButton
+      : this.player.root;
     target.focus({ preventScroll: true });
   }
 
@@ -137,8 +139,8 @@ export class RunTree {
    */
   _sharedCount(run, otherRun) {
     const ancestors = this._ancestors(run);
-    for (const [ancestor, shared] of this._ancestors(otherRun)) {
-      if (ancestors.has(ancestor)) return Math.min(shared, ancestors.get(ancestor));
+    for (const [ancestor, sharedCount] of this._ancestors(otherRun)) {
+      if (ancestors.has(ancestor)) return Math.min(sharedCount, ancestors.get(ancestor));
     }
     return 0;
   }
@@ -150,10 +152,10 @@ export class RunTree {
    */
   _ancestors(run) {
     const ancestors = new Map();
-    let shared = Infinity;
+    let sharedCount = Infinity;
     for (let ancestor = run; ancestor !== null; ancestor = this.runs[ancestor].parent) {
-      ancestors.set(ancestor, shared);
-      shared = Math.min(shared, this.runs[ancestor].count);
+      ancestors.set(ancestor, sharedCount);
+      sharedCount = Math.min(sharedCount, this.runs[ancestor].count);
     }
     return ancestors;
   }

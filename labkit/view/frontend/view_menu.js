@@ -126,9 +126,9 @@ export class ViewMenu {
     }
 
     const checkboxes = [...this._checkboxes.values()];
-    const current = checkboxes.findIndex((checkbox) => checkbox === event.target);
+    const currentIndex = checkboxes.findIndex((checkbox) => checkbox === event.target);
     /** @type {Record<string, number>} */
-    const indexByKey = { ArrowDown: current + 1, ArrowUp: current - 1, Home: 0, End: -1 };
+    const indexByKey = { ArrowDown: currentIndex + 1, ArrowUp: currentIndex - 1, Home: 0, End: -1 };
     if (this.list.hidden || !(event.key in indexByKey)) return;
     event.preventDefault();
     checkboxes.at(indexByKey[event.key] % checkboxes.length).focus();

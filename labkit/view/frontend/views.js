@@ -15,7 +15,7 @@ import { tableView } from "./views/table.js";
 
 /** @import { View } from "./types.d.ts" */
 
-const IN_MENU_ORDER = [
+const VIEWS_IN_MENU_ORDER = [
   ballotsView,
   clusterView,
   commitView,
@@ -32,7 +32,7 @@ const IN_MENU_ORDER = [
 ];
 
 /** @type {Map<string, View>} */
-export const VIEWS = new Map(IN_MENU_ORDER.map((view) => [view.name, view]));
+export const VIEWS = new Map(VIEWS_IN_MENU_ORDER.map((view) => [view.name, view]));
 
 /** The views that a player opens with if its list of views is empty. */
 export const FALLBACK_VIEWS = [clusterView.name];

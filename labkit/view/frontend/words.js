@@ -169,16 +169,16 @@ export function formatCall(request) {
  * @param {Value} request
  */
 export function formatArguments(request) {
-  if (request === null || typeof request !== "object") return unquoted(request);
-  if (Array.isArray(request)) return request.map(unquoted).join(" ");
+  if (request === null || typeof request !== "object") return formatUnquoted(request);
+  if (Array.isArray(request)) return request.map(formatUnquoted).join(" ");
   return messageFields(request)
     .filter(([name]) => !BOOKKEEPING_FIELDS.has(name))
-    .map(([, value]) => unquoted(value))
+    .map(([, value]) => formatUnquoted(value))
     .join(" ");
 }
 
 /** @param {Value} value */
-function unquoted(value) {
+function formatUnquoted(value) {
   return typeof value === "string" ? value : repr(value);
 }
 
@@ -216,7 +216,7 @@ export function describeEvent(trace, seq) {
   const node = trace.node[seq];
   const peer = trace.peer[seq];
   const data = trace.data[seq];
-  const incoming = () => `${trace.name(seq)} from ${peer} to ${node}`;
+  const describeIncoming = () => `${trace.name(seq)} from ${peer} to ${node}`;
 
   switch (trace.kind[seq]) {
     case "start":
@@ -228,12 +228,12 @@ export function describeEvent(trace, seq) {
     case "deliver":
       return `${node} receives ${trace.name(seq)} from ${peer}`;
     case "drop":
-      return `${incoming()} is lost: ${whyLost(data)}`;
+      return `${describeIncoming()} is lost: ${whyLost(data)}`;
     case "wait":
-      return `${incoming()} waits: ${WAIT_REASONS[data] ?? data}`;
+      return `${describeIncoming()} waits: ${WAIT_REASONS[data] ?? data}`;
     case "retime":
-      if (data === "deliver") return `${incoming()} is delivered now`;
-      return `${incoming()} is delayed to ${formatSeconds(trace.due[seq])}`;
+      if (data === "deliver") return `${describeIncoming()} is delivered now`;
+      return `${describeIncoming()} is delayed to ${formatSeconds(trace.due[seq])}`;
     case "corrupt":
       return `${trace.name(seq)} is corrupted on its way to ${peer}: ${clip(repr(data), 60)}`;
     case "timer":
@@ -305,10 +305,10 @@ export function describeStep(trace, [from, to]) {
       }
       const { clauseIndex, receivers } = sendsByType.get(type);
       receivers.push(trace.peer[seq]);
-      const whom = receivers.length > MAX_RECEIVERS
+      const receiversText = receivers.length > MAX_RECEIVERS
         ? `${receivers.length} nodes`
         : receivers.join(", ");
-      clauses[clauseIndex] = `sends ${type} to ${whom}`;
+      clauses[clauseIndex] = `sends ${type} to ${receiversText}`;
     } else if (deservesClause(trace, seq, from)) {
       clauses.push(describeEvent(trace, seq));
     }

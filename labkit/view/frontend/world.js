@@ -106,11 +106,11 @@ export class World {
   _configureLinks(trace, seq) {
     /** @type {Values} */
     const { clients: includesClients = true, ...settings } = trace.data[seq];
-    const anyEnd = includesClients ? ["*"] : trace.nodes;
+    const wildcardEnds = includesClients ? ["*"] : trace.nodes;
     const sender = trace.node[seq];
     const receiver = trace.peer[seq];
-    const senders = sender == null ? anyEnd : [sender];
-    const receivers = receiver == null ? anyEnd : [receiver];
+    const senders = sender == null ? wildcardEnds : [sender];
+    const receivers = receiver == null ? wildcardEnds : [receiver];
 
     // A setting for all links also overrides what was set for single links before.
     const affectsAll = sender == null && receiver == null && includesClients;

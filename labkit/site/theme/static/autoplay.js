@@ -3,20 +3,20 @@
 const PAUSE_MILLISECONDS = 2500; /* how long the last frame stays before the replay starts again */
 const POLL_MILLISECONDS = 50;
 
-let lastPlaying = -PAUSE_MILLISECONDS;
+let lastPlayingTime = -PAUSE_MILLISECONDS;
 const timer = setInterval(() => {
   const button = document.querySelector(".lk-play");
   if (!(button instanceof HTMLElement)) return;
   const isPlaying = button.getAttribute("aria-label") === "Pause";
   if (isPlaying) {
-    lastPlaying = performance.now();
-  } else if (performance.now() - lastPlaying >= PAUSE_MILLISECONDS) {
-    lastPlaying = performance.now();
+    lastPlayingTime = performance.now();
+  } else if (performance.now() - lastPlayingTime >= PAUSE_MILLISECONDS) {
+    lastPlayingTime = performance.now();
     button.click();
   }
 }, POLL_MILLISECONDS);
 
-const stop = () => clearInterval(timer);
-addEventListener("pointerdown", stop);
-addEventListener("keydown", stop);
-if (matchMedia("(prefers-reduced-motion: reduce)").matches) stop();
+const stopAutoplay = () => clearInterval(timer);
+addEventListener("pointerdown", stopAutoplay);
+addEventListener("keydown", stopAutoplay);
+if (matchMedia("(prefers-reduced-motion: reduce)").matches) stopAutoplay();

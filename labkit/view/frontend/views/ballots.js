@@ -15,7 +15,7 @@ const COLUMN_WIDTH = 118;
 /** The description for screen readers mentions this many of the latest ballots. */
 const BALLOTS_IN_TEXT = 3;
 /** The attributes that this view reads, as keys of CONVENTIONAL_NAMES in gather.js. */
-const MEANINGS = ["promised", "accepted", "value", "tried", "chosen"];
+const ATTRIBUTE_MEANINGS = ["promised", "accepted", "value", "tried", "chosen"];
 
 /** @typedef {{number: Value, value: Value}} Proposal */
 
@@ -72,29 +72,32 @@ class Ballots {
     const id = trace.node[seq];
     if (trace.kind[seq] === "crash") this._attributes.delete(id);
     if (trace.kind[seq] !== "state") return;
-    const before = this._attributes.get(id) ?? {};
-    const after = updatedAttributes(trace, seq, MEANINGS, before);
-    this._attributes.set(id, after);
-    const isAcceptor = after.promised !== undefined || after.accepted !== undefined;
+    const attributesBefore = this._attributes.get(id) ?? {};
+    const attributesAfter = updatedAttributes(trace, seq, ATTRIBUTE_MEANINGS, attributesBefore);
+    this._attributes.set(id, attributesAfter);
+    const isAcceptor = attributesAfter.promised !== undefined ||
+      attributesAfter.accepted !== undefined;
     if (!isAcceptor) return;
 
     const hasChanged = (/** @type {string} */ meaning) =>
-      JSON.stringify(after[meaning]) !== JSON.stringify(before[meaning]);
-    if (isBallotNumber(after.tried) && hasChanged("tried")) {
-      this._ballot(after.tried, seq).proposer ??= id;
+      JSON.stringify(attributesAfter[meaning]) !== JSON.stringify(attributesBefore[meaning]);
+    if (isBallotNumber(attributesAfter.tried) && hasChanged("tried")) {
+      this._ballot(attributesAfter.tried, seq).proposer ??= id;
     }
-    if (isBallotNumber(after.promised) && hasChanged("promised")) {
-      const { promises } = this._ballot(after.promised, seq);
-      const hadAccepted = isBallotNumber(before.accepted);
-      const prior = hadAccepted ? { number: before.accepted, value: before.value } : null;
-      if (!promises.has(id)) promises.set(id, { seq, prior });
+    if (isBallotNumber(attributesAfter.promised) && hasChanged("promised")) {
+      const { promises } = this._ballot(attributesAfter.promised, seq);
+      const hadAccepted = isBallotNumber(attributesBefore.accepted);
+      const priorAcceptance = hadAccepted
+        ? { number: attributesBefore.accepted, value: attributesBefore.value }
+        : null;
+      if (!promises.has(id)) promises.set(id, { seq, prior: priorAcceptance });
     }
-    if (isBallotNumber(after.accepted) && hasChanged("accepted")) {
-      const { accepts } = this._ballot(after.accepted, seq);
-      if (!accepts.has(id)) accepts.set(id, { seq, value: after.value });
+    if (isBallotNumber(attributesAfter.accepted) && hasChanged("accepted")) {
+      const { accepts } = this._ballot(attributesAfter.accepted, seq);
+      if (!accepts.has(id)) accepts.set(id, { seq, value: attributesAfter.value });
     }
-    if (after.chosen != null && hasChanged("chosen")) {
-      this.learned.push({ node: id, value: after.chosen, seq });
+    if (attributesAfter.chosen != null && hasChanged("chosen")) {
+      this.learned.push({ node: id, value: attributesAfter.chosen, seq });
     }
   }
 
@@ -108,7 +111,7 @@ class Ballots {
     if (!this._byNumber.has(key)) {
       /** @type {Ballot} */
       const ballot = { number, seq, proposer: null, promises: new Map(), accepts: new Map() };
-      const nextIndex = this.all.findIndex((other) => isLower(number, other.number));
+      const nextIndex = this.all.findIndex((other) => isLowerBallot(number, other.number));
       this.all.splice(nextIndex < 0 ? this.all.length : nextIndex, 0, ballot);
       this._byNumber.set(key, ballot);
     }
@@ -129,14 +132,14 @@ function isBallotNumber(value) {
  * @param {Value} number
  * @param {Value} other
  */
-function isLower(number, other) {
+function isLowerBallot(number, other) {
   if (!Array.isArray(number) || !Array.isArray(other)) return number < other;
   const index = number.findIndex((part, i) => part !== other[i]);
   return index >= 0 && (index >= other.length || number[index] < other[index]);
 }
 
 /** @param {Value} value */
-function format(value) {
+function formatValue(value) {
   return typeof value === "string" ? value : repr(value);
 }
 
@@ -179,24 +182,26 @@ class BallotsPanel {
   /** @param {Scene} scene */
   draw({ nodes, count }) {
     const ballots = gather(this._trace, Ballots).all;
-    const current = currentIndex(ballots, count);
-    const range = this._grid.visibleRange(ballots.length, current);
+    const currentColumn = currentIndex(ballots, count);
+    const range = this._grid.visibleRange(ballots.length, currentColumn);
     this._visible = ballots.slice(...range);
 
-    const progress = new Map(ballots.map((ballot) => [ballot, this._progress(ballot, count)]));
-    const chosen = [...progress.values()].filter(({ isChosen }) => isChosen);
-    const hasConflict = new Set(chosen.map(({ value }) => JSON.stringify(value))).size > 1;
+    const progressByBallot = new Map(
+      ballots.map((ballot) => [ballot, this._progress(ballot, count)]),
+    );
+    const chosenBallots = [...progressByBallot.values()].filter(({ isChosen }) => isChosen);
+    const hasConflict = new Set(chosenBallots.map(({ value }) => JSON.stringify(value))).size > 1;
 
     const headings = this._visible.map((ballot) => {
-      const isCurrent = ballot === ballots[current];
-      return this._heading(ballot, progress.get(ballot), { isCurrent, hasConflict });
+      const isCurrent = ballot === ballots[currentColumn];
+      return this._heading(ballot, progressByBallot.get(ballot), { isCurrent, hasConflict });
     });
     this._grid.draw(
       nodes.map((node) => this._row(node)),
       headings,
       (row, column) => {
         const ballot = this._visible[column];
-        return this._cell(nodes[row].id, ballot, progress.get(ballot), count);
+        return this._cell(nodes[row].id, ballot, progressByBallot.get(ballot), count);
       },
       hiddenColumns("ballot", range, ballots.length),
     );
@@ -205,18 +210,18 @@ class BallotsPanel {
   /** @param {Scene} scene */
   text({ count }) {
     const { all, learned } = gather(this._trace, Ballots);
-    const begun = all.filter(({ seq }) => seq < count);
-    const clauses = begun.slice(-BALLOTS_IN_TEXT).map((ballot) => {
+    const begunBallots = all.filter(({ seq }) => seq < count);
+    const clauses = begunBallots.slice(-BALLOTS_IN_TEXT).map((ballot) => {
       const { promises, accepts, value, isChosen } = this._progress(ballot, count);
-      const name = `ballot ${format(ballot.number)} by ${ballot.proposer ?? "?"}`;
-      if (isChosen) return `${name}: ${format(value)} chosen by ${accepts}`;
-      const counts = `${name}: ${promises} promised, ${accepts} accepted`;
-      return value === undefined ? counts : `${counts} ${format(value)}`;
+      const name = `ballot ${formatValue(ballot.number)} by ${ballot.proposer ?? "?"}`;
+      if (isChosen) return `${name}: ${formatValue(value)} chosen by ${accepts}`;
+      const countsText = `${name}: ${promises} promised, ${accepts} accepted`;
+      return value === undefined ? countsText : `${countsText} ${formatValue(value)}`;
     });
     for (const { node, value, seq } of learned) {
-      if (seq < count) clauses.push(`${node} learned ${format(value)}`);
+      if (seq < count) clauses.push(`${node} learned ${formatValue(value)}`);
     }
-    return `${plural(begun.length, "ballot")} so far. ${clauses.join("; ")}`;
+    return `${plural(begunBallots.length, "ballot")} so far. ${clauses.join("; ")}`;
   }
 
   /**
@@ -249,14 +254,14 @@ class BallotsPanel {
     const { hasBegun, value, isChosen } = progress;
     const status = this._status(progress, isCurrent);
     let proposal = `by ${ballot.proposer ?? "?"}`;
-    let name = `ballot ${format(ballot.number)}`;
+    let name = `ballot ${formatValue(ballot.number)}`;
     if (value !== undefined) {
-      proposal += ` · ${clip(format(value), 9)}`;
-      name += `: ${format(value)}`;
+      proposal += ` · ${clip(formatValue(value), 9)}`;
+      name += `: ${formatValue(value)}`;
     }
     const isViolation = isChosen && hasConflict;
     return {
-      text: `ballot ${clip(format(ballot.number), 9)}\n${proposal}\n${status}`,
+      text: `ballot ${clip(formatValue(ballot.number), 9)}\n${proposal}\n${status}`,
       title: isViolation ? "Two different values were chosen!" : `Go to ${name}, ${status}`,
       kind: classes(
         isChosen && "lk-is-won",
@@ -274,7 +279,7 @@ class BallotsPanel {
    */
   _status({ hasBegun, promises, accepts, value, isChosen }, isCurrent) {
     if (!hasBegun) return "not started yet";
-    if (isChosen) return `✓ ${clip(format(value), 9)} chosen`;
+    if (isChosen) return `✓ ${clip(formatValue(value), 9)} chosen`;
     if (!isCurrent) {
       return accepts ? `preempted: ${accepts} accepted` : `preempted: ${promises} promised`;
     }
@@ -288,12 +293,12 @@ class BallotsPanel {
    * @returns {Row}
    */
   _row({ id, look, attributes, up }) {
-    const chosen = readAttribute(this._trace, id, attributes, "chosen");
-    const promised = readAttribute(this._trace, id, attributes, "promised");
+    const chosenValue = readAttribute(this._trace, id, attributes, "chosen");
+    const promisedBallot = readAttribute(this._trace, id, attributes, "promised");
     let subtitle = "";
     if (!up) subtitle = "crashed";
-    else if (chosen != null) subtitle = `✓ ${clip(format(chosen), 12)}`;
-    else if (isBallotNumber(promised)) subtitle = `promised ${format(promised)}`;
+    else if (chosenValue != null) subtitle = `✓ ${clip(formatValue(chosenValue), 12)}`;
+    else if (isBallotNumber(promisedBallot)) subtitle = `promised ${formatValue(promisedBallot)}`;
     return { id, subtitle, kind: `lk-row-${look}` };
   }
 
@@ -305,14 +310,14 @@ class BallotsPanel {
    * @returns {Cell}
    */
   _cell(id, ballot, { hasBegun, isChosen }, count) {
-    const name = `ballot ${format(ballot.number)}`;
+    const name = `ballot ${formatValue(ballot.number)}`;
     const accept = ballot.accepts.get(id);
     if (accept && accept.seq < count) {
       const time = formatSeconds(this._trace.time[accept.seq]);
       return {
         sign: "●",
-        text: clip(format(accept.value), 13),
-        title: `${id} accepted ${name}: ${format(accept.value)}, at ${time}`,
+        text: clip(formatValue(accept.value), 13),
+        title: `${id} accepted ${name}: ${formatValue(accept.value)}, at ${time}`,
         kind: isChosen ? "lk-is-winner" : "lk-is-voted",
         clickable: true,
       };
@@ -321,7 +326,9 @@ class BallotsPanel {
     const promise = ballot.promises.get(id);
     if (promise && promise.seq < count) {
       const { seq, prior } = promise;
-      const text = prior ? `had ${format(prior.number)}: ${format(prior.value)}` : "promised";
+      const text = prior
+        ? `had ${formatValue(prior.number)}: ${formatValue(prior.value)}`
+        : "promised";
       const title = `${id} promised ${name} at ${formatSeconds(this._trace.time[seq])}`;
       return {
         sign: "○",

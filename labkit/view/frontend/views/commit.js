@@ -200,13 +200,13 @@ class Transactions {
   /**
    * Apply a change to every transaction in which a node's phase meets a condition.
    * @param {string} node
-   * @param {(phase: string) => boolean} condition
+   * @param {(phase: string) => boolean} shouldReplace
    * @param {PhaseChange} change
    */
-  _replacePhases(node, condition, change) {
+  _replacePhases(node, shouldReplace, change) {
     for (const { id, changesByNode } of this.all) {
       const phase = changesByNode.get(node)?.at(-1).phase;
-      if (phase && condition(phase)) this._setPhase(node, id, change);
+      if (phase && shouldReplace(phase)) this._setPhase(node, id, change);
     }
   }
 
@@ -223,10 +223,10 @@ class Transactions {
     }
     const transaction = this._byId.get(id);
     const changes = transaction.changesByNode.get(node) ?? [];
-    const previous = changes.at(-1);
-    if (previous?.phase === phase) return;
+    const previousChange = changes.at(-1);
+    if (previousChange?.phase === phase) return;
     // If several attributes change in one event, the last one counts.
-    if (previous?.seq === seq && phase !== "asks") changes.pop();
+    if (previousChange?.seq === seq && phase !== "asks") changes.pop();
     appendTo(transaction.changesByNode, node, change);
     transaction.lastSeq = seq;
   }
@@ -276,10 +276,10 @@ function outcomeAt(transaction, count) {
     return { text: "‼ commit and abort", isViolation: true };
   }
 
-  const reservation = phases.has("doubt") ? ", not yet known to all" : "";
+  const caveat = phases.has("doubt") ? ", not yet known to all" : "";
   let text = phases.size ? "? undecided" : "not started yet";
-  if (phases.has("commit")) text = `✓ commit${reservation}`;
-  if (phases.has("abort")) text = `✗ abort${reservation}`;
+  if (phases.has("commit")) text = `✓ commit${caveat}`;
+  if (phases.has("abort")) text = `✗ abort${caveat}`;
   return { text, isViolation: false };
 }
 
@@ -355,16 +355,18 @@ class CommitPanel {
       const lingersUntil = this._trace.time[this._picked.lastSeq] + PICK_LINGER_SECONDS;
       if (scene.count <= this._picked.seq || scene.time > lingersUntil) this._picked = null;
     }
-    const previous = this._current;
+    const previousTransaction = this._current;
     this._current = this._picked ?? transactions[currentIndex(transactions, scene.count)];
     this._drawTable(scene, transactions);
-    this._drawLanes(scene, this._current !== previous);
+    this._drawLanes(scene, this._current !== previousTransaction);
   }
 
   /** @param {Scene} scene */
   text({ count }) {
-    const begun = gather(this._trace, Transactions).all.filter(({ seq }) => seq < count);
-    const clauses = begun.slice(-TRANSACTIONS_IN_TEXT).map((transaction) => {
+    const begunTransactions = gather(this._trace, Transactions).all.filter(({ seq }) =>
+      seq < count
+    );
+    const clauses = begunTransactions.slice(-TRANSACTIONS_IN_TEXT).map((transaction) => {
       const phases = [];
       for (const node of this._trace.nodes) {
         const change = phaseAt(transaction, node, count);
@@ -372,7 +374,7 @@ class CommitPanel {
       }
       return `${nameOf(transaction)}: ${outcomeAt(transaction, count).text} (${phases.join(", ")})`;
     });
-    return `${plural(begun.length, "transaction")} so far. ${clauses.join("; ")}`;
+    return `${plural(begunTransactions.length, "transaction")} so far. ${clauses.join("; ")}`;
   }
 
   /* --- The table --- */
@@ -435,11 +437,11 @@ class CommitPanel {
     const change = phaseAt(transaction, id, count);
     if (!change) return { text: "·", kind: "lk-is-none" };
     const { sign, text, cellClass } = PHASES[change.phase];
-    const since = formatSeconds(this._trace.time[change.seq]);
+    const sinceText = formatSeconds(this._trace.time[change.seq]);
     const cell = {
       sign,
       text,
-      title: `${id}, ${nameOf(transaction)}: ${text} since ${since}`,
+      title: `${id}, ${nameOf(transaction)}: ${text} since ${sinceText}`,
       kind: classes(cellClass, !up && "lk-is-future"),
       clickable: true,
     };

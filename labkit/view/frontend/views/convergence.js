@@ -108,22 +108,22 @@ class ReplicaHistory {
     if (valueId === previousId) return;
     appendTo(this.changesByNode, node, { seq, valueId });
 
-    const previous = this.totals.at(-1);
-    let replicas = previous?.replicas ?? 0;
+    const previousTotals = this.totals.at(-1);
+    let replicaCount = previousTotals?.replicas ?? 0;
     if (previousId !== null) {
-      replicas -= 1;
+      replicaCount -= 1;
       addTo(this._holderCounts, previousId, -1);
       if (this._holderCounts.get(previousId) === 0) this._holderCounts.delete(previousId);
     }
     if (valueId !== null) {
-      replicas += 1;
+      replicaCount += 1;
       addTo(this._holderCounts, valueId);
     }
 
-    const distinct = this._holderCounts.size;
-    const agreedSince = distinct === 1 ? previous?.agreedSince ?? seq : null;
-    this.totals.push({ seq, distinct, replicas, agreedSince });
-    this.distinctLevels.set(trace.time[seq], distinct);
+    const distinctCount = this._holderCounts.size;
+    const agreedSince = distinctCount === 1 ? previousTotals?.agreedSince ?? seq : null;
+    this.totals.push({ seq, distinct: distinctCount, replicas: replicaCount, agreedSince });
+    this.distinctLevels.set(trace.time[seq], distinctCount);
   }
 }
 
@@ -154,12 +154,12 @@ function defaultAttribute(trace, names) {
 
 /** @param {Snapshot} snapshot */
 function describeSnapshot({ attribute, groups, withoutValue }) {
-  const replicas = groups.flatMap(({ nodes }) => nodes).length;
+  const replicaCount = groups.flatMap(({ nodes }) => nodes).length;
   let text;
-  if (replicas === 0) text = `No replica has \`${attribute}\` now`;
-  else if (replicas === 1) text = `One replica has ${attribute}`;
-  else if (groups.length === 1) text = `All ${replicas} replicas agree on ${attribute}`;
-  else text = `${groups.length} different values of ${attribute} at ${replicas} replicas`;
+  if (replicaCount === 0) text = `No replica has \`${attribute}\` now`;
+  else if (replicaCount === 1) text = `One replica has ${attribute}`;
+  else if (groups.length === 1) text = `All ${replicaCount} replicas agree on ${attribute}`;
+  else text = `${groups.length} different values of ${attribute} at ${replicaCount} replicas`;
 
   if (!withoutValue.length) return text;
   return `${text} · without one: ${withoutValue.map(({ id }) => id).join(", ")}`;
@@ -288,12 +288,12 @@ class ConvergencePanel {
 
     /** @type {Map<number, Group>} */
     const groupsByValue = new Map();
-    const withoutValue = [];
+    const nodesWithoutValue = [];
     for (const node of nodes) {
       const changes = history.changesByNode.get(node.id) ?? [];
       const valueId = latestChange(changes, count)?.valueId ?? null;
       if (valueId === null) {
-        withoutValue.push(node);
+        nodesWithoutValue.push(node);
         continue;
       }
       const value = node.attributes[attribute];
@@ -302,7 +302,7 @@ class ConvergencePanel {
     }
     const groups = [...groupsByValue.values()].sort((a, b) => b.nodes.length - a.nodes.length);
     const agreedSince = latestChange(history.totals, count)?.agreedSince ?? null;
-    return { attribute, history, groups, withoutValue, agreedSince };
+    return { attribute, history, groups, withoutValue: nodesWithoutValue, agreedSince };
   }
 
   /**

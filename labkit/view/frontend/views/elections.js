@@ -72,23 +72,28 @@ class Terms {
     const kind = trace.kind[seq];
     if (kind === "start" || kind === "crash") this._attributes.delete(id);
     if (kind !== "state") return;
-    const before = this._attributes.get(id) ?? {};
-    const after = updatedAttributes(trace, seq, ["role", "term", "vote"], before);
-    this._attributes.set(id, after);
-    if (typeof after.term !== "number") return;
+    const attributesBefore = this._attributes.get(id) ?? {};
+    const attributesAfter = updatedAttributes(
+      trace,
+      seq,
+      ["role", "term", "vote"],
+      attributesBefore,
+    );
+    this._attributes.set(id, attributesAfter);
+    if (typeof attributesAfter.term !== "number") return;
     this.members.add(id);
-    const isLeader = isLeaderRole(after.role);
-    if (after.term === 0 && !isLeader) return; // No election has begun yet.
+    const isLeader = isLeaderRole(attributesAfter.role);
+    if (attributesAfter.term === 0 && !isLeader) return; // No election has begun yet.
 
-    const { candidacies, votes, victories } = this._term(after.term, seq);
-    const isCandidate = /candidate/i.test(after.role ?? "");
+    const { candidacies, votes, victories } = this._term(attributesAfter.term, seq);
+    const isCandidate = /candidate/i.test(attributesAfter.role ?? "");
     if ((isCandidate || isLeader) && !candidacies.has(id)) candidacies.set(id, seq);
     if (isLeader && !victories.has(id)) victories.set(id, seq);
-    if (typeof after.vote === "string") {
+    if (typeof attributesAfter.vote === "string") {
       const isKnown = votes.some(({ voter, candidate }) =>
-        voter === id && candidate === after.vote
+        voter === id && candidate === attributesAfter.vote
       );
-      if (!isKnown) votes.push({ voter: id, candidate: after.vote, seq });
+      if (!isKnown) votes.push({ voter: id, candidate: attributesAfter.vote, seq });
     }
   }
 
@@ -174,15 +179,15 @@ class ElectionsPanel {
   /** @param {Scene} scene */
   draw({ nodes, count }) {
     const { all: terms, members } = gather(this._trace, Terms);
-    const current = currentIndex(terms, count);
-    const range = this._grid.visibleRange(terms.length, current);
+    const currentColumn = currentIndex(terms, count);
+    const range = this._grid.visibleRange(terms.length, currentColumn);
     this._visible = terms.slice(...range);
     this._members = nodes.filter(({ id }) => members.has(id));
 
     const elections = this._visible.map((term) => electionAt(term, count));
     const headings = elections.map((election, column) =>
       this._heading(election, {
-        isCurrent: election.term === terms[current],
+        isCurrent: election.term === terms[currentColumn],
         isSuperseded: elections[column + 1]?.hasBegun ?? false,
       })
     );
@@ -196,14 +201,14 @@ class ElectionsPanel {
 
   /** @param {Scene} scene */
   text({ count }) {
-    const begun = gather(this._trace, Terms).all.filter(({ seq }) => seq < count);
-    const sentences = begun.slice(-TERMS_IN_TEXT).map((term) => {
+    const begunTerms = gather(this._trace, Terms).all.filter(({ seq }) => seq < count);
+    const sentences = begunTerms.slice(-TERMS_IN_TEXT).map((term) => {
       const election = electionAt(term, count);
       const outcome = `term ${term.number}: ${describeOutcome(election)}`;
       const votes = election.votes.map(({ voter, candidate }) => `${voter} for ${candidate}`);
       return votes.length ? `${outcome}, votes ${votes.join(", ")}` : outcome;
     });
-    return `${plural(begun.length, "term")} so far. ${sentences.join(". ")}`;
+    return `${plural(begunTerms.length, "term")} so far. ${sentences.join(". ")}`;
   }
 
   /**
@@ -249,13 +254,16 @@ class ElectionsPanel {
    */
   _cell(id, { term, hasBegun, candidates, votes, winners }) {
     const ownVotes = votes.filter(({ voter }) => voter === id);
-    const received = plural(votes.filter(({ candidate }) => candidate === id).length, "vote");
+    const votesReceivedText = plural(
+      votes.filter(({ candidate }) => candidate === id).length,
+      "vote",
+    );
     if (winners.includes(id)) {
       const hasRival = winners.length > 1;
       return {
         sign: hasRival ? "‼♛" : "♛",
-        text: received,
-        title: `${id} won term ${term.number} with ${received}`,
+        text: votesReceivedText,
+        title: `${id} won term ${term.number} with ${votesReceivedText}`,
         kind: hasRival ? "lk-is-alarm" : "lk-is-winner",
         clickable: true,
       };
@@ -272,8 +280,8 @@ class ElectionsPanel {
     if (candidates.includes(id)) {
       return {
         sign: "▲",
-        text: received,
-        title: `${id} stood in term ${term.number}: ${received}, including its own`,
+        text: votesReceivedText,
+        title: `${id} stood in term ${term.number}: ${votesReceivedText}, including its own`,
         kind: "lk-is-stood",
         clickable: true,
       };

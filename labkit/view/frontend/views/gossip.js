@@ -88,10 +88,10 @@ function knowerCounts({ byNode }) {
   changes.sort((a, b) => a.seq - b.seq);
 
   const counts = [];
-  let knowers = 0;
+  let knowerCount = 0;
   for (const { seq, isLearning } of changes) {
-    knowers += isLearning ? 1 : -1;
-    counts.push({ seq, knowers });
+    knowerCount += isLearning ? 1 : -1;
+    counts.push({ seq, knowers: knowerCount });
   }
   return counts;
 }
@@ -166,16 +166,16 @@ class GossipPanel {
     const trace = this._trace;
     this._topic = this._topicChoice.offer(topicOptions(trace), defaultTopic(trace));
     const { rumours } = gatherWith(trace, Spread, this._topic);
-    const offered = [...rumours.values()].slice(-MAX_OFFERED_RUMOURS);
-    this._rumourChoice.element.hidden = offered.length < 2;
+    const offeredRumours = [...rumours.values()].slice(-MAX_OFFERED_RUMOURS);
+    this._rumourChoice.element.hidden = offeredRumours.length < 2;
     this._rumour = null;
-    if (!offered.length) return;
+    if (!offeredRumours.length) return;
 
-    const options = offered.map(({ key, text }) => ({ value: key, text: clip(text, 34) }));
-    const widest = offered.reduce((best, next) =>
+    const options = offeredRumours.map(({ key, text }) => ({ value: key, text: clip(text, 34) }));
+    const mostSpreadRumour = offeredRumours.reduce((best, next) =>
       next.byNode.size > best.byNode.size ? next : best
     );
-    this._rumour = rumours.get(this._rumourChoice.offer(options, widest.key));
+    this._rumour = rumours.get(this._rumourChoice.offer(options, mostSpreadRumour.key));
   }
 
   /**
@@ -204,18 +204,18 @@ class GossipPanel {
   /** @param {string} id */
   _describeLearning(id) {
     const { seqs, source } = this._rumour.byNode.get(id);
-    const learning = `${id} learnt it at ${this._formatTime(seqs[0])}`;
-    return source === null ? `${learning}, by itself` : `${learning} from ${source}`;
+    const learningText = `${id} learnt it at ${this._formatTime(seqs[0])}`;
+    return source === null ? `${learningText}, by itself` : `${learningText} from ${source}`;
   }
 
   /** @param {number} count */
   _summarize(count) {
     if (!this._rumour) return "No node has a rumour to spread yet.";
-    const total = this._trace.nodes.length;
-    const knowers = this._knowers(count).length;
-    const percent = Math.round((100 * knowers) / total);
+    const nodeCount = this._trace.nodes.length;
+    const knowerCount = this._knowers(count).length;
+    const percent = Math.round((100 * knowerCount) / nodeCount);
     const rumour = clip(this._rumour.text, 40);
-    const parts = [`${knowers} of ${plural(total, "node")} know ${rumour} (${percent} %)`];
+    const parts = [`${knowerCount} of ${plural(nodeCount, "node")} know ${rumour} (${percent} %)`];
 
     const [origin] = this._reached(count);
     if (origin) {
@@ -227,7 +227,7 @@ class GossipPanel {
 
     const pastCounts = knowerCounts(this._rumour).filter(({ seq }) => seq < count);
     for (const { share, name } of MILESTONES) {
-      const milestone = pastCounts.find((change) => change.knowers >= share * total);
+      const milestone = pastCounts.find((change) => change.knowers >= share * nodeCount);
       if (milestone) parts.push(`${name} at ${this._formatTime(milestone.seq)}`);
     }
     return parts.join(" · ");
@@ -237,8 +237,8 @@ class GossipPanel {
   _curveShapes() {
     if (!this._rumour) return [];
     const curve = this._curve;
-    const total = this._trace.nodes.length;
-    const y = (/** @type {number} */ knowers) => curve.y(knowers, total).toFixed(1);
+    const nodeCount = this._trace.nodes.length;
+    const y = (/** @type {number} */ knowerCount) => curve.y(knowerCount, nodeCount).toFixed(1);
     const points = knowerCounts(this._rumour).map(({ seq, knowers }) => ({
       x: curve.x(this._trace.time[seq]).toFixed(1),
       y: y(knowers),
@@ -247,7 +247,7 @@ class GossipPanel {
     const line = `M0 ${y(0)}${steps}H${curve.width}`;
 
     const shapes = [
-      { kind: "lk-half-line", d: `M0 ${y(total / 2)}H${curve.width}` },
+      { kind: "lk-half-line", d: `M0 ${y(nodeCount / 2)}H${curve.width}` },
       { kind: "lk-area lk-area-spread", d: `${line}V${curve.height}H0Z` },
       { kind: "lk-curve lk-curve-spread", d: line },
     ];
@@ -283,14 +283,14 @@ class GossipPanel {
    * @returns {{name: string, chips: Chip[]}[]}
    */
   _roundRows({ nodes, count }) {
-    const crashed = new Set(nodes.filter(({ up, boot }) => !up && boot).map(({ id }) => id));
-    const reached = this._reached(count);
+    const crashedIds = new Set(nodes.filter(({ up, boot }) => !up && boot).map(({ id }) => id));
+    const knowledgeByNode = this._reached(count);
 
     /** @type {Map<number, Chip[]>} */
     const chipsByRound = new Map();
-    for (const [id, knowledge] of reached) {
+    for (const [id, knowledge] of knowledgeByNode) {
       const status = knows(knowledge, count) ? "knowing" : "forgot";
-      appendTo(chipsByRound, knowledge.round, { id, status, isCrashed: crashed.has(id) });
+      appendTo(chipsByRound, knowledge.round, { id, status, isCrashed: crashedIds.has(id) });
     }
     const rounds = [...chipsByRound.keys()].sort((a, b) => a - b);
     const rows = rounds.map((round) => ({
@@ -299,10 +299,10 @@ class GossipPanel {
     }));
 
     /** @type {Chip[]} */
-    const unreached = nodes
-      .filter(({ id }) => !reached.has(id))
-      .map(({ id }) => ({ id, status: "unknowing", isCrashed: crashed.has(id) }));
-    if (unreached.length) rows.push({ name: "not yet", chips: unreached });
+    const unreachedChips = nodes
+      .filter(({ id }) => !knowledgeByNode.has(id))
+      .map(({ id }) => ({ id, status: "unknowing", isCrashed: crashedIds.has(id) }));
+    if (unreachedChips.length) rows.push({ name: "not yet", chips: unreachedChips });
     return rows;
   }
 

@@ -147,27 +147,33 @@ function readLinearization(trace) {
  */
 function linearizationTimes({ time }, order) {
   /** @type {number[]} */
-  const earliest = [];
-  for (const { invoked } of order) earliest.push(Math.max(time[invoked], earliest.at(-1) ?? 0));
+  const earliestTimes = [];
+  for (const { invoked } of order) {
+    earliestTimes.push(Math.max(time[invoked], earliestTimes.at(-1) ?? 0));
+  }
 
   /** @type {number[]} */
-  const latest = new Array(order.length);
+  const latestTimes = new Array(order.length);
   for (let i = order.length - 1; i >= 0; i -= 1) {
     const { completed, status } = order[i];
-    const deadline = status === "ok" ? time[completed] : earliest[i] + UNANSWERED_SECONDS;
-    latest[i] = Math.min(deadline, latest[i + 1] ?? Infinity);
+    const deadline = status === "ok" ? time[completed] : earliestTimes[i] + UNANSWERED_SECONDS;
+    latestTimes[i] = Math.min(deadline, latestTimes[i + 1] ?? Infinity);
   }
 
   /** @type {number[]} */
   const times = [];
   while (times.length < order.length) {
-    const first = times.length;
-    let stop = first + 1;
-    while (earliest[stop] === earliest[first] && latest[stop] === latest[first]) stop += 1;
-    const groupSize = stop - first;
-    const spacing = Math.max(0, latest[first] - earliest[first]) / (groupSize + 1);
+    const firstIndex = times.length;
+    let endIndex = firstIndex + 1;
+    while (
+      earliestTimes[endIndex] === earliestTimes[firstIndex] &&
+      latestTimes[endIndex] === latestTimes[firstIndex]
+    ) endIndex += 1;
+    const groupSize = endIndex - firstIndex;
+    const spacing = Math.max(0, latestTimes[firstIndex] - earliestTimes[firstIndex]) /
+      (groupSize + 1);
     for (let step = 1; step <= groupSize; step += 1) {
-      times.push(Math.max(times.at(-1) ?? 0, earliest[first] + spacing * step));
+      times.push(Math.max(times.at(-1) ?? 0, earliestTimes[firstIndex] + spacing * step));
     }
   }
   return times;
@@ -207,9 +213,9 @@ class HistoryPanel {
       rows: () => this._operations.clients,
       rowHeight: laneHeight,
       idealSeconds: (width) => {
-        const average = this._operations.averageSeconds;
-        if (average === null) return 1;
-        return average * Math.max(MIN_OPERATIONS_PER_WINDOW, width / AVERAGE_BAR_WIDTH);
+        const averageSeconds = this._operations.averageSeconds;
+        if (averageSeconds === null) return 1;
+        return averageSeconds * Math.max(MIN_OPERATIONS_PER_WINDOW, width / AVERAGE_BAR_WIDTH);
       },
       paint: (area) => this._paint(area),
       contentKey: () => `${this._selected?.invoked} ${this._operations.all.length}`,
@@ -218,13 +224,13 @@ class HistoryPanel {
       onrow: (id) => select({ type: "node", id }),
     });
 
-    const previous = button({
+    const previousButton = button({
       text: "‹ operation",
       title: "Go to the previous operation",
       kind: "lk-tiny",
       onclick: () => this._step(-1),
     });
-    const next = button({
+    const nextButton = button({
       text: "operation ›",
       title: "Go to the next operation",
       kind: "lk-tiny",
@@ -235,7 +241,7 @@ class HistoryPanel {
       { class: "lk-history" },
       trace.evidence && this._verdictLine(trace.evidence),
       this._lanes.element,
-      html("div", { class: "lk-row lk-op-row" }, previous, next, this._detail),
+      html("div", { class: "lk-row lk-op-row" }, previousButton, nextButton, this._detail),
     );
   }
 
@@ -254,13 +260,13 @@ class HistoryPanel {
 
   /** @param {Scene} scene */
   text({ count }) {
-    const invoked = this._operations.all.slice(0, this._operations.countInvoked(count));
-    let text = `${plural(invoked.length, "operation")} so far`;
-    if (invoked.length) {
-      const latest = invoked.slice(-OPERATIONS_IN_TEXT)
+    const invokedOperations = this._operations.all.slice(0, this._operations.countInvoked(count));
+    let text = `${plural(invokedOperations.length, "operation")} so far`;
+    if (invokedOperations.length) {
+      const latestDescriptions = invokedOperations.slice(-OPERATIONS_IN_TEXT)
         .map((operation) => `${operation.client} ${this._describe(operation)}`);
-      const ellipsis = invoked.length > latest.length ? "… " : "";
-      text += `: ${ellipsis}${latest.join("; ")}`;
+      const ellipsis = invokedOperations.length > latestDescriptions.length ? "… " : "";
+      text += `: ${ellipsis}${latestDescriptions.join("; ")}`;
     }
     const { evidence } = this._trace;
     return evidence ? `${text}. ${evidence.outcome}: ${evidence.why}` : `${text}.`;
@@ -350,24 +356,27 @@ class HistoryPanel {
   }
 
   _hint() {
-    const invoked = plural(this._operations.countInvoked(this._cursorCount), "operation");
+    const operationCountText = plural(
+      this._operations.countInvoked(this._cursorCount),
+      "operation",
+    );
     const hint = this._trace.evidence
       ? "Numbered points: the order in which they take effect."
       : "Pass a verdict to see where each takes effect: Replay(trace, evidence=verdict).";
-    return `${invoked} so far. ${hint}`;
+    return `${operationCountText} so far. ${hint}`;
   }
 
   /* --- Painting --- */
 
   /** @param {Area} area */
   _paint(area) {
-    const visible = this._operationsIn(area);
+    const visibleOperations = this._operationsIn(area);
     const { orders, points } = this._linearization;
-    const ordered = visible.filter((operation) => points.has(operation));
+    const orderedOperations = visibleOperations.filter((operation) => points.has(operation));
     return [
-      visible.map((operation) => this._bar(area, operation)),
+      visibleOperations.map((operation) => this._bar(area, operation)),
       orders.map((order, i) => this._orderLine(area, order, ORDER_DASHES[i % ORDER_DASHES.length])),
-      ordered.map((operation) => this._numberedPoint(area, operation)),
+      orderedOperations.map((operation) => this._numberedPoint(area, operation)),
     ];
   }
 
@@ -378,10 +387,10 @@ class HistoryPanel {
   _operationsIn({ from, to }) {
     const { all, longestSeconds } = this._operations;
     const startTime = (/** @type {Operation} */ { invoked }) => this._trace.time[invoked];
-    const first = upperBound(all, from - longestSeconds - TIME_EPSILON, startTime);
-    const stop = upperBound(all, to, startTime);
-    const stillPending = all.slice(0, first).filter(({ completed }) => completed === null);
-    return [...stillPending, ...all.slice(first, stop)].slice(-MAX_DRAWN_OPERATIONS);
+    const firstIndex = upperBound(all, from - longestSeconds - TIME_EPSILON, startTime);
+    const endIndex = upperBound(all, to, startTime);
+    const stillPending = all.slice(0, firstIndex).filter(({ completed }) => completed === null);
+    return [...stillPending, ...all.slice(firstIndex, endIndex)].slice(-MAX_DRAWN_OPERATIONS);
   }
 
   /**
@@ -403,7 +412,7 @@ class HistoryPanel {
     const y = this._laneY(area, operation);
     const width = Math.max(MIN_BAR_WIDTH, area.x(completed === null ? now : time[completed]) - x);
     const height = barHeight(area);
-    const kind = classes(
+    const barClasses = classes(
       `lk-op lk-op-${status} lk-goes`,
       operation === this._linearization.culprit && "lk-op-wrong",
       operation === this._selected && "lk-op-chosen",
@@ -413,7 +422,7 @@ class HistoryPanel {
       svg("path", { d: `M${x + width} ${y}h14m-4 -4l4 4l-4 4`, class: "lk-op-open" });
     return svg(
       "g",
-      { class: kind, "data-op": invoked, onclick: () => this._select(operation) },
+      { class: barClasses, "data-op": invoked, onclick: () => this._select(operation) },
       svg("rect", { x, y: y - height / 2, width, height, rx: 4 }),
       arrow,
       this._barLabel(operation, { x, y, width, height }),
@@ -435,8 +444,12 @@ class HistoryPanel {
     }
     const text = clip(this._describe(operation), maxLength);
     // The text makes way for the numbered point on the bar's lower edge.
-    const lift = this._linearization.points.has(operation) ? height * 0.15 : 0;
-    return svg("text", { x: x + 5, y: y - lift, dy: "0.35em" }, isCulprit ? `✗ ${text}` : text);
+    const labelLift = this._linearization.points.has(operation) ? height * 0.15 : 0;
+    return svg(
+      "text",
+      { x: x + 5, y: y - labelLift, dy: "0.35em" },
+      isCulprit ? `✗ ${text}` : text,
+    );
   }
 
   /**
@@ -458,12 +471,12 @@ class HistoryPanel {
    */
   _orderLine(area, order, dashes) {
     const from = area.from - this._operations.longestSeconds;
-    const nearby = order.filter((operation) => {
+    const nearbyOperations = order.filter((operation) => {
       const { time } = this._linearization.points.get(operation);
       return from < time && time < area.to;
     });
-    if (nearby.length < 2) return null;
-    const points = nearby.slice(0, MAX_DRAWN_OPERATIONS).map((operation) => {
+    if (nearbyOperations.length < 2) return null;
+    const points = nearbyOperations.slice(0, MAX_DRAWN_OPERATIONS).map((operation) => {
       const { x, y } = this._effectPoint(area, operation);
       return `${x.toFixed(1)},${y.toFixed(1)}`;
     });

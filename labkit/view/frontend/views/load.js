@@ -79,15 +79,15 @@ class Server {
    * @param {number} time
    */
   recordLoad(seq, time) {
-    const waiting = (this.declared.waiting ?? 0) + this.undelivered.size;
-    let active = this.declared.active ?? 0;
+    const waitingCount = (this.declared.waiting ?? 0) + this.undelivered.size;
+    let activeCount = this.declared.active ?? 0;
     if (!("waiting" in this.declared || "active" in this.declared)) {
-      for (const count of this.unanswered.values()) active += count;
+      for (const count of this.unanswered.values()) activeCount += count;
     }
-    const previous = this.loads.at(-1) ?? { waiting: 0, active: 0 };
-    if (waiting === previous.waiting && active === previous.active) return;
-    this.loads.push({ seq, waiting, active });
-    this.totalLevels.set(time, waiting + active);
+    const previousLoad = this.loads.at(-1) ?? { waiting: 0, active: 0 };
+    if (waitingCount === previousLoad.waiting && activeCount === previousLoad.active) return;
+    this.loads.push({ seq, waiting: waitingCount, active: activeCount });
+    this.totalLevels.set(time, waitingCount + activeCount);
   }
 
   /**
@@ -221,14 +221,14 @@ function requestKey(trace, requester, requestType) {
 /**
  * @param {Trace} trace
  * @param {string} id
- * @param {Values} changed The attributes that have changed.
+ * @param {Values} changedAttributes The attributes that have changed.
  * @param {Server} server
  */
-function readDeclaredLoad(trace, id, changed, server) {
+function readDeclaredLoad(trace, id, changedAttributes, server) {
   for (const meaning of /** @type {const} */ (["waiting", "active"])) {
-    const name = attributeName(trace, id, changed, meaning);
+    const name = attributeName(trace, id, changedAttributes, meaning);
     if (name === null) continue;
-    server.declared[meaning] = requestCount(changed[name]);
+    server.declared[meaning] = requestCount(changedAttributes[name]);
     server.declaresLoad = true;
   }
 }
@@ -264,8 +264,8 @@ function drawBoxes(element, { waiting, active }, maxLoad) {
   element.hidden = !waiting && !active;
   setChildren(
     element,
-    boxes("lk-box-active", active, maxLoad),
-    boxes("lk-box-waiting", waiting, maxLoad),
+    createBoxes("lk-box-active", active, maxLoad),
+    createBoxes("lk-box-waiting", waiting, maxLoad),
   );
 }
 
@@ -274,7 +274,7 @@ function drawBoxes(element, { waiting, active }, maxLoad) {
  * @param {number} count
  * @param {number} maxLoad
  */
-function boxes(kind, count, maxLoad) {
+function createBoxes(kind, count, maxLoad) {
   if (count === 0) return [];
   if (maxLoad <= MAX_BOXES) {
     return Array.from({ length: Math.ceil(count) }, () => html("i", { class: `lk-box ${kind}` }));

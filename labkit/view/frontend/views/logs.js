@@ -13,8 +13,8 @@ import { clip, repr } from "../words.js";
 /** @import { Handlers, Scene, SceneNode, Value, View } from "../types.d.ts" */
 
 /* Widths in pixels. If the logs are too long for wide boxes, compact ones show only the term. */
-const WIDE_COLUMN = 92;
-const COMPACT_COLUMN = 27;
+const WIDE_COLUMN_WIDTH = 92;
+const COMPACT_COLUMN_WIDTH = 27;
 
 /** Stands for an entry that a snapshot has replaced. */
 const DISCARDED = Symbol("discarded");
@@ -70,11 +70,11 @@ function readLog(trace, node) {
     return typeof value === "number" ? value : null;
   };
   const source = node.up ? node.attributes : node.record.disk;
-  const stored = entriesOf(readAttribute(trace, node.id, source, "log"));
+  const storedEntries = entriesOf(readAttribute(trace, node.id, source, "log"));
   const discardedCount = node.up ? readNumber("discarded") : null;
   return {
     node,
-    entries: [...Array(discardedCount ?? 0).fill(DISCARDED), ...stored],
+    entries: [...Array(discardedCount ?? 0).fill(DISCARDED), ...storedEntries],
     committed: readNumber("commit"),
     applied: readNumber("applied"),
   };
@@ -140,7 +140,7 @@ class LogsPanel {
     this._grid = new Grid({
       label: "Replicated logs",
       corner: "index",
-      columnWidth: WIDE_COLUMN,
+      columnWidth: WIDE_COLUMN_WIDTH,
       onpage: refresh,
       onrow: (id) => select({ type: "node", id }),
       onpick: (row, column) => {
@@ -160,10 +160,10 @@ class LogsPanel {
   /** @param {Scene} scene */
   draw(scene) {
     this._readLogs(scene);
-    const longest = Math.max(...this._logs.map(({ entries }) => entries.length));
-    this._isCompact = longest > this._grid.columnsThatFit(WIDE_COLUMN);
-    this._grid.setColumnWidth(this._isCompact ? COMPACT_COLUMN : WIDE_COLUMN);
-    const [from, to] = this._grid.visibleRange(longest, longest - 1);
+    const longestLogLength = Math.max(...this._logs.map(({ entries }) => entries.length));
+    this._isCompact = longestLogLength > this._grid.columnsThatFit(WIDE_COLUMN_WIDTH);
+    this._grid.setColumnWidth(this._isCompact ? COMPACT_COLUMN_WIDTH : WIDE_COLUMN_WIDTH);
+    const [from, to] = this._grid.visibleRange(longestLogLength, longestLogLength - 1);
     this._firstIndex = from;
 
     // The reader sees indexes that begin at 1, as in the Raft paper.
@@ -174,7 +174,7 @@ class LogsPanel {
       (row, column) => this._cell(row, from + column),
       {
         before: from > 0 ? `${from} earlier ${entriesNoun(from)}` : "",
-        after: to < longest ? `${longest - to} later` : "",
+        after: to < longestLogLength ? `${longestLogLength - to} later` : "",
       },
     );
     setText(this._legend, this._legendText());
@@ -217,15 +217,15 @@ class LogsPanel {
     const trace = this._trace;
     const changes = gather(trace, LogChanges).byNode.get(node.id);
     const pastChanges = changes.slice(0, countHappened(changes, this._scene.count));
-    let earliest = null;
+    let earliestSeq = null;
     for (const seq of pastChanges.reverse()) {
       // The entry may have been at another index, if the log has since been compacted.
       /** @type {Value[]} */
       const oldEntries = readAttribute(trace, node.id, trace.data[seq], "log");
       if (!oldEntries.some((entry) => isSameEntry(entry, entries[index]))) break;
-      earliest = seq;
+      earliestSeq = seq;
     }
-    return earliest;
+    return earliestSeq;
   }
 
   /**
@@ -296,20 +296,20 @@ class LogsPanel {
       text = term === null ? shortCommand : `${term} ${shortCommand}`;
     }
 
-    const place = joinPresent(", ", [
+    const positionText = joinPresent(", ", [
       node.id,
       `index ${index + 1}`,
       term !== null && `term ${term}`,
     ]);
     const difference = differs && `differs from the log of ${this._reference.node.id}`;
     const tooltipLines = [
-      `${place}: ${command}`,
+      `${positionText}: ${command}`,
       joinPresent(", ", [status, difference]),
       clip(repr(entry), 300),
     ];
     const logName = attributeName(this._trace, node.id, node.attributes, "log");
     const isNew = node.changed.has(logName) && index === entries.length - 1;
-    const kind = classes(
+    const cellClasses = classes(
       "lk-is-entry",
       isApplied && "lk-is-done",
       `lk-is-hue-${(term ?? 0) % HUE_COUNT}`,
@@ -317,7 +317,7 @@ class LogsPanel {
       differs && "lk-is-other",
       isNew && "lk-is-new",
     );
-    return { sign, text, kind, title: tooltipLines.join("\n"), clickable: true };
+    return { sign, text, kind: cellClasses, title: tooltipLines.join("\n"), clickable: true };
   }
 
   _legendText() {

@@ -17,7 +17,7 @@ import { clip, formatSeconds, plural } from "../words.js";
 const MAX_TYPE_ROWS = 8;
 /** This many bins show the course of a run, and each still holds enough messages for a rate. */
 const MAX_BINS = 80;
-const PERCENTS = [50, 95, 99];
+const PERCENTILE_RANKS = [50, 95, 99];
 const RATE_STRIP_HEIGHT = 22;
 const LATENCY_STRIP_HEIGHT = 54;
 
@@ -81,7 +81,7 @@ class Latencies {
   percentilesAt(count) {
     const sampleSize = countHappened(this.seqs, count);
     if (this._lastResult?.sampleSize !== sampleSize) {
-      const values = percentiles(this.seconds.slice(0, sampleSize), PERCENTS);
+      const values = percentiles(this.seconds.slice(0, sampleSize), PERCENTILE_RANKS);
       this._lastResult = { sampleSize, values };
     }
     return this._lastResult;
@@ -171,10 +171,10 @@ function emptyBin() {
  * @returns {TrafficBin}
  */
 function mergeBins(earlier, later) {
-  const sent = new Map(earlier.sent);
-  for (const [type, count] of later.sent) addTo(sent, type, count);
+  const sentByType = new Map(earlier.sent);
+  for (const [type, count] of later.sent) addTo(sentByType, type, count);
   return {
-    sent,
+    sent: sentByType,
     flights: earlier.flights.concat(later.flights),
     operations: earlier.operations.concat(later.operations),
   };
@@ -286,8 +286,10 @@ class RatesPanel {
   /** @param {Scene} scene */
   text({ count }) {
     const { sendsByType, lost, duplicated } = this._traffic;
-    const sent = [...sendsByType].map(([type, seqs]) => `${countHappened(seqs, count)} ${type}`);
-    return `${sent.join(", ")} sent; ` +
+    const sentTexts = [...sendsByType].map(([type, seqs]) =>
+      `${countHappened(seqs, count)} ${type}`
+    );
+    return `${sentTexts.join(", ")} sent; ` +
       `${countHappened(lost, count)} lost, ${countHappened(duplicated, count)} duplicated. ` +
       `Flights: ${this._describeLatencies("flights", count)}. ` +
       `Operations: ${this._describeLatencies("operations", count)}`;
@@ -318,8 +320,8 @@ class RatesPanel {
     let legend = `Sent so far · rate in the last ${rateWindowSeconds(this._trace)} s. ` +
       `Full height: ${formatRate(maxPerBin / bins.binSeconds)}, ` +
       `in windows of ${formatSeconds(bins.binSeconds)}`;
-    const omitted = sendsByType.size - types.length;
-    if (omitted) legend += ` · ${plural(omitted, "rarer type")} not drawn`;
+    const omittedTypeCount = sendsByType.size - types.length;
+    if (omittedTypeCount) legend += ` · ${plural(omittedTypeCount, "rarer type")} not drawn`;
     setText(this._legend, legend);
   }
 
@@ -337,18 +339,26 @@ class RatesPanel {
 
     const sends = sendsByType.get(type);
     const windowSeconds = rateWindowSeconds(trace);
-    const total = countHappened(sends, scene.count);
-    const beforeWindow = countHappened(sends, trace.countAt(scene.time - windowSeconds));
-    setText(value, `${formatCount(total)} · ${formatRate((total - beforeWindow) / windowSeconds)}`);
+    const countSoFar = countHappened(sends, scene.count);
+    const countBeforeWindow = countHappened(sends, trace.countAt(scene.time - windowSeconds));
+    setText(
+      value,
+      `${formatCount(countSoFar)} · ${
+        formatRate((countSoFar - countBeforeWindow) / windowSeconds)
+      }`,
+    );
 
     const shapes = () => {
-      const counts = bins.all.map(({ sent }) => sent.get(type) ?? 0);
+      const sendsPerBin = bins.all.map(({ sent }) => sent.get(type) ?? 0);
       return [{
         kind: classes(`lk-area lk-${glyph.color}`, glyph.hollow && "lk-area-hollow"),
-        d: strip.areaPath(counts, bins.binSeconds, maxPerBin),
+        d: strip.areaPath(sendsPerBin, bins.binSeconds, maxPerBin),
       }];
     };
-    strip.draw(trace, scene.time, { shapes, label: `${type}: ${plural(total, "message")} so far` });
+    strip.draw(trace, scene.time, {
+      shapes,
+      label: `${type}: ${plural(countSoFar, "message")} so far`,
+    });
   }
 
   /**
@@ -364,16 +374,19 @@ class RatesPanel {
     }
 
     const seqs = this._traffic[mishap.name];
-    const total = countHappened(seqs, scene.count);
-    const reasons = mishap.name === "lost" ? this._describeReasons(seqs.slice(0, total)) : "";
-    setText(value, joinPresent(" · ", [String(total), clip(reasons, 26)]));
+    const countSoFar = countHappened(seqs, scene.count);
+    const reasons = mishap.name === "lost" ? this._describeReasons(seqs.slice(0, countSoFar)) : "";
+    setText(value, joinPresent(" · ", [String(countSoFar), clip(reasons, 26)]));
     setAttribute(value, "title", reasons);
 
     const shapes = () => {
       const times = seqs.map((seq) => trace.time[seq]);
       return [{ kind: "lk-fault-sign", d: strip.symbolsPath(times, mishap.symbolPath) }];
     };
-    strip.draw(trace, scene.time, { shapes, label: `${total} messages ${mishap.name} so far` });
+    strip.draw(trace, scene.time, {
+      shapes,
+      label: `${countSoFar} messages ${mishap.name} so far`,
+    });
   }
 
   /**
@@ -382,10 +395,10 @@ class RatesPanel {
    */
   _describeReasons(drops) {
     /** @type {Map<string, number>} */
-    const counts = new Map();
-    for (const seq of drops) addTo(counts, this._trace.data[seq]);
-    const sorted = [...counts].sort(([, a], [, b]) => b - a);
-    return sorted.map(([reason, count]) => `${reason} ${count}`).join(", ");
+    const countByReason = new Map();
+    for (const seq of drops) addTo(countByReason, this._trace.data[seq]);
+    const sortedReasons = [...countByReason].sort(([, a], [, b]) => b - a);
+    return sortedReasons.map(([reason, count]) => `${reason} ${count}`).join(", ");
   }
 
   /* --- Latencies --- */
@@ -397,7 +410,7 @@ class RatesPanel {
   _describeLatencies(kind, count) {
     const { sampleSize, values } = this._traffic.latencies[kind].percentilesAt(count);
     if (!sampleSize) return `no ${kind} ended yet`;
-    const parts = values.map((seconds, i) => `p${PERCENTS[i]} ${formatLatency(seconds)}`);
+    const parts = values.map((seconds, i) => `p${PERCENTILE_RANKS[i]} ${formatLatency(seconds)}`);
     const noun = kind === "flights" ? "flight" : "operation";
     return `${parts.join(" · ")} of ${plural(sampleSize, noun)}`;
   }
@@ -420,10 +433,12 @@ class RatesPanel {
     setRowName(row, kind, subtitle);
 
     if (!row.value.firstChild) {
-      const keys = PERCENTS.map((percent) => html("span", { class: `lk-key lk-key-p${percent}` }));
+      const keys = PERCENTILE_RANKS.map((percent) =>
+        html("span", { class: `lk-key lk-key-p${percent}` })
+      );
       setChildren(row.value, keys);
     }
-    PERCENTS.forEach((percent, i) => {
+    PERCENTILE_RANKS.forEach((percent, i) => {
       const latency = sampleSize ? formatLatency(values[i]) : "–";
       setText(row.value.children[i], `p${percent} ${latency}`);
     });
@@ -442,12 +457,19 @@ class RatesPanel {
    */
   _latencyShapes({ name, strip }, kind) {
     const { all, binSeconds } = this._traffic.bins;
-    const perBin = all.map((bin) => bin[kind].length ? percentiles(bin[kind], PERCENTS) : []);
-    const maxLatency = Math.max(0, ...perBin.flat());
+    const percentilesPerBin = all.map((bin) =>
+      bin[kind].length ? percentiles(bin[kind], PERCENTILE_RANKS) : []
+    );
+    const maxLatency = Math.max(0, ...percentilesPerBin.flat());
     setAttribute(name.lastElementChild, "title", `Full height: ${formatLatency(maxLatency)}`);
-    return PERCENTS.map((percent, i) => ({
+    return PERCENTILE_RANKS.map((percent, i) => ({
       kind: `lk-curve lk-curve-p${percent}`,
-      d: brokenLinePath(strip, perBin.map((values) => values[i]), binSeconds, maxLatency),
+      d: brokenLinePath(
+        strip,
+        percentilesPerBin.map((values) => values[i]),
+        binSeconds,
+        maxLatency,
+      ),
     }));
   }
 }

@@ -137,7 +137,7 @@ class RingPanel {
   text(scene) {
     const ring = ringAt(this._trace, scene);
     const owners = [...shares(ring.tokens, ring.size)]
-      .map(([id, share]) => `${id} owns ${percent(share)}`)
+      .map(([id, share]) => `${id} owns ${formatPercent(share)}`)
       .join(", ");
     return joinPresent("; ", [describeBalance(ring), owners, describeChange(this._trace, ring)]);
   }
@@ -162,7 +162,7 @@ class RingPanel {
     const arcs = ownedArcs(tokens, size);
 
     const arcShapes = arcs.map((arc) => {
-      const share = percent(fractionOf(arc, size));
+      const share = formatPercent(fractionOf(arc, size));
       return svg("path", {
         class: `lk-owned ${classesOf(arc.node)}`,
         "data-node": arc.node,
@@ -220,7 +220,7 @@ class RingPanel {
       const tokenCount = tokens.filter((token) => token.node === id).length;
       const text = share === undefined
         ? whyNoShare(node)
-        : `${percent(share)} · ${plural(keyCount, "key")}`;
+        : `${formatPercent(share)} · ${plural(keyCount, "key")}`;
       const barPercent = (100 * (share ?? 0)) / largestShare;
 
       const row = list.children[i];
@@ -281,21 +281,21 @@ function ringAt(trace, scene) {
  */
 function storedKeys(trace, records) {
   /** @type {Map<string, StoredKey>} */
-  const byKey = new Map();
+  const storedByKey = new Map();
   for (const { id, up, state } of records) {
     if (!up) continue;
     for (const { key, position } of keysIn(readAttribute(trace, id, state, "keys"))) {
-      if (!byKey.has(key)) byKey.set(key, { key, position, holders: [] });
-      byKey.get(key).holders.push(id);
+      if (!storedByKey.has(key)) storedByKey.set(key, { key, position, holders: [] });
+      storedByKey.get(key).holders.push(id);
     }
   }
-  return [...byKey.values()];
+  return [...storedByKey.values()];
 }
 
 /* --- Sentences --- */
 
 /** @param {number} fraction */
-function percent(fraction) {
+function formatPercent(fraction) {
   return `${(100 * fraction).toFixed(1)} %`;
 }
 
@@ -323,12 +323,12 @@ function describeBalance({ size, tokens, keys }) {
   }
   parts.push(plural(keys.length, "key"));
 
-  const misplaced = keys.filter(({ isMisplaced }) => isMisplaced).map(({ key }) => key);
-  if (misplaced.length) {
-    parts.push(`${misplaced.length} not at their owner: ${clip(misplaced.join(", "), 40)}`);
+  const misplacedKeys = keys.filter(({ isMisplaced }) => isMisplaced).map(({ key }) => key);
+  if (misplacedKeys.length) {
+    parts.push(`${misplacedKeys.length} not at their owner: ${clip(misplacedKeys.join(", "), 40)}`);
   }
-  const unplaced = keys.filter(({ position }) => position === null);
-  if (unplaced.length) parts.push(`${unplaced.length} without a position`);
+  const unplacedKeys = keys.filter(({ position }) => position === null);
+  if (unplacedKeys.length) parts.push(`${unplacedKeys.length} without a position`);
   return parts.join(" · ");
 }
 
@@ -338,9 +338,9 @@ function describeBalance({ size, tokens, keys }) {
  * @param {string | null} id
  */
 function describeDeparture({ size, tokens }, id) {
-  const remaining = tokens.filter(({ node }) => node !== id);
-  if (remaining.length === tokens.length) return "";
-  const transfers = transfersBetween(tokens, remaining, size);
+  const remainingTokens = tokens.filter(({ node }) => node !== id);
+  if (remainingTokens.length === tokens.length) return "";
+  const transfers = transfersBetween(tokens, remainingTokens, size);
   return transfers.length ? `if ${id} left: ${describeTransfers(transfers, size)}` : "";
 }
 
@@ -355,10 +355,15 @@ function describeTransfers(transfers, ringSize) {
   for (const transfer of transfers) {
     addTo(shareByPair, `${transfer.giver} → ${transfer.taker}`, fractionOf(transfer, ringSize));
   }
-  const largest = [...shareByPair].sort(([, a], [, b]) => b - a).slice(0, MAX_LISTED_TRANSFERS);
-  const text = largest.map(([pair, share]) => `${pair} ${percent(share)}`).join(", ");
-  const omitted = shareByPair.size - largest.length;
-  return omitted ? `${text} and ${omitted} more` : text;
+  const largestTransfers = [...shareByPair].sort(([, a], [, b]) => b - a).slice(
+    0,
+    MAX_LISTED_TRANSFERS,
+  );
+  const text = largestTransfers.map(([pair, share]) => `${pair} ${formatPercent(share)}`).join(
+    ", ",
+  );
+  const omittedCount = shareByPair.size - largestTransfers.length;
+  return omittedCount ? `${text} and ${omittedCount} more` : text;
 }
 
 /**
@@ -373,7 +378,7 @@ function describeChange(trace, { size, tokens, keys, change }) {
   const time = formatSeconds(trace.time[seq]);
   const movedShare = transfers.reduce((sum, transfer) => sum + fractionOf(transfer, size), 0);
   let text = `${describeMembership(tokensBefore, tokens)} at ${time}: ` +
-    `${percent(movedShare)} of the ring changed owner`;
+    `${formatPercent(movedShare)} of the ring changed owner`;
   if (transfers.length) text += ` (${describeTransfers(transfers, size)})`;
 
   const movedKeys = keysBefore.filter(({ position }) =>
@@ -381,27 +386,27 @@ function describeChange(trace, { size, tokens, keys, change }) {
   );
   text += `, with ${movedKeys.length} of ${plural(keysBefore.length, "key")}`;
 
-  const stored = new Set(keys.map(({ key }) => key));
-  const lost = keysBefore.map(({ key }) => key).filter((key) => !stored.has(key));
-  if (lost.length) {
-    text += `; ${lost.length} of them stored nowhere now: ${clip(lost.join(", "), 40)}`;
+  const currentKeys = new Set(keys.map(({ key }) => key));
+  const lostKeys = keysBefore.map(({ key }) => key).filter((key) => !currentKeys.has(key));
+  if (lostKeys.length) {
+    text += `; ${lostKeys.length} of them stored nowhere now: ${clip(lostKeys.join(", "), 40)}`;
   }
   return text;
 }
 
 /**
  * Say which nodes have joined or left the ring.
- * @param {Token[]} before
- * @param {Token[]} after
+ * @param {Token[]} tokensBefore
+ * @param {Token[]} tokensAfter
  */
-function describeMembership(before, after) {
-  const oldMembers = new Set(before.map(({ node }) => node));
-  const newMembers = new Set(after.map(({ node }) => node));
-  const joined = [...newMembers].filter((id) => !oldMembers.has(id));
-  const left = [...oldMembers].filter((id) => !newMembers.has(id));
+function describeMembership(tokensBefore, tokensAfter) {
+  const oldMembers = new Set(tokensBefore.map(({ node }) => node));
+  const newMembers = new Set(tokensAfter.map(({ node }) => node));
+  const joinedIds = [...newMembers].filter((id) => !oldMembers.has(id));
+  const departedIds = [...oldMembers].filter((id) => !newMembers.has(id));
   const parts = [];
-  if (joined.length) parts.push(`${joined.join(", ")} joined`);
-  if (left.length) parts.push(`${left.join(", ")} left`);
+  if (joinedIds.length) parts.push(`${joinedIds.join(", ")} joined`);
+  if (departedIds.length) parts.push(`${departedIds.join(", ")} left`);
   return parts.join(", ") || "tokens moved";
 }
 
@@ -425,20 +430,20 @@ function pointAt(position, ringSize, radius) {
  * @param {number} radius
  */
 function arcPath(arc, ringSize, radius) {
-  const coordinates = (/** @type {number} */ position) => {
+  const coordinatesAt = (/** @type {number} */ position) => {
     const { x, y } = pointAt(position, ringSize, radius);
     return `${x.toFixed(2)} ${y.toFixed(2)}`;
   };
-  const start = `M${coordinates(arc.from)}`;
+  const start = `M${coordinatesAt(arc.from)}`;
   const curve = `A${radius} ${radius} 0`;
   const fraction = fractionOf(arc, ringSize);
   if (fraction > 0.9999) {
     // SVG draws nothing for an arc that ends where it begins, so draw two halves.
-    const middle = coordinates((arc.from + arc.to) / 2);
-    return `${start}${curve} 0 1 ${middle}${curve} 0 1 ${coordinates(arc.to)}`;
+    const middle = coordinatesAt((arc.from + arc.to) / 2);
+    return `${start}${curve} 0 1 ${middle}${curve} 0 1 ${coordinatesAt(arc.to)}`;
   }
   const largeArcFlag = fraction > 0.5 ? 1 : 0;
-  return `${start}${curve} ${largeArcFlag} 1 ${coordinates(arc.to)}`;
+  return `${start}${curve} ${largeArcFlag} 1 ${coordinatesAt(arc.to)}`;
 }
 
 /**
@@ -453,8 +458,10 @@ function arcsToLabel(arcs, tokenCount, selectedNode) {
   /** @type {Map<string, OwnedArc>} */
   const longestByNode = new Map();
   for (const arc of arcs) {
-    const longest = longestByNode.get(arc.node);
-    if (!longest || arc.to - arc.from > longest.to - longest.from) longestByNode.set(arc.node, arc);
+    const longestArc = longestByNode.get(arc.node);
+    if (!longestArc || arc.to - arc.from > longestArc.to - longestArc.from) {
+      longestByNode.set(arc.node, arc);
+    }
   }
   if (longestByNode.size <= MAX_LABELS) return [...longestByNode.values()];
   return arcs.filter(({ node }) => node === selectedNode);
@@ -465,7 +472,7 @@ function arcsToLabel(arcs, tokenCount, selectedNode) {
  * @param {number} ringSize
  */
 function transferShape(transfer, ringSize) {
-  const share = percent(fractionOf(transfer, ringSize));
+  const share = formatPercent(fractionOf(transfer, ringSize));
   return svg(
     "path",
     { class: "lk-handed", d: arcPath(transfer, ringSize, TRANSFER_RADIUS) },
@@ -482,14 +489,14 @@ function tokenShapes(tokens, ringSize) {
   const isCrowded = tokens.length > MAX_LARGE_SYMBOLS;
   const halfLength = isCrowded ? 6 : 10;
   return tokens.map(({ position }) => {
-    const inner = pointAt(position, ringSize, RING_RADIUS - halfLength);
-    const outer = pointAt(position, ringSize, RING_RADIUS + halfLength);
+    const innerPoint = pointAt(position, ringSize, RING_RADIUS - halfLength);
+    const outerPoint = pointAt(position, ringSize, RING_RADIUS + halfLength);
     return svg("line", {
       class: classes("lk-token", isCrowded && "lk-token-thin"),
-      x1: inner.x.toFixed(1),
-      y1: inner.y.toFixed(1),
-      x2: outer.x.toFixed(1),
-      y2: outer.y.toFixed(1),
+      x1: innerPoint.x.toFixed(1),
+      y1: innerPoint.y.toFixed(1),
+      x2: outerPoint.x.toFixed(1),
+      y2: outerPoint.y.toFixed(1),
     });
   });
 }
@@ -532,10 +539,10 @@ function keySymbol({ key, position, owner, holders, isMisplaced }, { x, y }, dot
     `stored at ${holders.join(", ")}`;
   const title = svg("title", {}, description);
   if (isMisplaced) {
-    const arm = 3.4;
-    const falling = `M${x - arm} ${y - arm}L${x + arm} ${y + arm}`;
-    const rising = `M${x + arm} ${y - arm}L${x - arm} ${y + arm}`;
-    return svg("path", { class: "lk-key-wrong", d: falling + rising }, title);
+    const armLength = 3.4;
+    const fallingStroke = `M${x - armLength} ${y - armLength}L${x + armLength} ${y + armLength}`;
+    const risingStroke = `M${x + armLength} ${y - armLength}L${x - armLength} ${y + armLength}`;
+    return svg("path", { class: "lk-key-wrong", d: fallingStroke + risingStroke }, title);
   }
   const dot = { class: "lk-key-dot", cx: x.toFixed(1), cy: y.toFixed(1), r: dotRadius };
   return svg("circle", dot, title);
@@ -573,9 +580,9 @@ class LabelPlacer {
       radius,
       ...this._extendFrom(pointAt(position, ringSize, radius), width),
     }));
-    const chosen = candidates.find((candidate) => this._isFree(candidate)) ?? candidates[0];
-    this._taken.push(chosen);
-    return chosen;
+    const chosenPlace = candidates.find((candidate) => this._isFree(candidate)) ?? candidates[0];
+    this._taken.push(chosenPlace);
+    return chosenPlace;
   }
 
   /**

@@ -10,7 +10,7 @@ const MAX_COLUMNS = 12;
 /** In a larger cluster, only the nodes around the scroll position have a row. */
 const MAX_ROWS = 60;
 /** In such a cluster, this many of the rows lie above the scroll position. */
-const ROWS_ABOVE = 20;
+const ROWS_ABOVE_VIEWPORT = 20;
 /** The rows are replaced only after scrolling by this many. */
 const SCROLL_STEP_ROWS = 10;
 const DEFAULT_ROW_HEIGHT = 26;
@@ -92,8 +92,8 @@ class StateTable {
     const rows = new Map();
     for (const id of ids) {
       const onclick = () => this._handlers.select({ type: "node", id });
-      const existing = this._rows.get(id);
-      rows.set(id, existing ?? html("tr", { onclick }, html("th", { scope: "row" }, id)));
+      const existingRow = this._rows.get(id);
+      rows.set(id, existingRow ?? html("tr", { onclick }, html("th", { scope: "row" }, id)));
     }
     this._rows = rows;
     this._columnsKey = "";
@@ -106,22 +106,26 @@ class StateTable {
     const { nodes } = this._trace;
     const [anyRow] = this._rows.values();
     const rowHeight = anyRow.offsetHeight || DEFAULT_ROW_HEIGHT;
-    const steps = Math.floor(this.element.scrollTop / rowHeight / SCROLL_STEP_ROWS);
-    const first = clamp(steps * SCROLL_STEP_ROWS - ROWS_ABOVE, 0, nodes.length - MAX_ROWS);
-    if (first === this._firstIndex) return;
-    this._firstIndex = first;
+    const scrollSteps = Math.floor(this.element.scrollTop / rowHeight / SCROLL_STEP_ROWS);
+    const firstRow = clamp(
+      scrollSteps * SCROLL_STEP_ROWS - ROWS_ABOVE_VIEWPORT,
+      0,
+      nodes.length - MAX_ROWS,
+    );
+    if (firstRow === this._firstIndex) return;
+    this._firstIndex = firstRow;
 
-    this._setRows(nodes.slice(first, first + MAX_ROWS));
-    if (first > 0) this._body.prepend(spacer(first * rowHeight));
-    this._body.append(spacer((nodes.length - MAX_ROWS - first) * rowHeight));
+    this._setRows(nodes.slice(firstRow, firstRow + MAX_ROWS));
+    if (firstRow > 0) this._body.prepend(spacer(firstRow * rowHeight));
+    this._body.append(spacer((nodes.length - MAX_ROWS - firstRow) * rowHeight));
   }
 
   /** Return the attributes to show: the role, the term, and then in order of appearance. */
   _columnNames() {
     const { attributes } = this._trace;
-    const leading = attributes.includes("term") ? ["role", "term"] : ["role"];
-    const others = attributes.filter((name) => !leading.includes(name));
-    return [...leading, ...others].slice(0, MAX_COLUMNS);
+    const leadingNames = attributes.includes("term") ? ["role", "term"] : ["role"];
+    const otherNames = attributes.filter((name) => !leadingNames.includes(name));
+    return [...leadingNames, ...otherNames].slice(0, MAX_COLUMNS);
   }
 
   /** @param {string[]} names */
