@@ -114,7 +114,8 @@ export class NodeShape {
     setAttribute(
       this.cross,
       "d",
-      `M${-armLength} ${-armLength}L${armLength} ${armLength}M${armLength} ${-armLength}L${-armLength} ${armLength}`,
+      `M${-armLength} ${-armLength}L${armLength} ${armLength}` +
+        `M${armLength} ${-armLength}L${-armLength} ${armLength}`,
     );
     const crownScale = (radius / 30 + 0.1).toFixed(2);
     setAttribute(this.crown, "transform", `translate(0 ${-radius - 2}) scale(${crownScale})`);

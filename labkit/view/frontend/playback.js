@@ -260,7 +260,8 @@ export class Playback extends Steps {
   _measureLag(isStalled, elapsedSeconds) {
     const weight = Math.min(1, elapsedSeconds);
     const producedSeconds = Math.max(0, this.trace.now - this._previousNow);
-    const currentRate = producedSeconds / Math.max(elapsedSeconds, 0.001); // The first frame has no duration.
+    // The first frame has no duration.
+    const currentRate = producedSeconds / Math.max(elapsedSeconds, 0.001);
     this._previousNow = this.trace.now;
 
     this._clusterRate += (currentRate - this._clusterRate) * weight;

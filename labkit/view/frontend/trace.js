@@ -161,7 +161,7 @@ export class Trace {
    * Add events at the end.
    * @param {EventColumns} columns
    * @param {number} [now] How far the run has advanced, which may be beyond its last event.
-   * @param {number} [skipCount] How many leading events to ignore, because the trace has them already.
+   * @param {number} [skipCount] How many leading events to ignore: the trace has them already.
    */
   append(columns, now, skipCount = 0) {
     for (let i = skipCount; i < columns.time.length; i += 1) {
