@@ -83,9 +83,13 @@ def _group_attempts(trace: Trace, meaning: Meaning, last_seq: int) -> list[list[
             continue
 
         serial = getattr(event.data, "serial", None)
-        latest = latest_commands.get(event.node)
-        if latest and serial is not None and getattr(latest[0].data, "serial", None) == serial:
-            latest.append(event)
+        latest_attempts = latest_commands.get(event.node)
+        if (
+            latest_attempts
+            and serial is not None
+            and getattr(latest_attempts[0].data, "serial", None) == serial
+        ):
+            latest_attempts.append(event)
         else:
             latest_commands[event.node] = [event]
             commands.append(latest_commands[event.node])
@@ -109,12 +113,12 @@ def _attempt_outcomes(
 
 def _command_events(first_attempt: Event, outcomes: list[_AttemptOutcome]) -> list[_SequencedEvent]:
     """Return the invocation of a command and, if it has ended, its completion."""
-    types = [outcome.type for outcome in outcomes]
-    if "ok" in types:
+    outcome_types = [outcome.type for outcome in outcomes]
+    if "ok" in outcome_types:
         command_type = "ok"
-        _, completion, operation = outcomes[types.index("ok")]
+        _, completion, operation = outcomes[outcome_types.index("ok")]
     else:
-        command_type = "info" if "info" in types else "fail"
+        command_type = "info" if "info" in outcome_types else "fail"
         _, completion, operation = outcomes[-1]
 
     client = first_attempt.node
@@ -183,10 +187,10 @@ def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | N
     message = explain_violation(verdict) if isinstance(verdict, Linearizability) else verdict.why
 
     # A verdict on a weaker model names no single operation, so the last one of its core is blamed.
-    involved = tuple(getattr(verdict, "core", ()) or getattr(verdict, "operations", ()))
+    involved_ops = tuple(getattr(verdict, "core", ()) or getattr(verdict, "operations", ()))
     culprit = getattr(verdict, "operation", None)
     if culprit is None:
-        culprit = max(involved, key=lambda op: op.end or 0.0, default=None)
+        culprit = max(involved_ops, key=lambda op: op.end or 0.0, default=None)
     last_seq = max(len(trace) - 1, 0)
     if culprit is None or culprit.end is None:
         return Violation(property, message, last_seq, trace.now, verdict=verdict)
@@ -199,7 +203,7 @@ def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | N
     ]
     other_clients = [
         str(op.process)
-        for op in involved
+        for op in involved_ops
         if op.key == culprit.key and (op.time or 0.0) < culprit.end
     ]
     return Violation(

@@ -193,13 +193,13 @@ def _check_session_guarantee(views: Views, guarantee: str, max_steps: int) -> Co
 
     source_of = {read: sources[0] for read, sources in views.sources.items()}
     try:
-        stale = first_stale_read(views.operations, source_of, guarantee, Budget(max_steps))
+        stale_read = first_stale_read(views.operations, source_of, guarantee, Budget(max_steps))
     except BudgetExceeded:
         why = "The search reached its step limit before all reads were checked."
         return Conclusion(UNKNOWN, why)
 
-    if stale is not None:
-        return Conclusion(VIOLATED, stale.why, stale.read.process, stale.core)
+    if stale_read is not None:
+        return Conclusion(VIOLATED, stale_read.why, stale_read.read.process, stale_read.core)
     if views.ambiguous:
         why = f"It is not known which write {next(iter(views.ambiguous))} saw."
         return Conclusion(UNKNOWN, why)
@@ -279,9 +279,9 @@ def consistency(
     for name in IMPLIES:
         implied_by = [other for other in verdicts if verdicts[other] and name in IMPLIES[other]]
         if implied_by:
-            stronger = implied_by[0]
-            why = f"Every history that is {stronger} is also {name}."
-            verdicts[name] = Consistent(name, verdicts[stronger].model, HOLDS, why)
+            stronger_model = implied_by[0]
+            why = f"Every history that is {stronger_model} is also {name}."
+            verdicts[name] = Consistent(name, verdicts[stronger_model].model, HOLDS, why)
         else:
             verdicts[name] = consistent(history, model, name, max_steps=max_steps)
     return ConsistencyTable(verdicts)

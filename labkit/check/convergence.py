@@ -59,10 +59,10 @@ def check_strong_eventual(operations: list[Op], model: Any) -> Conclusion:
     first_reads: dict[tuple[Any, frozenset[Any]], Op] = {}  # by key and elements
     for op in operations:
         if _is_completed_read(op) and isinstance(op.result, tuple):
-            first = first_reads.setdefault((op.key, frozenset(op.result)), op)
-            if _state_read(first, model) != _state_read(op, model):
+            first_read = first_reads.setdefault((op.key, frozenset(op.result)), op)
+            if _state_read(first_read, model) != _state_read(op, model):
                 why = "Two reads show the same updates in different orders."
-                return Conclusion(VIOLATED, why, op.process, core=(first, op))
+                return Conclusion(VIOLATED, why, op.process, core=(first_read, op))
     return check_eventual(operations, model)
 
 
@@ -83,16 +83,20 @@ def find_unwritten_read(operations: list[Op], model: Any) -> Conclusion | None:
 
 def _unwritten_values(read: Op, updates: list[Op], model: Any) -> list[Any]:
     """Return the values or elements in a read's result that are neither initial nor written."""
-    written = [update.value[1] if update.f == "cas" else update.value for update in updates]
-    start = getattr(model, "start", None)
+    written_values = [update.value[1] if update.f == "cas" else update.value for update in updates]
+    initial_state = getattr(model, "start", None)
     if _is_set(model) or isinstance(read.result, tuple):
         elements = read.result or ()
-        return [value for value in elements if value not in written and value not in (start or ())]
+        return [
+            value
+            for value in elements
+            if value not in written_values and value not in (initial_state or ())
+        ]
 
     # The result of concatenations, or of a custom model, need not be any single value written.
-    if any(update.f == "append" for update in updates) or not isinstance(start, tuple):
+    if any(update.f == "append" for update in updates) or not isinstance(initial_state, tuple):
         return []
-    if read.result is None or read.result == start[0] or read.result in written:
+    if read.result is None or read.result == initial_state[0] or read.result in written_values:
         return []
     return [read.result]
 

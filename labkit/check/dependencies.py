@@ -71,31 +71,31 @@ def dependency_graph(versions: VersionHistory) -> nx.DiGraph:
     The nodes are transaction numbers. The attribute "reasons" of an edge maps each of its kinds to
     a `Reason`.
     """
-    effective = versions.effective_transactions()
+    effective_numbers = versions.effective_transactions()
     graph = nx.DiGraph()
-    graph.add_nodes_from(sorted(effective))
+    graph.add_nodes_from(sorted(effective_numbers))
 
-    def add(source: Txn | None, target: Txn | None, kind: str, reason: Reason) -> None:
+    def add_edge(source: Txn | None, target: Txn | None, kind: str, reason: Reason) -> None:
         if source is None or target is None or source is target:
             return
-        if source.number in effective and target.number in effective:
+        if source.number in effective_numbers and target.number in effective_numbers:
             add_dependency(graph, source.number, target.number, kind, reason)
 
     writer_of = versions.writers.get
     for key, successors in versions.successors.items():
-        for old, newer in successors.items():
-            for new in newer:
-                add(writer_of((key, old)), writer_of((key, new)), "ww", Reason(key, old, new))
+        for old, newer_versions in successors.items():
+            for new in newer_versions:
+                add_edge(writer_of((key, old)), writer_of((key, new)), "ww", Reason(key, old, new))
 
     for reader, key, version in versions.reads:
-        add(writer_of((key, version)), reader, "wr", Reason(key, version, version))
+        add_edge(writer_of((key, version)), reader, "wr", Reason(key, version, version))
         for new in versions.successors.get(key, {}).get(version, ()):
-            add(reader, writer_of((key, new)), "rw", Reason(key, version, new))
+            add_edge(reader, writer_of((key, new)), "rw", Reason(key, version, new))
 
-    transactions = [txn for txn in versions.transactions if txn.number in effective]
+    transactions = [txn for txn in versions.transactions if txn.number in effective_numbers]
     no_key = Reason()
     for earlier, later, kind in (*_process_edges(transactions), *_realtime_edges(transactions)):
-        add(earlier, later, kind, no_key)
+        add_edge(earlier, later, kind, no_key)
     return graph
 
 
@@ -120,23 +120,25 @@ def edges_of_kinds(graph: nx.DiGraph, *kinds: str) -> nx.DiGraph:
 
 
 def _process_edges(transactions: list[Txn]) -> Iterator[tuple[Txn, Txn, str]]:
-    latest: dict[Any, Txn] = {}  # by process
+    latest_by_process: dict[Any, Txn] = {}  # by process
     for txn in transactions:
-        previous = latest.get(txn.op.process)
-        if previous is not None and previous.op.completed is not None:
-            yield previous, txn, "process"
-        latest[txn.op.process] = txn
+        previous_txn = latest_by_process.get(txn.op.process)
+        if previous_txn is not None and previous_txn.op.completed is not None:
+            yield previous_txn, txn, "process"
+        latest_by_process[txn.op.process] = txn
 
 
 def _realtime_edges(transactions: list[Txn]) -> Iterator[tuple[Txn, Txn, str]]:
     """Yield the realtime edges, except those that follow from others by transitivity."""
-    by_event = {txn.op.invoked: txn for txn in transactions}
-    by_event |= {txn.op.completed: txn for txn in transactions if txn.op.completed is not None}
+    txns_by_event_index = {txn.op.invoked: txn for txn in transactions}
+    txns_by_event_index |= {
+        txn.op.completed: txn for txn in transactions if txn.op.completed is not None
+    }
 
     # The completed transactions that do not precede another completed one.
     frontier: list[Txn] = []
-    for index in sorted(by_event):
-        txn = by_event[index]
+    for index in sorted(txns_by_event_index):
+        txn = txns_by_event_index[index]
         if index == txn.op.invoked:
             for earlier in frontier:
                 yield earlier, txn, "realtime"
@@ -204,14 +206,14 @@ def _cycles_by_name(
 def _shortest_disjoint(attempts: Iterable[_Cycle | None]) -> list[_Cycle]:
     """Choose short cycles that share no transaction. An attempt that found no cycle is None."""
     cycles = (cycle for cycle in islice(attempts, _MAX_PATHS_TRIED) if cycle is not None)
-    chosen = []
-    used: set[int] = set()
+    chosen_cycles = []
+    used_txns: set[int] = set()
     for cycle in sorted(islice(cycles, _MAX_CYCLES_COMPARED), key=len):
         members = {edge.source for edge in cycle}
-        if used.isdisjoint(members):
-            chosen.append(cycle)
-            used |= members
-    return chosen
+        if used_txns.isdisjoint(members):
+            chosen_cycles.append(cycle)
+            used_txns |= members
+    return chosen_cycles
 
 
 def _edges_along(graph: nx.DiGraph, nodes: list[int], forced_kinds: Mapping[int, str]) -> _Cycle:
@@ -243,9 +245,9 @@ def _single_rw_cycles(
     graph: nx.DiGraph, without_rw: nx.DiGraph, rw_edges: _Pairs
 ) -> Iterator[_Cycle]:
     """Yield cycles that consist of one rw edge and a way back without any."""
-    reachable = _reachability_masks(without_rw)
+    reachable_masks = _reachability_masks(without_rw)
     for source, target in rw_edges:
-        if reachable[target] & (1 << source):
+        if reachable_masks[target] & (1 << source):
             way_back = nx.shortest_path(without_rw, target, source)
             yield _edges_along(graph, [source, *way_back], {0: "rw"})
 

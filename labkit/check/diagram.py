@@ -139,8 +139,10 @@ def picture(operations: Iterable[Op], order: Iterable[Op] = (), culprit: Op | No
         order: A linearization. Each of its operations gets a numbered point where it takes effect.
         culprit: An operation to mark as the one that cannot take effect.
     """
-    drawn = [op for op in operations if op.type != "fail" or op is culprit][:MAX_DRAWN_OPERATIONS]
-    processes = dict.fromkeys(op.process for op in drawn)
+    drawn_ops = [op for op in operations if op.type != "fail" or op is culprit][
+        :MAX_DRAWN_OPERATIONS
+    ]
+    processes = dict.fromkeys(op.process for op in drawn_ops)
     row_centres = {
         process: _VERTICAL_MARGIN + _ROW_HEIGHT * (row + 0.5)
         for row, process in enumerate(processes)
@@ -148,14 +150,14 @@ def picture(operations: Iterable[Op], order: Iterable[Op] = (), culprit: Op | No
     name_length = max((min(MAX_NAME_LENGTH, len(str(name))) for name in processes), default=4)
     left = 28 + _BOLD_CHARACTER_WIDTH * name_length
 
-    points = _linearization_points(drawn, order)
-    xs = _horizontal_layout(drawn, points.values(), left)
+    points = _linearization_points(drawn_ops, order)
+    xs = _horizontal_layout(drawn_ops, points.values(), left)
     # An operation of unknown outcome extends to the right edge, and its label must fit before that.
-    label_ends = [xs[op.invoked] + _label_width(op) for op in drawn if op.completed is None]
+    label_ends = [xs[op.invoked] + _label_width(op) for op in drawn_ops if op.completed is None]
     right = max([left, *xs.values(), *label_ends]) + 10
 
     elements = [_row(str(process), y, left, right) for process, y in row_centres.items()]
-    for op in drawn:
+    for op in drawn_ops:
         end = right if op.completed is None else xs[op.completed]
         top = row_centres[op.process] - _BAR_HEIGHT / 2
         elements.append(_bar(op, xs[op.invoked], end, top, is_culprit=op is culprit))
@@ -165,7 +167,7 @@ def picture(operations: Iterable[Op], order: Iterable[Op] = (), culprit: Op | No
     elements += _numbered_points(positions)
 
     height = 2 * _VERTICAL_MARGIN + _ROW_HEIGHT * max(len(processes), 1)
-    description = "; ".join(map(str, drawn)) or "no operations"
+    description = "; ".join(map(str, drawn_ops)) or "no operations"
     return svg_document(right + _RIGHT_MARGIN, height, description, elements)
 
 
@@ -175,28 +177,32 @@ def violation_picture(operations: Iterable[Op], order: Sequence[Op], culprit: Op
         prefix = order[:MAX_DRAWN_OPERATIONS]
         return picture(sorted(prefix, key=lambda op: op.invoked), prefix)
 
-    started = [op for op in operations if op.invoked < completion_index(culprit)]
-    concurrent = {op for op in started if completion_index(op) >= culprit.invoked}
-    relevant = concurrent | set(order[-_OPERATIONS_BEFORE_VIOLATION:])
-    drawn = [op for op in started if op in relevant][-MAX_DRAWN_OPERATIONS:]
-    return picture(drawn, [op for op in order if op in relevant], culprit)
+    started_ops = [op for op in operations if op.invoked < completion_index(culprit)]
+    concurrent_ops = {op for op in started_ops if completion_index(op) >= culprit.invoked}
+    relevant_ops = concurrent_ops | set(order[-_OPERATIONS_BEFORE_VIOLATION:])
+    drawn_ops = [op for op in started_ops if op in relevant_ops][-MAX_DRAWN_OPERATIONS:]
+    return picture(drawn_ops, [op for op in order if op in relevant_ops], culprit)
 
 
-def _linearization_points(drawn: list[Op], order: Iterable[Op]) -> dict[Op, float]:
+def _linearization_points(drawn_ops: list[Op], order: Iterable[Op]) -> dict[Op, float]:
     """Place each operation's effect as early as its order allows, as a fractional event index."""
     points: dict[Op, float] = {}
     point = 0.0
     for op in order:
-        if op in drawn:
+        if op in drawn_ops:
             point = max(point, op.invoked) + _POINT_OFFSET
             points[op] = point
     return points
 
 
-def _horizontal_layout(drawn: list[Op], points: Iterable[float], left: float) -> dict[float, float]:
+def _horizontal_layout(
+    drawn_ops: list[Op], points: Iterable[float], left: float
+) -> dict[float, float]:
     """Map each event index and each point to its x, leaving room for the operations' labels."""
-    completions: dict[float, Op] = {op.completed: op for op in drawn if op.completed is not None}
-    events = {op.invoked for op in drawn} | completions.keys()
+    completions: dict[float, Op] = {
+        op.completed: op for op in drawn_ops if op.completed is not None
+    }
+    events = {op.invoked for op in drawn_ops} | completions.keys()
 
     xs: dict[float, float] = {}
     x = left
@@ -218,8 +224,8 @@ def _row(name: str, y: float, left: float, right: float) -> str:
     """Draw a process's name and its horizontal line."""
     label_attributes = f'x="12" y="{y + 4:.0f}" font-weight="600" {ink(fill="text")}'
     label = svg_text(brief(name, MAX_NAME_LENGTH), label_attributes)
-    ends = f'x1="{left - 8:.0f}" x2="{right:.0f}" y1="{y}" y2="{y}"'
-    return f'{label}<line {ends} {ink(stroke="line")} opacity=".5"/>'
+    line_coordinates = f'x1="{left - 8:.0f}" x2="{right:.0f}" y1="{y}" y2="{y}"'
+    return f'{label}<line {line_coordinates} {ink(stroke="line")} opacity=".5"/>'
 
 
 def _bar(op: Op, start: float, end: float, top: float, *, is_culprit: bool) -> str:

@@ -30,53 +30,58 @@ class _Accesses:
         writes: By transaction number, the last version that it wrote to each slot.
     """
 
-    def __init__(self, versions: VersionHistory, numbers: list[int]):
+    def __init__(self, versions: VersionHistory, txn_numbers: list[int]):
         keys = dict.fromkeys(key for txn in versions.transactions for _, key, _ in txn.steps)
         slots = {key: slot for slot, key in enumerate(keys)}
         self.initial: _Database = tuple(versions.initial_version(key) for key in keys)
 
-        self.reads: dict[int, list[tuple[int, Any]]] = {number: [] for number in numbers}
+        self.reads: dict[int, list[tuple[int, Any]]] = {
+            txn_number: [] for txn_number in txn_numbers
+        }
         for reader, key, version in versions.reads:
             if reader.number in self.reads:
                 self.reads[reader.number].append((slots[key], version))
         self.writes = {
-            number: {slots[key]: value for key, value in versions.transaction(number).writes()}
-            for number in numbers
+            txn_number: {
+                slots[key]: value for key, value in versions.transaction(txn_number).writes()
+            }
+            for txn_number in txn_numbers
         }
 
-    def reads_match(self, database: _Database, number: int) -> bool:
-        return all(database[slot] == version for slot, version in self.reads[number])
+    def reads_match(self, database: _Database, txn_number: int) -> bool:
+        return all(database[slot] == version for slot, version in self.reads[txn_number])
 
-    def apply_writes(self, database: _Database, number: int) -> _Database:
-        updated = list(database)
-        for slot, version in self.writes[number].items():
-            updated[slot] = version
-        return tuple(updated)
+    def apply_writes(self, database: _Database, txn_number: int) -> _Database:
+        new_database = list(database)
+        for slot, version in self.writes[txn_number].items():
+            new_database[slot] = version
+        return tuple(new_database)
 
 
 def find_serial_order(versions: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Ordering:
     """Search for an order of the transactions that respects the graph and explains every read."""
-    numbers = _in_order_of_completion(versions, graph)
-    items = {number: item for item, number in enumerate(numbers)}
-    accesses = _Accesses(versions, numbers)
+    txn_numbers = _in_order_of_completion(versions, graph)
+    item_of = {txn_number: item for item, txn_number in enumerate(txn_numbers)}
+    accesses = _Accesses(versions, txn_numbers)
 
     def step(database: _Database, item: int) -> _Database | None:
-        if not accesses.reads_match(database, numbers[item]):
+        if not accesses.reads_match(database, txn_numbers[item]):
             return None
-        return accesses.apply_writes(database, numbers[item])
+        return accesses.apply_writes(database, txn_numbers[item])
 
     predecessors = [
-        sum(1 << items[earlier] for earlier in graph.predecessors(number)) for number in numbers
+        sum(1 << item_of[earlier] for earlier in graph.predecessors(txn_number))
+        for txn_number in txn_numbers
     ]
     ordering = find_order(
         predecessors,
         step,
         start=accesses.initial,
-        is_read=[not accesses.writes[number] for number in numbers],
-        is_optional=[False] * len(numbers),
+        is_read=[not accesses.writes[txn_number] for txn_number in txn_numbers],
+        is_optional=[False] * len(txn_numbers),
         budget=budget,
     )
-    return Ordering(ordering.exists, [numbers[item] for item in ordering.order])
+    return Ordering(ordering.exists, [txn_numbers[item] for item in ordering.order])
 
 
 class _Point(NamedTuple):
@@ -97,30 +102,30 @@ def has_snapshot_execution(
     Returns:
         Whether there is such an order, or None if the budget ran out.
     """
-    numbers = _in_order_of_completion(versions, graph)
-    accesses = _Accesses(versions, numbers)
+    txn_numbers = _in_order_of_completion(versions, graph)
+    accesses = _Accesses(versions, txn_numbers)
     points = []
-    for number in numbers:
-        points.append(_Point(number, is_commit=False))
-        if accesses.writes[number]:
-            points.append(_Point(number, is_commit=True))
+    for txn_number in txn_numbers:
+        points.append(_Point(txn_number, is_commit=False))
+        if accesses.writes[txn_number]:
+            points.append(_Point(txn_number, is_commit=True))
 
     # A state is the database, and a set with an entry for each writer that has started and not yet
     # committed. The entry holds the versions that the keys it will write had at its start.
     def step(state: Any, item: int) -> Any:
-        database, running = state
-        number, is_commit = points[item]
-        if not is_commit and not accesses.reads_match(database, number):
+        database, running_writers = state
+        txn_number, is_commit = points[item]
+        if not is_commit and not accesses.reads_match(database, txn_number):
             return None
-        if not accesses.writes[number]:
+        if not accesses.writes[txn_number]:
             return state
 
-        entry = (number, tuple(database[slot] for slot in accesses.writes[number]))
+        entry = (txn_number, tuple(database[slot] for slot in accesses.writes[txn_number]))
         if not is_commit:
-            return database, running | {entry}
-        if entry not in running:
+            return database, running_writers | {entry}
+        if entry not in running_writers:
             return None  # Another transaction has written one of those keys in the meantime.
-        return accesses.apply_writes(database, number), running - {entry}
+        return accesses.apply_writes(database, txn_number), running_writers - {entry}
 
     ordering = find_order(
         _point_predecessors(points, graph),
@@ -159,12 +164,14 @@ def graph_proves_snapshot_isolation(versions: VersionHistory, graph: nx.DiGraph)
         return False
 
     completed_graph = edges_of_kinds(graph, *DATA_KINDS)
-    ranks = {number: rank for rank, number in enumerate(_in_order_of_completion(versions, graph))}
+    ranks = {
+        txn_number: rank for rank, txn_number in enumerate(_in_order_of_completion(versions, graph))
+    }
     for key, successors in versions.successors.items():
-        for unordered in successors.values():
+        for unordered_values in successors.values():
             writers = {
                 versions.writers[key, value].number
-                for value in unordered
+                for value in unordered_values
                 if (key, value) in versions.writers
             }
             for earlier, later in pairwise(sorted(writers, key=ranks.__getitem__)):
@@ -173,15 +180,18 @@ def graph_proves_snapshot_isolation(versions: VersionHistory, graph: nx.DiGraph)
     # Merge each rw edge with a preceding ww or wr edge. A cycle of the result is a cycle without
     # two rw edges in a row.
     without_rw = edges_of_kinds(completed_graph, "ww", "wr")
-    merged = nx.DiGraph(without_rw.edges)
+    merged_graph = nx.DiGraph(without_rw.edges)
     for source, target, reasons in completed_graph.edges(data="reasons"):
         if "rw" in reasons:
-            merged.add_edges_from((earlier, target) for earlier in without_rw.predecessors(source))
-    return nx.is_directed_acyclic_graph(merged)
+            merged_graph.add_edges_from(
+                (earlier, target) for earlier in without_rw.predecessors(source)
+            )
+    return nx.is_directed_acyclic_graph(merged_graph)
 
 
 def _in_order_of_completion(versions: VersionHistory, graph: nx.DiGraph) -> list[int]:
     """Return the transaction numbers in the graph, in the order that is likeliest to be valid."""
     return sorted(
-        graph, key=lambda number: (completion_index(versions.transaction(number).op), number)
+        graph,
+        key=lambda txn_number: (completion_index(versions.transaction(txn_number).op), txn_number),
     )

@@ -20,8 +20,8 @@ def explain_violation(verdict: Linearizability) -> str:
     if culprit.f in REGISTER_READS:
         from_key = "" if culprit.key is None else f" from {show(culprit.key)}"
         observation = f"{culprit.process} read {_describe_value(culprit.result)}{from_key}"
-        same_key = [op for op in verdict.operations if op.key == culprit.key]
-        if reason := _why_read_is_wrong(culprit, same_key):
+        same_key_ops = [op for op in verdict.operations if op.key == culprit.key]
+        if reason := _why_read_is_wrong(culprit, same_key_ops):
             return observation + reason
     else:
         observation = f"“{culprit}” completed"
@@ -66,17 +66,19 @@ def _staleness_witness(read: Op, operations: Sequence[Op]) -> Op | None:
     """
     writes = [op for op in operations if op.f in REGISTER_WRITES]
     source_ends = [completion_index(write) for write in writes if write.value == read.result]
-    sources_end = max(source_ends, default=-1)
-    older_values = {write.value for write in writes if write.invoked <= sources_end}
+    last_source_end = max(source_ends, default=-1)
+    older_values = {write.value for write in writes if write.invoked <= last_source_end}
     newer_values = {write.value for write in writes} - older_values
 
-    earlier = [op for op in operations if op.type == "ok" and completion_index(op) < read.invoked]
+    earlier_ops = [
+        op for op in operations if op.type == "ok" and completion_index(op) < read.invoked
+    ]
     newer_writes = [
         op
-        for op in earlier
-        if op.f in REGISTER_WRITES and op.invoked > sources_end and op.value != read.result
+        for op in earlier_ops
+        if op.f in REGISTER_WRITES and op.invoked > last_source_end and op.value != read.result
     ]
-    newer_reads = [op for op in earlier if op.f in REGISTER_READS and op.result in newer_values]
+    newer_reads = [op for op in earlier_ops if op.f in REGISTER_READS and op.result in newer_values]
     return max(newer_writes or newer_reads, key=completion_index, default=None)
 
 

@@ -13,14 +13,14 @@ from labkit.engine.trace import Event
 
 # The kind of fault that an event begins or ends, by the event's `f`. In addition, "start-X" begins
 # a fault of the kind X, and "stop-X" ends it.
-_BEGINS = {
+_FAULT_BEGUN_BY = {
     "partition": "partition",
     "cut": "partition",
     "crash": "crash",
     "kill": "crash",
     "pause": "pause",
 }
-_ENDS = {"heal": "partition", "restart": "crash", "resume": "pause", "stop": "fault"}
+_FAULT_ENDED_BY = {"heal": "partition", "restart": "crash", "resume": "pause", "stop": "fault"}
 # How a label describes the nodes that a kind of fault affects.
 _NODE_CONDITIONS = {"partition": "cut off", "crash": "down", "pause": "paused"}
 # Jepsen uses these values to select the targets of a fault without naming the nodes.
@@ -74,34 +74,34 @@ def fault_periods(events: list[dict[str, Any]]) -> list[FaultPeriod]:
     """Pair the faults in a history with their repairs, and return them in order of their start."""
     # Jepsen uses "start" in two ways: to restart killed nodes, or to begin what "stop" ends.
     if any(event["process"] in NEMESIS and event.get("f") == "kill" for event in events):
-        begins = _BEGINS
-        ends = _ENDS | {"start": "crash"}
+        fault_begun_by = _FAULT_BEGUN_BY
+        fault_ended_by = _FAULT_ENDED_BY | {"start": "crash"}
     else:
-        begins = _BEGINS | {"start": "fault"}
-        ends = _ENDS
+        fault_begun_by = _FAULT_BEGUN_BY | {"start": "fault"}
+        fault_ended_by = _FAULT_ENDED_BY
 
     periods: list[FaultPeriod] = []
-    active: dict[tuple[str, str], FaultPeriod] = {}  # by kind and target
+    active_faults: dict[tuple[str, str], FaultPeriod] = {}  # by kind and target
     for index, f, event in _nemesis_actions(events):
         target = _describe_target(event.get("value"))
-        kind = begins.get(f) or ends.get(f) or re.sub("^(start|stop)-", "", f)
-        if f in ends or f.startswith("stop-"):
+        kind = fault_begun_by.get(f) or fault_ended_by.get(f) or re.sub("^(start|stop)-", "", f)
+        if f in fault_ended_by or f.startswith("stop-"):
             repaired_kinds = (kind, "cut", "clog") if f == "heal" else (kind,)
-            _end_faults(active, repaired_kinds, target, index)
+            _end_faults(active_faults, repaired_kinds, target, index)
             continue
 
         label = str(event.get("label") or _default_label(kind, target))
-        if f not in begins and not f.startswith("start-"):
+        if f not in fault_begun_by and not f.startswith("start-"):
             periods.append(FaultPeriod(kind, label, start=index, end=index))
             continue
 
         if kind == "partition":
             # There is only one partition at a time, so a new one replaces the previous one.
             target = ""
-            _end_faults(active, (kind,), target, index)
-        if (kind, target) not in active:
-            active[kind, target] = FaultPeriod(kind, label, start=index)
-            periods.append(active[kind, target])
+            _end_faults(active_faults, (kind,), target, index)
+        if (kind, target) not in active_faults:
+            active_faults[kind, target] = FaultPeriod(kind, label, start=index)
+            periods.append(active_faults[kind, target])
     return periods
 
 
@@ -110,16 +110,18 @@ def _nemesis_actions(events: list[dict[str, Any]]) -> Iterator[tuple[int, str, d
 
     Jepsen logs each action twice: when it begins, and with its outcome. The second is skipped.
     """
-    previous: dict[str, Any] = {}
+    previous_event: dict[str, Any] = {}
     for index, event in enumerate(events):
         if event["process"] not in NEMESIS:
             continue
         f = str(event.get("f")).lstrip(":")
-        may_be_outcome = previous.get("value") is None or _is_outcome_report(event.get("value"))
-        if previous.get("f") == f and may_be_outcome:
-            previous = {}
+        may_be_outcome = previous_event.get("value") is None or _is_outcome_report(
+            event.get("value")
+        )
+        if previous_event.get("f") == f and may_be_outcome:
+            previous_event = {}
         else:
-            previous = event
+            previous_event = event
             yield index, f, event
 
 
@@ -131,12 +133,15 @@ def _is_outcome_report(value: Any) -> bool:
 
 
 def _end_faults(
-    active: dict[tuple[str, str], FaultPeriod], kinds: tuple[str, ...], target: str, index: int
+    active_faults: dict[tuple[str, str], FaultPeriod],
+    kinds: tuple[str, ...],
+    target: str,
+    index: int,
 ) -> None:
     """End the active faults of these kinds at a target. An unknown target ("") matches any."""
-    for kind, active_target in list(active):
+    for kind, active_target in list(active_faults):
         if kind in kinds and (not target or active_target in ("", target)):
-            active.pop((kind, active_target)).end = index
+            active_faults.pop((kind, active_target)).end = index
 
 
 def _describe_target(value: Any) -> str:

@@ -32,22 +32,22 @@ def linearize_greedily(plan: SearchPlan, model: Any) -> SearchProgress | None:
 
     path: Path = None
     state = model.start
-    applied: set[int] = set()
-    for position, returning in enumerate(plan.returns):
+    applied_numbers: set[int] = set()
+    for position, returning_number in enumerate(plan.returns):
         candidates = (
             *plan.open_reads[position],
             *plan.open_updates[position],
             *plan.indeterminate_at(position),
         )
-        pending = [number for number in candidates if number not in applied]
-        while returning not in applied:
-            number = strategy.choose(state, pending, returning)
-            if number is None:
+        pending = [op_number for op_number in candidates if op_number not in applied_numbers]
+        while returning_number not in applied_numbers:
+            op_number = strategy.choose(state, pending, returning_number)
+            if op_number is None:
                 return SearchProgress("refuted", path, furthest=position, stuck_states=[(state, 0)])
-            state = model.step(state, *plan.step_arguments[number])
-            path = (number, path)
-            pending.remove(number)
-            applied.add(number)
+            state = model.step(state, *plan.step_arguments[op_number])
+            path = (op_number, path)
+            pending.remove(op_number)
+            applied_numbers.add(op_number)
     return SearchProgress("found", path)
 
 
@@ -59,59 +59,64 @@ class _SetStrategy:
         """Return whether the set only grows, and every read of the whole set returned a list."""
         if any(op.f in ("remove", "delete") for op in plan.operations):
             return False
-        reads = (plan.operations[number] for number in plan.reads)
+        reads = (plan.operations[op_number] for op_number in plan.reads)
         return all(op.f == "contains" or isinstance(op.result or (), Iterable) for op in reads)
 
     def __init__(self, plan: SearchPlan):
         self._operations = plan.operations
 
         # The result of each read of the whole set that has not taken effect yet, by its number.
-        self._results: dict[int, frozenset[Any]] = {}
+        self._unapplied_read_results: dict[int, frozenset[Any]] = {}
         # For each element, how many of those results include it.
         self._times_included: Counter[Any] = Counter()
         # For each element, how many of the remaining "contains" operations returned False.
         self._times_denied: Counter[Any] = Counter()
-        for number in plan.reads:
-            op = plan.operations[number]
+        for op_number in plan.reads:
+            op = plan.operations[op_number]
             if op.f != "contains":
-                self._results[number] = frozenset(op.result or ())
-                self._times_included.update(self._results[number])
+                self._unapplied_read_results[op_number] = frozenset(op.result or ())
+                self._times_included.update(self._unapplied_read_results[op_number])
             elif not op.result:
                 self._times_denied[op.value] += 1
 
-    def choose(self, state: Any, pending: list[int], returning: int) -> int | None:
+    def choose(self, state: Any, pending: list[int], returning_number: int) -> int | None:
         """Return the pending operation that takes effect next, or None if none can."""
         read = self._take_fitting_read(state, pending)
         if read is not None:
             return read
 
         operations = self._operations
-        adds = [number for number in pending if operations[number].f == "add"]
-        for number in adds:
-            element = operations[number].value
-            in_every_result = self._times_included[element] == len(self._results)
+        adds = [op_number for op_number in pending if operations[op_number].f == "add"]
+        for op_number in adds:
+            element = operations[op_number].value
+            in_every_result = self._times_included[element] == len(self._unapplied_read_results)
             if in_every_result and not self._times_denied[element]:
-                return number
+                return op_number
 
         # Without such an add, the history is not linearizable. Continue with the adds that the
         # returning operation needs, so that the verdict blames the read that proves the violation.
-        needed = self._results.get(returning, (operations[returning].value,))
-        for number in adds:
-            if operations[number].value in needed:
-                return number
+        needed_elements = self._unapplied_read_results.get(
+            returning_number, (operations[returning_number].value,)
+        )
+        for op_number in adds:
+            if operations[op_number].value in needed_elements:
+                return op_number
         return None
 
     def _take_fitting_read(self, state: Any, pending: list[int]) -> int | None:
         """Find a pending read whose result fits the state, and remove it from the counts."""
-        for number in pending:
-            op = self._operations[number]
-            if number in self._results and self._results[number] == state:
-                self._times_included.subtract(self._results.pop(number))
-                return number
+        for op_number in pending:
+            op = self._operations[op_number]
+            if (
+                op_number in self._unapplied_read_results
+                and self._unapplied_read_results[op_number] == state
+            ):
+                self._times_included.subtract(self._unapplied_read_results.pop(op_number))
+                return op_number
             if op.f == "contains" and op.result == (op.value in state):
                 if not op.result:
                     self._times_denied[op.value] -= 1
-                return number
+                return op_number
         return None
 
 
@@ -130,8 +135,8 @@ class _QueueStrategy:
 
     def __init__(self, plan: SearchPlan):
         operations = self._operations = plan.operations
-        returned = (operations[number] for number in plan.returns)
-        self._dequeues_by_value = {op.result: op for op in returned if op.f == "dequeue"}
+        returned_ops = (operations[op_number] for op_number in plan.returns)
+        self._dequeues_by_value = {op.result: op for op in returned_ops if op.f == "dequeue"}
         # For each value, the index of the event by which it must have left the queue.
         self._deadlines = {
             value: completion_index(dequeue) for value, dequeue in self._dequeues_by_value.items()
@@ -139,24 +144,31 @@ class _QueueStrategy:
         # The dequeues of unknown outcome that have not taken effect yet.
         self._spare_dequeues = [n for n in plan.indeterminate if operations[n].f == "dequeue"]
 
-    def choose(self, state: Any, pending: list[int], returning: int) -> int | None:
+    def choose(self, state: Any, pending: list[int], returning_number: int) -> int | None:
         """Return the pending operation that takes effect next, or None if none can."""
         operations = self._operations
-        spare = self._spare_dequeues
+        spare_dequeues = self._spare_dequeues
         head = state[0] if state else None
-        if state and head not in self._dequeues_by_value and spare and spare[0] in pending:
-            return spare.pop(0)
-        for number in pending:
-            op = operations[number]
+        if (
+            state
+            and head not in self._dequeues_by_value
+            and spare_dequeues
+            and spare_dequeues[0] in pending
+        ):
+            return spare_dequeues.pop(0)
+        for op_number in pending:
+            op = operations[op_number]
             if op.f == "dequeue" and op.type == "ok" and op.result == head:
-                return number
+                return op_number
 
-        enqueues = [number for number in pending if operations[number].f == "enqueue"]
-        op = operations[returning]
+        enqueues = [op_number for op_number in pending if operations[op_number].f == "enqueue"]
+        op = operations[returning_number]
         if op.f == "dequeue":
             # Its value is not at the head. It can get there only if the queue is empty.
-            matching = [number for number in enqueues if operations[number].value == op.result]
-            return matching[0] if matching and not state else None
+            its_enqueues = [
+                op_number for op_number in enqueues if operations[op_number].value == op.result
+            ]
+            return its_enqueues[0] if its_enqueues and not state else None
 
         # The returning operation is an enqueue. If another value must have left the queue before
         # this one's dequeue begins, then that value must be enqueued first.
@@ -166,7 +178,7 @@ class _QueueStrategy:
         most_urgent = min(enqueues, key=deadline)
         if deadline(most_urgent) < self._earliest_dequeue(op.value, state):
             return most_urgent
-        return returning
+        return returning_number
 
     def _earliest_dequeue(self, value: Any, state: Any) -> float:
         """Return the index of the invocation that would dequeue `value` if it were enqueued now."""

@@ -192,11 +192,11 @@ class History(Displayable):
         history._set_events(events)
         return history
 
-    def place(self, number: int) -> str:
+    def place(self, event_index: int) -> str:
         """Describe where the event with this index is: "event 3", or "h.jsonl, line 4"."""
         if self._file_name is None:
-            return f"event {number}"
-        return f"{self._file_name}, line {self._line_numbers[number]}"
+            return f"event {event_index}"
+        return f"{self._file_name}, line {self._line_numbers[event_index]}"
 
     def drawing(self) -> str:
         """Return the history as a text diagram, with one line for each client.

@@ -60,15 +60,15 @@ def read_history_file(path: str | Path, name: str) -> HistoryFile:
     if json_start := _JSON_START.match(text):
         # Jepsen's JSON is a single array, whereas labkit writes one event in each line.
         from_jepsen = "[" in json_start[0]
-        numbered = list(_decode_events(text, name, "JSON", json.JSONDecoder().raw_decode))
+        numbered_events = list(_decode_events(text, name, "JSON", json.JSONDecoder().raw_decode))
     elif _looks_like_edn(text):
-        numbered = list(_decode_events(text, name, "EDN", _decode_edn_event))
+        numbered_events = list(_decode_events(text, name, "EDN", _decode_edn_event))
     else:
-        numbered = list(_parse_log(text, name))
+        numbered_events = list(_parse_log(text, name))
 
     return HistoryFile(
-        events=[event for _, event in numbered],
-        line_numbers=[line_number for line_number, _ in numbered],
+        events=[event for _, event in numbered_events],
+        line_numbers=[line_number for line_number, _ in numbered_events],
         from_jepsen=from_jepsen,
     )
 
@@ -103,10 +103,10 @@ def _decode_events(text: str, name: str, language: str, decode: _Decoder) -> _Nu
         offset += 1
 
     line_number = 1
-    counted_to = 0  # the offset up to which newlines have been counted
+    counted_offset = 0  # the offset up to which newlines have been counted
     while (offset := _skip_separators(text, offset)) < len(text):
-        line_number += text.count("\n", counted_to, offset)
-        counted_to = offset
+        line_number += text.count("\n", counted_offset, offset)
+        counted_offset = offset
         if text[offset] == closing_bracket:
             closing_bracket = None
             offset += 1
@@ -217,8 +217,8 @@ def _edn_to_json(value: Any) -> Any:
 
 
 def _edn_key_to_json(key: Any) -> str | int:
-    converted = _edn_to_json(key)
-    return converted if isinstance(converted, str | int) else str(converted)
+    json_key = _edn_to_json(key)
+    return json_key if isinstance(json_key, str | int) else str(json_key)
 
 
 def _integers_first(item: Any) -> tuple[int, Any]:

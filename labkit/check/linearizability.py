@@ -143,7 +143,7 @@ def linearizable(
     operations = [op for op in history if op.type != "fail"]
     model = resolve_model(model, operations, history)
     with judging(model, operations, history.place):
-        verdict = _check(operations, model, max_steps)
+        verdict = _check_operations(operations, model, max_steps)
 
     # A timeline knows what the operations mean only for the built-in models.
     is_builtin = type(model) in MODELS.values()
@@ -160,11 +160,11 @@ class _ObjectCheck(NamedTuple):
     progress: SearchProgress
 
 
-def _check(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
+def _check_operations(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
     checks = _prepare_checks(operations, model)
     budget = Budget(max_steps)
-    refuted = [check for check in checks if check.progress.status == "refuted"]
-    failed = refuted[0] if refuted else _run_searches(checks, model, budget)
+    refuted_checks = [check for check in checks if check.progress.status == "refuted"]
+    failed_check = refuted_checks[0] if refuted_checks else _run_searches(checks, model, budget)
 
     decisions = sum(check.progress.decisions for check in checks)
     linearizations = {
@@ -172,8 +172,8 @@ def _check(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
         for key, plan, progress in checks
         if progress.status == "found"
     }
-    if failed is not None:
-        return _violation(failed, model, linearizations, decisions)
+    if failed_check is not None:
+        return _violation_verdict(failed_check, model, linearizations, decisions)
 
     if len(linearizations) == len(checks):
         outcome = HOLDS
@@ -228,8 +228,8 @@ def _run_searches(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _Ob
                     break
             return check
 
-    undecided = [check for check in checks if check.progress.status == "running"]
-    return _search_in_turns(undecided, model, budget)
+    undecided_checks = [check for check in checks if check.progress.status == "running"]
+    return _search_in_turns(undecided_checks, model, budget)
 
 
 def _search_in_turns(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _ObjectCheck | None:
@@ -253,13 +253,13 @@ def _search_in_turns(checks: list[_ObjectCheck], model: Any, budget: Budget) -> 
 # --- Explaining a violation
 
 
-def _violation(
+def _violation_verdict(
     check: _ObjectCheck, model: Any, linearizations: dict[Any, list[Op]], decisions: int
 ) -> Linearizability:
     key, plan, progress = check
-    unpruned = _progress_without_lookahead(plan, model, progress)
-    if unpruned is not None:
-        progress = unpruned
+    unpruned_progress = _progress_without_lookahead(plan, model, progress)
+    if unpruned_progress is not None:
+        progress = unpruned_progress
 
     culprit = plan.operations[plan.returns[progress.furthest]]
     states = _describe_stuck_states(plan, progress, model)
@@ -270,9 +270,11 @@ def _violation(
             f"{culprit} cannot take effect: no client had tried to write {show(value)} before it "
             "returned."
         )
-    elif missing := _elements_missing_from_read(culprit, progress):
-        why = f"{culprit} lacks elements that the set{of_key} held by then: {show(missing)}."
-    elif unpruned is None:
+    elif missing_elements := _elements_missing_from_read(culprit, progress):
+        why = (
+            f"{culprit} lacks elements that the set{of_key} held by then: {show(missing_elements)}."
+        )
+    elif unpruned_progress is None:
         why = (
             f"No order explains {culprit} together with the later results; values tried{of_key}: "
             f"{_list_states(states)}."
@@ -310,12 +312,12 @@ def _progress_without_lookahead(
     if not looked_ahead or _is_stuck_at_unexplainable(plan, progress):
         return progress
 
-    unpruned = SearchProgress()
+    unpruned_progress = SearchProgress()
     budget = Budget(_EXPLANATION_STEPS_PER_OPERATION * len(plan.operations))
-    for _ in search(plan.without_pruning(), model, unpruned, budget):
+    for _ in search(plan.without_pruning(), model, unpruned_progress, budget):
         if budget.left < 0:
             return None
-    return unpruned
+    return unpruned_progress
 
 
 def _is_stuck_at_unexplainable(plan: SearchPlan, progress: SearchProgress) -> bool:
@@ -339,10 +341,10 @@ def _skipped_unobservable_state(plan: SearchPlan, progress: SearchProgress, mode
         return False
     indeterminate = plan.indeterminate_at(progress.furthest)
     for state, mask in progress.stuck_states:
-        for number in indeterminate:
-            if not mask & plan.bits[number]:
-                after = model.step(state, *plan.step_arguments[number])
-                if after is not None and not plan.observable(after):
+        for op_number in indeterminate:
+            if not mask & plan.bits[op_number]:
+                next_state = model.step(state, *plan.step_arguments[op_number])
+                if next_state is not None and not plan.observable(next_state):
                     return True
     return False
 
@@ -361,7 +363,7 @@ def _elements_missing_from_read(read: Op, progress: SearchProgress) -> frozenset
 def _list_states(states: tuple[str, ...]) -> str:
     has_long_state = any(len(state) >= _LONG_STATE_LENGTH for state in states)
     limit = _MAX_LISTED_LONG_STATES if has_long_state else _MAX_LISTED_STATES
-    listed = ", ".join(states[:limit])
+    listed_states = ", ".join(states[:limit])
     if len(states) > limit:
-        return f"{listed} and {len(states) - limit} more"
-    return listed
+        return f"{listed_states} and {len(states) - limit} more"
+    return listed_states

@@ -79,8 +79,8 @@ def _explain_core(core: list[Op]) -> str:
 
 
 def _describe_stale_read(read: Op, earlier: Op) -> str:
-    verb = "read" if earlier.f == "read" else "written"
-    earlier_access = f"{earlier.process} had {verb} {format_access(earlier)}"
+    read_or_written = "read" if earlier.f == "read" else "written"
+    earlier_access = f"{earlier.process} had {read_or_written} {format_access(earlier)}"
     if earlier.process == read.process:
         return f"{earlier_access}, and then read {format_access(read)}."
     return f"{read.process} read {format_access(read)}, after {earlier_access}."

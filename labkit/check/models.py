@@ -152,14 +152,16 @@ class RegisterModel(Specification):
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
         if any(op.f == "cas" and op.result is False for op in operations):
             return None  # A failed cas can depend on a write without revealing its value.
-        observed = {op.result for op in operations if op.f in self.reads and op.type == "ok"}
-        observed |= {op.value[0] for op in operations if op.f == "cas"}
+        observed_values = {op.result for op in operations if op.f in self.reads and op.type == "ok"}
+        observed_values |= {op.value[0] for op in operations if op.f == "cas"}
         if not any(op.f == "append" for op in operations):
-            return lambda state: state[0] in observed
+            return lambda state: state[0] in observed_values
 
         # With appends, a value also matters if it can grow into one that was observed.
-        elements = {element for value in observed if isinstance(value, tuple) for element in value}
-        is_prefix = _prefix_test(observed | elements)
+        elements = {
+            element for value in observed_values if isinstance(value, tuple) for element in value
+        }
+        is_prefix = _prefix_test(observed_values | elements)
 
         def may_grow_into_a_result(state: Any) -> bool:
             (value,) = state
@@ -306,15 +308,15 @@ class SetModel(Specification):
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
         # An element need not be added if no add of it was acknowledged and no read showed it.
-        unseen = {op.value for op in operations if op.f == "add"} - self.start
+        unseen_elements = {op.value for op in operations if op.f == "add"} - self.start
         for op in operations:
             if op.type != "ok":
                 continue
             if op.f in REGISTER_READS and isinstance(op.result, Iterable):
-                unseen.difference_update(op.result)
+                unseen_elements.difference_update(op.result)
             elif op.f == "add" or (op.f == "contains" and op.result):
-                unseen.discard(op.value)
-        return unseen.isdisjoint
+                unseen_elements.discard(op.value)
+        return unseen_elements.isdisjoint
 
 
 class QueueModel(Specification):
@@ -441,11 +443,15 @@ def resolve_model(model: Any, operations: Iterable[Op], history: History | None 
 
 def _why_unsupported(model: Any, op: Op) -> str:
     """Return the reason why a model cannot check an operation, or "" if it can."""
-    supported = getattr(model, "operations", ())
-    if supported and op.f not in supported:
-        names = ", ".join(supported)
+    supported_names = getattr(model, "operations", ())
+    if supported_names and op.f not in supported_names:
+        names = ", ".join(supported_names)
         return f"the model {model.name} has no operation {op.f!r} ({op}); it has {names}"
-    if supported and op.f == "cas" and not (isinstance(op.value, tuple) and len(op.value) == 2):
+    if (
+        supported_names
+        and op.f == "cas"
+        and not (isinstance(op.value, tuple) and len(op.value) == 2)
+    ):
         return f"the value of a cas must be [old, new], not {show(op.value)} ({op})"
     if isinstance(model, QueueModel) and op.f == "enqueue" and op.value is None:
         return f"null is what an empty queue returns, so it cannot be enqueued ({op})"

@@ -66,12 +66,16 @@ def _parse_operation(client: str, word: re.Match[str]) -> Iterator[dict[str, Any
         )
     is_write = operation["letter"] in "Ww"
     value = _parse_value(operation["value"])
-    common = {"process": client, "f": "write" if is_write else "read", "key": operation["key"]}
+    common_fields = {
+        "process": client,
+        "f": "write" if is_write else "read",
+        "key": operation["key"],
+    }
 
     argument = value if is_write else None
-    yield common | {"type": "invoke", "value": argument, "time": word.start()}
+    yield common_fields | {"type": "invoke", "value": argument, "time": word.start()}
     completion_type = "info" if operation["unanswered"] else "ok"
-    yield common | {"type": completion_type, "value": value, "time": word.end() - 1}
+    yield common_fields | {"type": completion_type, "value": value, "time": word.end() - 1}
 
 
 def _parse_value(text: str) -> int | str | None:
@@ -86,14 +90,14 @@ def format_diagram(operations: Iterable[Op]) -> str:
     Raises:
         LabkitError: An operation is neither a read nor a write.
     """
-    drawn = [op for op in operations if op.type != "fail"]
-    for op in drawn:
+    drawn_ops = [op for op in operations if op.type != "fail"]
+    for op in drawn_ops:
         if op.f not in _LETTERS:
             raise LabkitError(f"only reads and writes can be drawn as text, not {op}")
 
-    operations_by_event = {op.invoked: op for op in drawn}
-    operations_by_event |= {op.completed: op for op in drawn if op.completed is not None}
-    lines: dict[Any, str] = {op.process: "" for op in drawn}
+    operations_by_event = {op.invoked: op for op in drawn_ops}
+    operations_by_event |= {op.completed: op for op in drawn_ops if op.completed is not None}
+    lines: dict[Any, str] = {op.process: "" for op in drawn_ops}
     start_columns: dict[Op, int] = {}
     column = 0  # the leftmost column that the next event may use
     for index in sorted(operations_by_event):

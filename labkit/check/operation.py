@@ -199,18 +199,18 @@ def freeze(value: Any) -> Any:
     results compare as in JSON, which has one type of number and a separate boolean type: 1.0 equals
     1, but True does not.
     """
-    kind = type(value)
-    if kind is int or kind is str or value is None:
+    value_type = type(value)
+    if value_type is int or value_type is str or value is None:
         return value
-    if kind is bool:
+    if value_type is bool:
         return Boolean(value)
-    if kind is float and value.is_integer():
+    if value_type is float and value.is_integer():
         return int(value)
-    if kind in (list, tuple):
+    if value_type in (list, tuple):
         return tuple(freeze(item) for item in value)
-    if kind is dict:
+    if value_type is dict:
         return tuple(in_order((freeze(key), freeze(item)) for key, item in value.items()))
-    if kind in (set, frozenset):
+    if value_type in (set, frozenset):
         return frozenset(freeze(item) for item in value)
     return value
 

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from labkit.check.runner import Budget
 
 # To bound its memory, the search gives up after this many pairs of placed items and state.
-_MAX_EXPLORED = 500_000
+_MAX_EXPLORED_STATES = 500_000
 
 # Returns the state after an item, or None if the item's result is impossible in the given state.
 StepFunction = Callable[[Any, int], Any]
@@ -62,7 +62,7 @@ def find_order(
 class _OrderSearch:
     """The search of `find_order`.
 
-    Its methods pass on two masks: the items that are `placed`, and those that are `ready`, which
+    Its methods pass on two masks: the items that are placed, and those that are ready, which
     means that they are not placed but all their predecessors are.
     """
 
@@ -87,14 +87,14 @@ class _OrderSearch:
 
     def run(self, start: Any, budget: Budget) -> Ordering:
         items = range(len(self._predecessors))
-        required = sum(1 << item for item in items if not self._is_optional[item])
-        ready = sum(1 << item for item in items if not self._predecessors[item])
-        placed, ready = self._place_reads(0, ready, start)
+        required_mask = sum(1 << item for item in items if not self._is_optional[item])
+        ready_mask = sum(1 << item for item in items if not self._predecessors[item])
+        placed_mask, ready_mask = self._place_reads(0, ready_mask, start)
 
-        stack = [(placed, ready, self._extensions(placed, ready, start))]
+        stack = [(placed_mask, ready_mask, self._extensions(placed_mask, ready_mask, start))]
         while stack:
-            placed, ready, extensions = stack[-1]
-            if not required & ~placed:
+            placed_mask, ready_mask, extensions = stack[-1]
+            if not required_mask & ~placed_mask:
                 return Ordering(True, self._path)
 
             extension = next(extensions, None)
@@ -103,52 +103,57 @@ class _OrderSearch:
             else:
                 next_placed, next_ready, _ = extension
                 stack.append((next_placed, next_ready, self._extensions(*extension)))
-            if not budget.spend(1 + ready.bit_count()) or len(self._explored) > _MAX_EXPLORED:
+            if (
+                not budget.spend(1 + ready_mask.bit_count())
+                or len(self._explored) > _MAX_EXPLORED_STATES
+            ):
                 return Ordering(None, [])
         return Ordering(False, [])
 
-    def _extensions(self, placed: int, ready: int, state: Any) -> Iterator[tuple[int, int, Any]]:
+    def _extensions(
+        self, placed_mask: int, ready_mask: int, state: Any
+    ) -> Iterator[tuple[int, int, Any]]:
         """Yield each new (placed, ready, state) that one more update leads to.
 
         While the generator is paused, the path ends in that update and the reads that it enabled.
         """
         path_length = len(self._path)
-        for item in _items_in(ready):
+        for item in _items_in(ready_mask):
             if self._is_read[item]:
                 continue
-            after = self._step(state, item)
-            if after is None:
+            next_state = self._step(state, item)
+            if next_state is None:
                 continue
-            if self._is_optional[item] and not self._successors[item] and after == state:
+            if self._is_optional[item] and not self._successors[item] and next_state == state:
                 continue  # Placing this item would achieve nothing.
 
-            next_placed, next_ready = self._place(placed, ready, item)
-            next_placed, next_ready = self._place_reads(next_placed, next_ready, after)
-            if (next_placed, after) not in self._explored:
-                self._explored.add((next_placed, after))
-                yield next_placed, next_ready, after
+            next_placed, next_ready = self._place(placed_mask, ready_mask, item)
+            next_placed, next_ready = self._place_reads(next_placed, next_ready, next_state)
+            if (next_placed, next_state) not in self._explored:
+                self._explored.add((next_placed, next_state))
+                yield next_placed, next_ready, next_state
             del self._path[path_length:]
 
-    def _place(self, placed: int, ready: int, item: int) -> tuple[int, int]:
+    def _place(self, placed_mask: int, ready_mask: int, item: int) -> tuple[int, int]:
         """Append an item to the path, and return the new masks."""
         self._path.append(item)
-        placed |= 1 << item
-        ready &= ~(1 << item)
+        placed_mask |= 1 << item
+        ready_mask &= ~(1 << item)
         predecessors = self._predecessors
         for successor in self._successors[item]:
-            if not predecessors[successor] & ~placed:
-                ready |= 1 << successor
-        return placed, ready
+            if not predecessors[successor] & ~placed_mask:
+                ready_mask |= 1 << successor
+        return placed_mask, ready_mask
 
-    def _place_reads(self, placed: int, ready: int, state: Any) -> tuple[int, int]:
+    def _place_reads(self, placed_mask: int, ready_mask: int, state: Any) -> tuple[int, int]:
         """Place every read that fits the state, including those that become ready on the way."""
         while True:
-            placed_before = placed
-            for item in _items_in(ready):
+            placed_before = placed_mask
+            for item in _items_in(ready_mask):
                 if self._is_read[item] and self._step(state, item) is not None:
-                    placed, ready = self._place(placed, ready, item)
-            if placed == placed_before:
-                return placed, ready
+                    placed_mask, ready_mask = self._place(placed_mask, ready_mask, item)
+            if placed_mask == placed_before:
+                return placed_mask, ready_mask
 
 
 class RegisterRead(NamedTuple):
@@ -176,26 +181,26 @@ def saturate(predecessors: Sequence[int], reads: Sequence[RegisterRead]) -> list
     Returns:
         The extended order, transitively closed. None if it has a cycle, so that no order is valid.
     """
-    direct = list(predecessors)
+    direct_predecessors = list(predecessors)
     for read, source, key_writes in reads:
         if source is not None:
-            direct[read] |= 1 << source
+            direct_predecessors[read] |= 1 << source
         else:
             for write in _items_in(key_writes):
-                direct[write] |= 1 << read
+                direct_predecessors[write] |= 1 << read
 
     while True:
-        closure = _transitive_closure(direct)
+        closure = _transitive_closure(direct_predecessors)
         if closure is None:
             return None
-        if not _exclude_intervening_writes(direct, closure, reads):
+        if not _exclude_intervening_writes(direct_predecessors, closure, reads):
             return closure
 
 
 def _exclude_intervening_writes(
-    direct: list[int], closure: list[int], reads: Sequence[RegisterRead]
+    direct_predecessors: list[int], closure: list[int], reads: Sequence[RegisterRead]
 ) -> bool:
-    """Apply the rules of `saturate` once, adding to `direct`. Return whether anything was new."""
+    """Apply the rules of `saturate` once, to `direct_predecessors`. Return whether it grew."""
     changed = False
     for read, source, key_writes in reads:
         if source is None:
@@ -206,11 +211,11 @@ def _exclude_intervening_writes(
 
         newly_before_source = other_writes & closure[read] & ~closure[source]
         if newly_before_source:
-            direct[source] |= newly_before_source
+            direct_predecessors[source] |= newly_before_source
             changed = True
         for write in _items_in(other_writes):
             if closure[write] & source_bit and not closure[write] & read_bit:
-                direct[write] |= read_bit
+                direct_predecessors[write] |= read_bit
                 changed = True
     return changed
 
@@ -221,27 +226,27 @@ def _transitive_closure(predecessors: Sequence[int]) -> list[int] | None:
     A depth-first search finishes each item after all of its predecessors.
     """
     closure = list(predecessors)
-    finished = 0
+    finished_mask = 0
     for root in range(len(predecessors)):
-        if finished & (1 << root):
+        if finished_mask & (1 << root):
             continue
         stack = [root]
-        on_stack = 1 << root
+        stack_mask = 1 << root
         while stack:
             item = stack[-1]
-            unfinished = predecessors[item] & ~finished
-            if unfinished & on_stack:
+            unfinished_mask = predecessors[item] & ~finished_mask
+            if unfinished_mask & stack_mask:
                 return None
-            if unfinished:
-                predecessor = next(_items_in(unfinished))
+            if unfinished_mask:
+                predecessor = next(_items_in(unfinished_mask))
                 stack.append(predecessor)
-                on_stack |= 1 << predecessor
+                stack_mask |= 1 << predecessor
                 continue
 
             for predecessor in _items_in(predecessors[item]):
                 closure[item] |= closure[predecessor]
-            finished |= 1 << item
-            on_stack &= ~(1 << stack.pop())
+            finished_mask |= 1 << item
+            stack_mask &= ~(1 << stack.pop())
     return closure
 
 

@@ -19,7 +19,7 @@ _CONDITIONAL_OPERATIONS = ("cas", "acquire", "release")
 _MIN_TIMES_FOR_ORDER_CHECK = 12
 
 # The valid types of an event's entries. Building these unions for each event would be slow.
-_NAME_TYPES = str | None
+_OPERATION_NAME_TYPES = str | None
 _PROCESS_TYPES = str | int
 _TIME_TYPES = int | float
 
@@ -58,19 +58,19 @@ def _match_completions(
     events: list[Any], place: Place
 ) -> Iterator[tuple[_IndexedEvent, _IndexedEvent | None]]:
     """Yield each invocation with the next event of its process, or with None if there is none."""
-    pending: dict[Any, _IndexedEvent] = {}  # by process
+    pending_invocations: dict[Any, _IndexedEvent] = {}  # by process
     for index, event in enumerate(events):
         process = event["process"]
         if process in NEMESIS:
             continue
 
         if event["type"] != "invoke":
-            if process not in pending:
+            if process not in pending_invocations:
                 raise LabkitError(
                     f"{place(index)}: the {event['type']!r} event of process {process} has no "
                     "matching invocation"
                 )
-            yield pending.pop(process), (index, event)
+            yield pending_invocations.pop(process), (index, event)
             continue
 
         # A transaction may have no `f`, or be called "read" or "write". Its completion may use the
@@ -78,30 +78,30 @@ def _match_completions(
         may_be_transaction = event.get("f") in (None, "read", "write") and "key" not in event
         if may_be_transaction and _is_list_of_steps(event.get("value")):
             event = event | {"f": "txn", "alias": event.get("f")}
-        if process in pending:
-            earlier_index, earlier = pending[process]
+        if process in pending_invocations:
+            earlier_index, earlier = pending_invocations[process]
             raise LabkitError(
                 f"{place(index)}: process {process} invokes {event['f']!r} while its "
                 f"{earlier['f']!r} ({place(earlier_index)}) is still "
                 "pending; a process may have only one pending operation"
             )
-        pending[process] = (index, event)
+        pending_invocations[process] = (index, event)
 
-    for invocation in pending.values():
+    for invocation in pending_invocations.values():
         yield invocation, None
 
 
 def _make_op(
     invocation: _IndexedEvent, completion: _IndexedEvent | None, independent: bool, place: Place
 ) -> Op:
-    invoked, request = invocation
+    invocation_index, request = invocation
     op_type = "info"
     result: Any = UNKNOWN
-    completed = None
+    completion_index = None
     end_time = None
     try:
         if independent:
-            key, value = _split_pair(request, invoked, place)
+            key, value = _split_pair(request, invocation_index, place)
         else:
             key = request.get("key")
             value = request.get("value")
@@ -115,11 +115,11 @@ def _make_op(
             op_type = response["type"]
             end_time = response.get("time")
             if op_type != "info":
-                completed = index
+                completion_index = index
             if op_type == "ok":
                 result = _result_of(request["f"], completion, independent, place)
     except RecursionError:
-        raise LabkitError(f"{place(invoked)}: the lists are nested too deeply") from None
+        raise LabkitError(f"{place(invocation_index)}: the lists are nested too deeply") from None
 
     return Op(
         process=request["process"],
@@ -128,8 +128,8 @@ def _make_op(
         value=value,
         result=result,
         type=op_type,
-        invoked=invoked,
-        completed=completed,
+        invoked=invocation_index,
+        completed=completion_index,
         time=request.get("time"),
         end=end_time,
     )
@@ -234,7 +234,7 @@ def _event_problem(event: Any) -> str:  # noqa: C901
         return "the event has no 'f', and its value is not a transaction"
     if event_type not in _EVENT_TYPES:
         return f"type {event_type!r} is not one of {', '.join(_EVENT_TYPES)}"
-    if not isinstance(f, _NAME_TYPES):
+    if not isinstance(f, _OPERATION_NAME_TYPES):
         return f"f is {f!r}; it must be the operation's name, such as 'read'"
     if isinstance(process, bool) or not isinstance(process, _PROCESS_TYPES):
         return f"process {process!r} is neither a string nor an integer"

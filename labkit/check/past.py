@@ -207,8 +207,11 @@ class Past:
         """
         if nodes is None:
             nodes = self.nodes
-        running = [node for node in nodes if node in self.up]
-        sides = [[other for other in running if self._can_reach(node, other)] for node in running]
+        running_nodes = [node for node in nodes if node in self.up]
+        sides = [
+            [other for other in running_nodes if self._can_reach(node, other)]
+            for node in running_nodes
+        ]
         for side in sides:
             # Groups can overlap, so check that every member reaches exactly this side.
             if 2 * len(side) > len(nodes) and sides.count(side) == len(side):

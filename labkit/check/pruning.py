@@ -30,32 +30,34 @@ def add_register_constraints(plan: SearchPlan, model: Any) -> None:
         return
     operations = plan.operations
     writers_by_state: dict[Any, list[int]] = {}
-    for number, op in enumerate(operations):
-        if number not in plan.reads and op.f not in model.reads:
-            writers_by_state.setdefault(model.puts(op), []).append(number)
+    for op_number, op in enumerate(operations):
+        if op_number not in plan.reads and op.f not in model.reads:
+            writers_by_state.setdefault(model.puts(op), []).append(op_number)
     if None in writers_by_state:
         return  # There are appends, so a value does not identify its writer.
 
     initial_state = start_of(model)
     plan.effect_known_at = [completion_index(op) for op in operations]
     plan.value_needed_until = [op.invoked for op in operations]
-    for number in plan.returns:
-        observer = operations[number]
-        observed = model.saw(observer)
-        if observed is None or observed == initial_state:
+    for op_number in plan.returns:
+        observer = operations[op_number]
+        observed_state = model.saw(observer)
+        if observed_state is None or observed_state == initial_state:
             continue
         end = completion_index(observer)
 
-        writers = writers_by_state.get(observed, ())
+        writers = writers_by_state.get(observed_state, ())
         if len(writers) == 1:
             (writer,) = writers
             plan.effect_known_at[writer] = min(plan.effect_known_at[writer], end)
             plan.value_needed_until[writer] = max(plan.value_needed_until[writer], observer.invoked)
 
         # A cas cannot have observed its own write.
-        in_time = (writer != number and operations[writer].invoked < end for writer in writers)
-        if plan.unexplainable is None and not any(in_time):
-            plan.unexplainable = number
+        began_in_time = (
+            writer != op_number and operations[writer].invoked < end for writer in writers
+        )
+        if plan.unexplainable is None and not any(began_in_time):
+            plan.unexplainable = op_number
 
 
 def add_upcoming_reads(plan: SearchPlan, model: Any) -> None:
@@ -67,10 +69,10 @@ def add_upcoming_reads(plan: SearchPlan, model: Any) -> None:
     lookahead = _Lookahead(plan, model)
     reads = [n for n in plan.returns if n in plan.reads and operations[n].f in model.reads]
     returned_count = 0
-    for position, returning in enumerate(plan.returns):
-        upcoming = reads[returned_count : returned_count + _MAX_UPCOMING_READS]
-        plan.upcoming_reads.append(lookahead.describe(upcoming, position))
-        if upcoming and upcoming[0] == returning:
+    for position, returning_number in enumerate(plan.returns):
+        next_reads = reads[returned_count : returned_count + _MAX_UPCOMING_READS]
+        plan.upcoming_reads.append(lookahead.describe(next_reads, position))
+        if next_reads and next_reads[0] == returning_number:
             returned_count += 1
 
 
@@ -82,37 +84,43 @@ class _Lookahead:
         self._may_begin = model.may_begin
 
         overwrites = [
-            (number, op)
-            for number, op in enumerate(plan.operations)
-            if number not in plan.reads and op.f != "append"
+            (op_number, op)
+            for op_number, op in enumerate(plan.operations)
+            if op_number not in plan.reads and op.f != "append"
         ]
-        self._completed = [op for _, op in overwrites if op.completed is not None]
-        self._completed_starts = [op.invoked for op in self._completed]
-        self._indeterminate = [number for number, op in overwrites if op.completed is None]
+        self._completed_overwrites = [op for _, op in overwrites if op.completed is not None]
+        self._completed_starts = [op.invoked for op in self._completed_overwrites]
+        self._indeterminate_overwrites = [
+            op_number for op_number, op in overwrites if op.completed is None
+        ]
 
     def describe(self, reads: list[int], position: int) -> tuple[UpcomingRead, ...]:
         """Describe the reads that return next, as seen from the return at `position`."""
         plan = self._plan
         operations = plan.operations
         now = completion_index(operations[plan.returns[position]])
-        first_future = bisect_left(self._completed_starts, now)
+        first_future_index = bisect_left(self._completed_starts, now)
         open_reads = set(plan.open_reads[position])
         open_overwrites = [n for n in plan.open_updates[position] if operations[n].f != "append"]
 
-        upcoming = []
+        upcoming_reads = []
         for read in reads:
             end = completion_index(operations[read])
             result = operations[read].result
-            future = self._completed[first_future : bisect_left(self._completed_starts, end)]
-            if any(self._may_begin(op, result) for op in future):
+            future_overwrites = self._completed_overwrites[
+                first_future_index : bisect_left(self._completed_starts, end)
+            ]
+            if any(self._may_begin(op, result) for op in future_overwrites):
                 break  # A future overwrite can explain this read, whatever the current state is.
 
-            indeterminate = [n for n in self._indeterminate if operations[n].invoked < end]
+            indeterminate = [
+                n for n in self._indeterminate_overwrites if operations[n].invoked < end
+            ]
             overwriter_bits = sum(
-                plan.bits[number]
-                for number in open_overwrites + indeterminate
-                if self._may_begin(operations[number], result)
+                plan.bits[op_number]
+                for op_number in open_overwrites + indeterminate
+                if self._may_begin(operations[op_number], result)
             )
             read_bit = plan.bits[read] if read in open_reads else 0
-            upcoming.append((read_bit, result, overwriter_bits))
-        return tuple(upcoming)
+            upcoming_reads.append((read_bit, result, overwriter_bits))
+        return tuple(upcoming_reads)

@@ -264,7 +264,7 @@ class _Pass:
         self._handlers_by_step_shape: dict[tuple[Any, ...], list[_RuleHandler]] = {}
         self._handlers_by_sent_kind: dict[str, list[_RuleHandler]] = {}
 
-        self._scheduled: list[_ScheduledCheck] = []  # a heap
+        self._scheduled_checks: list[_ScheduledCheck] = []  # a heap
         self._serials = count()  # keeps a rule's checks in order when they are due together
         # The deadlines that start counting once the network is stable, with their rule's index.
         self._awaiting_stability: list[tuple[int, Deadline]] = []
@@ -273,38 +273,38 @@ class _Pass:
         """Read the trace, then call the handlers for the end of the pass."""
         violation = self._read_trace(before)
         is_whole_run = before == math.inf
-        undecided: list[Undecided] = []
+        undecided_errors: list[Undecided] = []
 
         def call_final_handler(rule_index: int, handler: _AnyHandler) -> Violation | None:
             try:
-                return self._call(rule_index, handler, self._past)
+                return self._call_handler(rule_index, handler, self._past)
             except Undecided as error:
-                undecided.append(error)
+                undecided_errors.append(error)
                 return None
 
         # A history checker can find a violation that precedes the one that ended the pass.
-        for rule_index, handler in self._matching("history"):
+        for rule_index, handler in self._matching_handlers("history"):
             candidate = call_final_handler(rule_index, handler)
             if candidate is not None and (violation is None or candidate.seq <= violation.seq):
                 violation = candidate
         if violation is not None or not is_whole_run:
             return violation
 
-        for rule_index, handler in self._matching("end"):
+        for rule_index, handler in self._matching_handlers("end"):
             if violation := call_final_handler(rule_index, handler):
                 return violation
-        if undecided:
-            raise undecided[0]
+        if undecided_errors:
+            raise undecided_errors[0]
         return None
 
     def _read_trace(self, before: float) -> Violation | None:
         """Call the handlers for each step and event, until one reports a violation."""
         past = self._past
-        scheduled = self._scheduled
+        scheduled_checks = self._scheduled_checks
         for item in read_steps(past.trace):
             if item.seq >= before:
                 return None
-            is_check_due = scheduled and scheduled[0].time < item.time
+            is_check_due = scheduled_checks and scheduled_checks[0].time < item.time
             if is_check_due and (violation := self._run_checks_due_before(item.time)):
                 return violation
 
@@ -317,7 +317,7 @@ class _Pass:
             if period_ended:
                 self._restart_stable_deadlines()
             for rule_index, handler, argument in invocations:
-                if violation := self._call(rule_index, handler, past, argument):
+                if violation := self._call_handler(rule_index, handler, past, argument):
                     return violation
 
         # This includes the checks that are due exactly when the run ends.
@@ -328,10 +328,10 @@ class _Pass:
 
     # --- Finding and calling handlers
 
-    def _matching(self, trigger: str, *keys: Any) -> list[_RuleHandler]:
+    def _matching_handlers(self, trigger: str, *keys: Any) -> list[_RuleHandler]:
         """Return the handlers of a trigger that have one of these keys or no key, each once."""
-        by_key = self._handlers[trigger]
-        handlers = (handler for key in (None, *keys) for handler in by_key.get(key, ()))
+        handlers_by_key = self._handlers[trigger]
+        handlers = (handler for key in (None, *keys) for handler in handlers_by_key.get(key, ()))
         return list(dict.fromkeys(handlers))
 
     def _invocations_for_step(self, step: Step) -> list[_Invocation]:
@@ -347,7 +347,7 @@ class _Pass:
         for envelope in step.sent:
             handlers = self._handlers_by_sent_kind.get(envelope.kind)
             if handlers is None:
-                handlers = self._matching("send", envelope.kind)
+                handlers = self._matching_handlers("send", envelope.kind)
                 self._handlers_by_sent_kind[envelope.kind] = handlers
             if handlers:
                 invocations += [(index, handler, envelope) for index, handler in handlers]
@@ -355,15 +355,15 @@ class _Pass:
         return invocations
 
     def _match_step(self, step: Step) -> list[_RuleHandler]:
-        handlers = self._matching("step")
+        handlers = self._matching_handlers("step")
         if step.cause == "boot":
-            handlers += self._matching("boot")
+            handlers += self._matching_handlers("boot")
         if step.message:
-            handlers += self._matching("receive", step.message.kind)
+            handlers += self._matching_handlers("receive", step.message.kind)
         if step.changed:
-            handlers += self._matching("change", *step.changed)
+            handlers += self._matching_handlers("change", *step.changed)
         if step.written:
-            handlers += self._matching("write")
+            handlers += self._matching_handlers("write")
         # A handler with several matching triggers is called only once.
         return sorted(dict.fromkeys(handlers), key=_by_rule_index)
 
@@ -372,16 +372,16 @@ class _Pass:
         argument: Call | Event
         if event.kind in ("invoke", "ok"):
             argument = self._past.last_call(str(event.node))
-            handlers = self._matching(event.kind, argument.kind)
+            handlers = self._matching_handlers(event.kind, argument.kind)
         elif event.kind in FAULTS:
             argument = event
-            handlers = self._matching("fault", event.kind)
+            handlers = self._matching_handlers("fault", event.kind)
         else:
             return []
         handlers.sort(key=_by_rule_index)
         return [(index, handler, argument) for index, handler in handlers]
 
-    def _call(self, rule_index: int, handler: _AnyHandler, *args: Any) -> Violation | None:
+    def _call_handler(self, rule_index: int, handler: _AnyHandler, *args: Any) -> Violation | None:
         """Call a handler with its rule's memory, and schedule the checks that it defers."""
         past = self._past
         past.memory = self._memories[rule_index]
@@ -399,20 +399,22 @@ class _Pass:
             self._awaiting_stability.append((rule_index, deadline))
             return
         time = self._past.now + deadline.seconds
-        heappush(self._scheduled, _ScheduledCheck(time, rule_index, next(self._serials), deadline))
+        heappush(
+            self._scheduled_checks, _ScheduledCheck(time, rule_index, next(self._serials), deadline)
+        )
 
     def _restart_stable_deadlines(self) -> None:
         """Update the deadlines after a stable period has ended, and perhaps a new one has begun."""
-        checks = sorted(self._scheduled)
-        restarted = self._awaiting_stability + [
+        checks = sorted(self._scheduled_checks)
+        deadlines_to_restart = self._awaiting_stability + [
             (check.rule_index, check.deadline)
             for check in checks
             if check.deadline.clock == "stable"
         ]
         self._awaiting_stability = []
         # A sorted list is a heap. It is changed in place, because `_read_trace` refers to it.
-        self._scheduled[:] = [check for check in checks if check.deadline.clock == "real"]
-        for rule_index, deadline in restarted:
+        self._scheduled_checks[:] = [check for check in checks if check.deadline.clock == "real"]
+        for rule_index, deadline in deadlines_to_restart:
             self._schedule(rule_index, deadline)
 
         if self._past.period.since is None:
@@ -423,16 +425,16 @@ class _Pass:
                 self._schedule(rule_index, deadline)
 
     def _run_checks_due_before(self, time: float) -> Violation | None:
-        while self._scheduled and self._scheduled[0].time < time:
-            check = heappop(self._scheduled)
+        while self._scheduled_checks and self._scheduled_checks[0].time < time:
+            check = heappop(self._scheduled_checks)
             self._past.now = check.time
-            if violation := self._call(check.rule_index, check.deadline.check):
+            if violation := self._call_handler(check.rule_index, check.deadline.check):
                 return violation
         return None
 
 
 def _to_violation(rule: Rule, finding: Finding, past: Past) -> Violation:
-    seq, time = _locate(finding, past)
+    seq, time = _locate_finding(finding, past)
     return Violation(
         property=rule.title,
         message=finding.text,
@@ -447,7 +449,7 @@ def _to_violation(rule: Rule, finding: Finding, past: Past) -> Violation:
     )
 
 
-def _locate(finding: Finding, past: Past) -> tuple[int, float]:
+def _locate_finding(finding: Finding, past: Past) -> tuple[int, float]:
     """Return the sequence number and the time of the event that a finding refers to."""
     at = finding.at
     if at is None:

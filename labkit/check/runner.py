@@ -38,12 +38,12 @@ def collector_paused() -> Iterator[None]:
 
     A history has no reference cycles, and scanning it for them costs as much as checking it.
     """
-    collecting = gc.isenabled()
+    was_enabled = gc.isenabled()
     gc.disable()
     try:
         yield
     finally:
-        if collecting:
+        if was_enabled:
             gc.enable()
 
 

@@ -48,7 +48,7 @@ _STEPS_PER_SLICE = 20_000
 # That is done only if there are at most this many.
 _MAX_SORTED_SUCCESSORS = 64
 # A rough size in bytes of a remembered configuration, without its mask and its state.
-_CONFIGURATION_SIZE = 120
+_CONFIGURATION_BYTES = 120
 
 # The operations that have taken effect, as a linked list whose branches can share their beginning:
 # (the number of the last operation, the path before it), or None.
@@ -130,13 +130,15 @@ def make_plan(operations: list[Op], model: Any) -> SearchPlan:
         step_arguments=[(op.f, argument(op), op.result) for op in operations],
         bits=[0] * len(operations),
         reads={
-            number for number, op in enumerate(operations) if op.type == "ok" and never_changes(op)
+            op_number
+            for op_number, op in enumerate(operations)
+            if op.type == "ok" and never_changes(op)
         },
     )
     # A read without a result neither changes nor reveals anything, so it is left out.
     plan.indeterminate = [
-        number
-        for number, op in enumerate(operations)
+        op_number
+        for op_number, op in enumerate(operations)
         if op.completed is None and op.f not in read_names
     ]
     _plan_returns(plan)
@@ -150,45 +152,47 @@ def _plan_returns(plan: SearchPlan) -> None:
     """Sweep over the events, to assign bits and to record what is open at each return."""
     operations = plan.operations
     return_indices = {
-        number: op.completed for number, op in enumerate(operations) if op.completed is not None
+        op_number: op.completed
+        for op_number, op in enumerate(operations)
+        if op.completed is not None
     }
-    events = [(operations[number].invoked, False, number) for number in return_indices]
-    events += [(index, True, number) for number, index in return_indices.items()]
-    indeterminate_starts = [operations[number].invoked for number in plan.indeterminate]
+    events = [(operations[op_number].invoked, False, op_number) for op_number in return_indices]
+    events += [(index, True, op_number) for op_number, index in return_indices.items()]
+    indeterminate_starts = [operations[op_number].invoked for op_number in plan.indeterminate]
 
     free_bits: list[int] = []
     new_reads: list[int] = []
     # These dicts serve as ordered sets.
     open_reads: dict[int, None] = {}
     open_updates: dict[int, None] = {}
-    for index, is_return, number in sorted(events):
-        is_read = number in plan.reads
+    for index, is_return, op_number in sorted(events):
+        is_read = op_number in plan.reads
         open_operations = open_reads if is_read else open_updates
         if is_return:
-            plan.returns.append(number)
+            plan.returns.append(op_number)
             plan.new_reads.append(tuple(new_reads))
             plan.open_reads.append(tuple(open_reads))
             plan.open_updates.append(tuple(sorted(open_updates, key=return_indices.__getitem__)))
             plan.indeterminate_counts.append(bisect_left(indeterminate_starts, index))
             new_reads.clear()
-            del open_operations[number]
-            free_bits.append(plan.bits[number])
+            del open_operations[op_number]
+            free_bits.append(plan.bits[op_number])
         else:
-            plan.bits[number] = free_bits.pop() if free_bits else _new_bit(plan)
-            open_operations[number] = None
+            plan.bits[op_number] = free_bits.pop() if free_bits else _new_bit(plan)
+            open_operations[op_number] = None
             if is_read:
-                new_reads.append(number)
+                new_reads.append(op_number)
 
 
 def _assign_indeterminate_bits(plan: SearchPlan) -> None:
     """Give each indeterminate update a bit of its own, since it never returns to free one."""
     latest_bits: dict[tuple[str, Any], int] = {}  # by name and argument
-    for number in plan.indeterminate:
-        plan.bits[number] = _new_bit(plan)
-        name, argument, _ = plan.step_arguments[number]
+    for op_number in plan.indeterminate:
+        plan.bits[op_number] = _new_bit(plan)
+        name, argument, _ = plan.step_arguments[op_number]
         if (name, argument) in latest_bits:
-            plan.previous_twin_bits[number] = latest_bits[name, argument]
-        latest_bits[name, argument] = plan.bits[number]
+            plan.previous_twin_bits[op_number] = latest_bits[name, argument]
+        latest_bits[name, argument] = plan.bits[op_number]
 
 
 def _new_bit(plan: SearchPlan) -> int:
@@ -251,12 +255,12 @@ def search(  # noqa: C901
     state = start_of(model)
     # Each entry of the stack yields the untried successors of one configuration.
     stack: list[Iterator[Configuration]] = [iter([(0, 0, state, None, None)])]
-    pause_at = budget.left - _STEPS_PER_SLICE
+    pause_at_steps_left = budget.left - _STEPS_PER_SLICE
     while stack:
-        if budget.left <= pause_at:
+        if budget.left <= pause_at_steps_left:
             _record_usage(progress, len(explored), bit_count, state)
             yield
-            pause_at = budget.left - _STEPS_PER_SLICE
+            pause_at_steps_left = budget.left - _STEPS_PER_SLICE
 
         budget.left -= 1
         configuration = next(stack[-1], None)
@@ -272,11 +276,11 @@ def search(  # noqa: C901
                 progress.path = path
                 progress.decisions = len(explored)
                 return
-            for number in new_reads[position]:
-                bit = bits[number]
-                if not mask & bit and step(state, *step_arguments[number]) is not None:
+            for op_number in new_reads[position]:
+                bit = bits[op_number]
+                if not mask & bit and step(state, *step_arguments[op_number]) is not None:
                     mask |= bit
-                    path = (number, path)
+                    path = (op_number, path)
             returning_bit = bits[returns[position]]
             if not mask & returning_bit:
                 break
@@ -285,12 +289,12 @@ def search(  # noqa: C901
 
         # Pack the configuration into one integer, which is cheap to hash and to store.
         state_id = state_ids.setdefault(state, len(state_ids))
-        packed = ((state_id * return_count + position) << bit_count) | mask
-        if packed in explored:
+        packed_configuration = ((state_id * return_count + position) << bit_count) | mask
+        if packed_configuration in explored:
             continue
         if upcoming_reads and _next_read_must_fail(upcoming_reads[position], leads_to, mask, state):
             continue
-        explored.add(packed)
+        explored.add(packed_configuration)
 
         # If the search fails, the furthest return that it reached explains the violation.
         if position >= progress.furthest:
@@ -306,7 +310,9 @@ def search(  # noqa: C901
         candidate_count = len(plan.open_updates[position]) + plan.indeterminate_counts[position]
         if returns[position] in plan.reads and candidate_count <= _MAX_SORTED_SUCCESSORS:
             # First try the successors whose mask shows that the returning read has taken effect.
-            successors = iter(sorted(successors, key=lambda after: not after[1] & returning_bit))
+            successors = iter(
+                sorted(successors, key=lambda successor: not successor[1] & returning_bit)
+            )
         stack.append(successors)
         budget.left -= candidate_count
 
@@ -326,28 +332,38 @@ def _successors(
 
     # In both loops, the comparison with `state_before` skips an update that would make the
     # preceding indeterminate operation pointless.
-    tried: set[tuple[Any, ...]] = set()
-    for number in plan.open_updates[position]:
-        bit = bits[number]
-        arguments = step_arguments[number]
-        if mask & bit or number in blocked or arguments in tried:
+    tried_arguments: set[tuple[Any, ...]] = set()
+    for op_number in plan.open_updates[position]:
+        bit = bits[op_number]
+        arguments = step_arguments[op_number]
+        if mask & bit or op_number in blocked or arguments in tried_arguments:
             continue
-        tried.add(arguments)
-        after = step(state, *arguments)
-        if after is not None and (state_before is None or after != step(state_before, *arguments)):
-            yield _apply_reads(plan, step, (position, mask | bit, after, (number, path), None))
+        tried_arguments.add(arguments)
+        next_state = step(state, *arguments)
+        if next_state is not None and (
+            state_before is None or next_state != step(state_before, *arguments)
+        ):
+            yield _apply_reads(
+                plan, step, (position, mask | bit, next_state, (op_number, path), None)
+            )
 
-    for number in indeterminate:
-        bit = bits[number]
-        twin_bit = plan.previous_twin_bits.get(number, 0)
-        if mask & bit or number in blocked or (twin_bit and not mask & twin_bit):
+    for op_number in indeterminate:
+        bit = bits[op_number]
+        twin_bit = plan.previous_twin_bits.get(op_number, 0)
+        if mask & bit or op_number in blocked or (twin_bit and not mask & twin_bit):
             continue
-        arguments = step_arguments[number]
-        after = step(state, *arguments)
-        if after is None or after == state or (plan.observable and not plan.observable(after)):
+        arguments = step_arguments[op_number]
+        next_state = step(state, *arguments)
+        if (
+            next_state is None
+            or next_state == state
+            or (plan.observable and not plan.observable(next_state))
+        ):
             continue
-        if state_before is None or after != step(state_before, *arguments):
-            yield _apply_reads(plan, step, (position, mask | bit, after, (number, path), state))
+        if state_before is None or next_state != step(state_before, *arguments):
+            yield _apply_reads(
+                plan, step, (position, mask | bit, next_state, (op_number, path), state)
+            )
 
 
 def _apply_reads(
@@ -355,11 +371,11 @@ def _apply_reads(
 ) -> Configuration:
     """Let every open read whose result fits the state take effect."""
     position, mask, state, path, state_before = configuration
-    for number in plan.open_reads[position]:
-        bit = plan.bits[number]
-        if not mask & bit and step(state, *plan.step_arguments[number]) is not None:
+    for op_number in plan.open_reads[position]:
+        bit = plan.bits[op_number]
+        if not mask & bit and step(state, *plan.step_arguments[op_number]) is not None:
             mask |= bit
-            path = (number, path)
+            path = (op_number, path)
             state_before = None
     return position, mask, state, path, state_before
 
@@ -373,18 +389,20 @@ def _blocked_updates(
     effect, because the other one would overwrite that value.
     """
     candidates = (*plan.open_updates[position], *indeterminate)
-    pending = [number for number in candidates if not mask & plan.bits[number]]
+    pending = [op_number for op_number in candidates if not mask & plan.bits[op_number]]
     if len(pending) < 2:
         return set()
 
     known_at = plan.effect_known_at
     needed_until = plan.value_needed_until
-    earliest = min(pending, key=known_at.__getitem__)
-    pending.remove(earliest)
+    earliest_update = min(pending, key=known_at.__getitem__)
+    pending.remove(earliest_update)
     # Each update is compared with the earliest of the others.
-    blocked = {number for number in pending if needed_until[number] > known_at[earliest]}
-    if needed_until[earliest] > min(known_at[number] for number in pending):
-        blocked.add(earliest)
+    blocked = {
+        op_number for op_number in pending if needed_until[op_number] > known_at[earliest_update]
+    }
+    if needed_until[earliest_update] > min(known_at[op_number] for op_number in pending):
+        blocked.add(earliest_update)
     return blocked
 
 
@@ -403,17 +421,17 @@ def _record_usage(
     progress: SearchProgress, explored_count: int, bit_count: int, state: Any
 ) -> None:
     """Update the progress, assuming that each new configuration is as large as the current one."""
-    mask_size = bit_count // 7  # Python stores 30 bits in 4 bytes.
-    configuration_size = _CONFIGURATION_SIZE + mask_size + _estimate_size(state)
-    progress.memory += (explored_count - progress.decisions) * configuration_size
+    mask_bytes = bit_count // 7  # Python stores 30 bits in 4 bytes.
+    configuration_bytes = _CONFIGURATION_BYTES + mask_bytes + _estimate_bytes(state)
+    progress.memory += (explored_count - progress.decisions) * configuration_bytes
     progress.decisions = explored_count
 
 
-def _estimate_size(value: Any) -> int:
+def _estimate_bytes(value: Any) -> int:
     """Estimate the bytes that a state takes. Unlike a measurement, this is the same everywhere."""
     # The constants roughly match the overhead of an object in CPython.
     if isinstance(value, tuple | frozenset):
-        return 60 + sum(map(_estimate_size, value))
+        return 60 + sum(map(_estimate_bytes, value))
     if isinstance(value, str):
         return 50 + len(value)
     return 30
@@ -423,6 +441,6 @@ def operations_on(plan: SearchPlan, path: Path) -> list[Op]:
     """Return the operations of a path, from first to last."""
     operations = []
     while path is not None:
-        number, path = path
-        operations.append(plan.operations[number])
+        op_number, path = path
+        operations.append(plan.operations[op_number])
     return operations[::-1]

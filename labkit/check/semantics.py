@@ -42,7 +42,9 @@ _SYNONYMS = {
     "set": "write",
 }
 # The operations that return no value, so that their reply can only report success or failure.
-_WITHOUT_RESULT = frozenset({"write", "put", "append", "add", "delete", "enqueue", "release"})
+_OPERATIONS_WITHOUT_RESULT = frozenset(
+    {"write", "put", "append", "add", "delete", "enqueue", "release"}
+)
 
 # The field names that are recognized, in order of preference.
 _CAS_OLD_FIELDS = ("old", "expected", "expect")
@@ -86,7 +88,7 @@ def by_name(request: Any, reply: Any) -> dict[str, Any]:
     operation: dict[str, Any] = {"f": f}
     if "key" in fields:
         operation["key"] = fields.pop("key")
-    operation["value"] = _argument(f, fields, class_name)
+    operation["value"] = _find_argument(f, fields, class_name)
 
     if reply is None:
         return operation
@@ -95,8 +97,8 @@ def by_name(request: Any, reply: Any) -> dict[str, Any]:
     if refused(reply):
         return operation | {"type": "fail"}
 
-    result = _result(f, reply, class_name)
-    if f not in _WITHOUT_RESULT:
+    result = _find_result(f, reply, class_name)
+    if f not in _OPERATIONS_WITHOUT_RESULT:
         return operation | {"result": result}
     if result is False:
         return operation | {"type": "fail"}
@@ -131,18 +133,18 @@ def _operation_name(class_name: str) -> str:
     return _SYNONYMS.get(snake_case, snake_case)
 
 
-def _first_present(names: Iterable[str], fields: dict[str, Any]) -> str | None:
+def _first_present_field(names: Iterable[str], fields: dict[str, Any]) -> str | None:
     for name in names:
         if name in fields:
             return name
     return None
 
 
-def _argument(f: str, fields: dict[str, Any], class_name: str) -> Any:
+def _find_argument(f: str, fields: dict[str, Any], class_name: str) -> Any:
     """Find the argument of an operation among the fields of its request, other than the key."""
     if f == "cas":
-        old_field = _first_present(_CAS_OLD_FIELDS, fields)
-        new_field = _first_present(_CAS_NEW_FIELDS, fields)
+        old_field = _first_present_field(_CAS_OLD_FIELDS, fields)
+        new_field = _first_present_field(_CAS_NEW_FIELDS, fields)
         if old_field and new_field:
             return [fields[old_field], fields[new_field]]
         raise LabkitError(
@@ -150,7 +152,7 @@ def _argument(f: str, fields: dict[str, Any], class_name: str) -> Any:
             f"{_OR_PASS_A_MEANING}"
         )
 
-    if field := _first_present(_ARGUMENT_FIELDS, fields):
+    if field := _first_present_field(_ARGUMENT_FIELDS, fields):
         return fields[field]
     if len(fields) > 1:
         raise LabkitError(
@@ -160,17 +162,17 @@ def _argument(f: str, fields: dict[str, Any], class_name: str) -> Any:
     return next(iter(fields.values()), None)
 
 
-def _result(f: str, reply: Any, request_class_name: str) -> Any:
+def _find_result(f: str, reply: Any, request_class_name: str) -> Any:
     """Find the result of an operation among the fields of its reply."""
     fields = plain(reply)
     if not isinstance(fields, dict):
         return fields
     class_name = fields.pop("$", "")
 
-    if f in _WITHOUT_RESULT:
-        field = _first_present(_SUCCESS_FIELDS, fields)
+    if f in _OPERATIONS_WITHOUT_RESULT:
+        field = _first_present_field(_SUCCESS_FIELDS, fields)
         return fields[field] if field else None
-    if field := _first_present(_RESULT_FIELDS, fields):
+    if field := _first_present_field(_RESULT_FIELDS, fields):
         return fields[field]
     if not fields:
         # An empty reply is an acknowledgement, so a conditional operation has succeeded.

@@ -90,10 +90,10 @@ def first_stale_read(
         for op in session:
             if op.completed is None:
                 continue
-            if not _is_write(op) and (stale := client.check_read(op, source_of.get(op))):
-                return stale
-            for known in _writes_learnt_from(op, sessions, source_of, guarantee):
-                client.learn(known)
+            if not _is_write(op) and (stale_read := client.check_read(op, source_of.get(op))):
+                return stale_read
+            for known_write in _writes_learnt_from(op, sessions, source_of, guarantee):
+                client.learn(known_write)
     return None
 
 
@@ -107,50 +107,59 @@ class _ClientKnowledge:
     """The writes that one client knows of, and the order of writes that its reads have implied."""
 
     def __init__(self, common_order: _WriteOrder, budget: Budget):
-        self._order = {write: dict(newer) for write, newer in common_order.items()}
+        self._write_order = {
+            write: dict(newer_writes) for write, newer_writes in common_order.items()
+        }
         self._known_by_key: dict[Any, dict[Op, _KnownWrite]] = {}  # most recently learnt last
         self._budget = budget
 
-    def learn(self, known: _KnownWrite) -> None:
-        known_writes = self._known_by_key.setdefault(known.write.key, {})
-        known_writes.pop(known.write, None)
-        known_writes[known.write] = known
+    def learn(self, known_write: _KnownWrite) -> None:
+        known_writes = self._known_by_key.setdefault(known_write.write.key, {})
+        known_writes.pop(known_write.write, None)
+        known_writes[known_write.write] = known_write
 
     def check_read(self, read: Op, source: Op | None) -> StaleRead | None:
         """Report a stale read, or else record that its source is newer than all known writes."""
         known_writes = self._known_by_key.get(read.key, {})
-        newer = {} if source is None else self._at_least_as_new_as(source)
-        cost = 1 + len(known_writes) + sum(len(self._order[write]) for write in newer)
+        newer_writes = {} if source is None else self._at_least_as_new_as(source)
+        cost = 1 + len(known_writes) + sum(len(self._write_order[write]) for write in newer_writes)
         if not self._budget.spend(cost):
             raise BudgetExceeded
 
-        for write, known in reversed(known_writes.items()):
+        for write, known_write in reversed(known_writes.items()):
             if write is source:
                 continue
             if source is None:
-                return _stale_read(read, known, evidence=())
-            if write in newer:
-                return _stale_read(read, known, evidence=(source, *newer[write]))
-            self._order[write].setdefault(source, (read, *known.evidence))
+                return _stale_read(read, known_write, evidence=())
+            if write in newer_writes:
+                return _stale_read(read, known_write, evidence=(source, *newer_writes[write]))
+            self._write_order[write].setdefault(source, (read, *known_write.evidence))
         return None
 
     def _at_least_as_new_as(self, start: Op) -> dict[Op, _Evidence]:
         """Return the writes reachable from `start`, each with the evidence on a shortest path."""
-        reached: dict[Op, _Evidence] = {start: ()}
+        evidence_by_write: dict[Op, _Evidence] = {start: ()}
         queue = deque([start])
         while queue:
             write = queue.popleft()
-            for newer, evidence in self._order[write].items():
-                if newer not in reached:
-                    reached[newer] = (*reached[write], newer, *evidence)
-                    queue.append(newer)
-        return reached
+            for newer_write, evidence in self._write_order[write].items():
+                if newer_write not in evidence_by_write:
+                    evidence_by_write[newer_write] = (
+                        *evidence_by_write[write],
+                        newer_write,
+                        *evidence,
+                    )
+                    queue.append(newer_write)
+        return evidence_by_write
 
 
-def _stale_read(read: Op, known: _KnownWrite, evidence: _Evidence) -> StaleRead:
+def _stale_read(read: Op, known_write: _KnownWrite, evidence: _Evidence) -> StaleRead:
     """Report a read of something older than a known write. `evidence` shows that it is older."""
-    core = {known.write, read, *known.evidence, *evidence}
-    why = f"{known.cause}, and then read {format_access(read)}, which is older{known.detail}."
+    core = {known_write.write, read, *known_write.evidence, *evidence}
+    why = (
+        f"{known_write.cause}, and then read {format_access(read)}, which is "
+        f"older{known_write.detail}."
+    )
     return StaleRead(why, read, tuple(sorted(core, key=lambda op: op.invoked)))
 
 
@@ -172,15 +181,15 @@ def _writes_learnt_from(
         return
 
     author = source.process
-    written = format_access(source)
+    source_access = format_access(source)
     for earlier in sessions[author]:
         if earlier.invoked >= source.invoked:
             break
         if guarantee == "monotonic-writes" and _is_write(earlier) and earlier.completed is not None:
-            detail = f": {author} had written {format_access(earlier)} before {written}"
+            detail = f": {author} had written {format_access(earlier)} before {source_access}"
             yield _KnownWrite(earlier, (op, source), cause, detail)
         elif guarantee == "writes-follow-reads" and earlier in source_of:
-            detail = f": {author} had read {format_access(earlier)} before writing {written}"
+            detail = f": {author} had read {format_access(earlier)} before writing {source_access}"
             yield _KnownWrite(source_of[earlier], (op, source, earlier), cause, detail)
 
 

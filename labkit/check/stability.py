@@ -138,18 +138,18 @@ class StablePeriod:
 
         applies_everywhere = not sender and not receiver and includes_clients
         for name, value in settings.items():
-            faulty = self._faulty_links.setdefault(name, set())
+            faulty_links = self._faulty_links.setdefault(name, set())
             if _is_harmful(name, value):
-                faulty |= links
+                faulty_links |= links
             elif applies_everywhere:
-                faulty.clear()
+                faulty_links.clear()
             else:
-                faulty -= {link for link in faulty if self._is_among(link, links)}
+                faulty_links -= {link for link in faulty_links if self._is_among(link, links)}
 
     def _is_among(self, link: _Link, links: set[_Link]) -> bool:
         """Return whether `links` contains a link, where `_ANY_CLIENT` matches each client."""
-        generalized = tuple(end if end in self._nodes else _ANY_CLIENT for end in link)
-        return link in links or generalized in links
+        generalized_link = tuple(end if end in self._nodes else _ANY_CLIENT for end in link)
+        return link in links or generalized_link in links
 
 
 def _is_harmful(setting: str, value: Any) -> bool:
@@ -159,7 +159,7 @@ def _is_harmful(setting: str, value: Any) -> bool:
     if setting != "latency":
         return bool(value)
 
-    highest = value[-1] if isinstance(value, list) else value
-    if isinstance(highest, int | float):
-        return highest > MAX_NORMAL_LATENCY
-    return highest is not None  # Any other kind of latency has no known bound.
+    highest_latency = value[-1] if isinstance(value, list) else value
+    if isinstance(highest_latency, int | float):
+        return highest_latency > MAX_NORMAL_LATENCY
+    return highest_latency is not None  # Any other kind of latency has no known bound.

@@ -24,7 +24,7 @@ _REMOVALS = ("delete", "remove")
 _WRITES = (*ADDITIONS, *_REMOVALS, "write", "put", "cas")
 _KNOWN_OPERATIONS = (*REGISTER_READS, *_WRITES, "contains")
 # What a read of a missing key can return.
-_ABSENT = (None, "")
+_ABSENT_VALUES = (None, "")
 
 # Each read, with the writes that it missed.
 _MissedWrites = Iterator[tuple[Op, list[Op]]]
@@ -43,22 +43,22 @@ class Staleness:
 
     def __init__(self, history: History):
         # The result False marks a cas that changed nothing.
-        effective = [op for op in history if op.type != "fail" and op.result is not False]
-        self.acknowledged = [op for op in effective if op.f in _WRITES and op.type == "ok"]
+        effective_ops = [op for op in history if op.type != "fail" and op.result is not False]
+        self.acknowledged = [op for op in effective_ops if op.f in _WRITES and op.type == "ok"]
         operations_by_key: dict[Any, list[Op]] = {}
-        for op in effective:
+        for op in effective_ops:
             operations_by_key.setdefault(op.key, []).append(op)
 
         self.missed: dict[Op, list[Op]] = {}
         self.final_reads: dict[Any, list[Op]] = {}
-        writes_end = max(map(completion_index, self.acknowledged), default=-1)
+        last_write_end = max(map(completion_index, self.acknowledged), default=-1)
         for key, operations in operations_by_key.items():
             reads = [op for op in operations if op.f in REGISTER_READS and op.type == "ok"]
             self.missed.update(_missed_writes(operations, reads, history.initial_value(key)))
             late_reads = [
                 read
                 for read in reads
-                if read.invoked > writes_end and not _began_during_partition(read, history)
+                if read.invoked > last_write_end and not _began_during_partition(read, history)
             ]
             self.final_reads[key] = list({read.process: read for read in late_reads}.values())
 
@@ -76,44 +76,44 @@ class Staleness:
         for reads in self.final_reads.values():
             for read in reads:
                 miss_counts.update(self.missed[read])
-        checked = [write for write in self.acknowledged if self.final_reads[write.key]]
-        survivors = [write for write in checked if miss_counts[write] == 0]
+        checked_writes = [write for write in self.acknowledged if self.final_reads[write.key]]
+        survivors = [write for write in checked_writes if miss_counts[write] == 0]
         last_survivor_start = max((write.invoked for write in survivors), default=-1)
-        lagging = self._lagging_processes()
+        lagging_processes = self._lagging_processes()
 
         def may_be_late(write: Op) -> bool:
             if completion_index(write) < last_survivor_start:
                 return False
-            if all(read.process in lagging for read in self.final_reads[write.key]):
+            if all(read.process in lagging_processes for read in self.final_reads[write.key]):
                 return True
             return not has_faults and write.f not in ADDITIONS
 
         return [
             write
-            for write in checked
+            for write in checked_writes
             if miss_counts[write] == len(self.final_reads[write.key]) and not may_be_late(write)
         ]
 
     def _lagging_processes(self) -> set[Any]:
         """Return the processes that missed a write in one read, and no longer did in the next."""
-        lagging = set()
+        lagging_processes = set()
         previously_missed: dict[Any, set[Op]] = {}  # by process and key
         for read, writes in self.missed.items():
-            missed = set(writes)
-            if not missed.issuperset(previously_missed.get((read.process, read.key), ())):
-                lagging.add(read.process)
-            previously_missed[read.process, read.key] = missed
-        return lagging
+            missed_writes = set(writes)
+            if not missed_writes.issuperset(previously_missed.get((read.process, read.key), ())):
+                lagging_processes.add(read.process)
+            previously_missed[read.process, read.key] = missed_writes
+        return lagging_processes
 
     def _find_stale_reads(self, history: History) -> dict[Op, Op]:
         lost = set(self.lost)
-        stale = {}
+        missed_write_by_read = {}
         for op in history:
             for write in self.missed.get(op, ()):
                 if write not in lost:
-                    stale[op] = write
+                    missed_write_by_read[op] = write
                     break
-        return stale
+        return missed_write_by_read
 
 
 def lost_writes(history: History) -> list[Op]:
@@ -157,13 +157,15 @@ def _missed_additions(writes: list[Op], reads: list[Op]) -> _MissedWrites:
     periods = _visibility_periods(writes, reads)
     for read in reads:
         end = completion_index(read)
-        expected = [op for op, since, until in periods if since < read.invoked and end < until]
+        expected_additions = [
+            op for op, since, until in periods if since < read.invoked and end < until
+        ]
         result = () if read.result is None else read.result
         if isinstance(result, tuple | frozenset):
             elements = set(result)
-            yield read, [op for op in expected if op.value not in elements]
+            yield read, [op for op in expected_additions if op.value not in elements]
         elif isinstance(result, str):
-            yield read, [op for op in expected if str(op.value) not in result]
+            yield read, [op for op in expected_additions if str(op.value) not in result]
         else:
             yield read, []  # A counter does not show which additions it includes.
 
@@ -175,21 +177,23 @@ def _visibility_periods(writes: list[Op], reads: list[Op]) -> list[tuple[Op, flo
     times_added = Counter(op.value for op in additions)
 
     # For each element, the completion of the first read that showed it.
-    first_seen: dict[Any, float] = {}
+    first_seen_at: dict[Any, float] = {}
     for read in sorted(reads, key=completion_index, reverse=True):
         if isinstance(read.result, tuple | frozenset):
-            first_seen |= dict.fromkeys(read.result, completion_index(read))
+            first_seen_at |= dict.fromkeys(read.result, completion_index(read))
 
     periods = []
     for addition in additions:
-        since = completion_index(addition)
+        visible_from = completion_index(addition)
         # A read proves that the addition has taken effect only if nothing else can have put the
         # element there.
-        seen_at = first_seen.get(addition.value, inf)
+        seen_at = first_seen_at.get(addition.value, inf)
         if times_added[addition.value] == 1 and not other_writes and seen_at > addition.invoked:
-            since = min(since, seen_at)
-        until = min((op.invoked for op in other_writes if _may_undo(op, addition)), default=inf)
-        periods.append((addition, since, until))
+            visible_from = min(visible_from, seen_at)
+        visible_until = min(
+            (op.invoked for op in other_writes if _may_undo(op, addition)), default=inf
+        )
+        periods.append((addition, visible_from, visible_until))
     return periods
 
 
@@ -210,34 +214,36 @@ def _missed_overwrites(writes: list[Op], reads: list[Op], initial: Any) -> _Miss
     for write in writes:
         for value in _values_left_by(write):
             writes_by_value.setdefault(value, []).append(write)
-    initial_values = (*_ABSENT, initial)
+    initial_values = (*_ABSENT_VALUES, initial)
 
     # A write has taken effect once it is acknowledged, or a read has seen a value only it wrote.
-    effective_by = {write: completion_index(write) for write in writes}
+    effect_known_at = {write: completion_index(write) for write in writes}
     for read in reads:
         sources = writes_by_value.get(read.result, [])
         end = completion_index(read)
         if len(sources) == 1 and read.result not in initial_values and sources[0].invoked < end:
-            effective_by[sources[0]] = min(effective_by[sources[0]], end)
+            effect_known_at[sources[0]] = min(effect_known_at[sources[0]], end)
 
-    starts = [write.invoked for write in writes]
+    write_starts = [write.invoked for write in writes]
     for read in reads:
         end = completion_index(read)
         sources = [write for write in writes_by_value.get(read.result, ()) if write.invoked < end]
         if sources:
-            written_by = max(effective_by[source] for source in sources)
+            written_at = max(effect_known_at[source] for source in sources)
         elif read.result in initial_values:
-            written_by = -1
+            written_at = -1
         else:
-            written_by = inf  # Nobody wrote this value, so nothing is known to be newer.
-        newer = writes[bisect_right(starts, written_by) : bisect_left(starts, read.invoked)]
-        yield read, [write for write in newer if effective_by[write] < read.invoked]
+            written_at = inf  # Nobody wrote this value, so nothing is known to be newer.
+        newer_writes = writes[
+            bisect_right(write_starts, written_at) : bisect_left(write_starts, read.invoked)
+        ]
+        yield read, [write for write in newer_writes if effect_known_at[write] < read.invoked]
 
 
 def _values_left_by(write: Op) -> tuple[Any, ...]:
     """Return what a read of a register may return directly after this write."""
     if write.f in _REMOVALS:
-        return _ABSENT
+        return _ABSENT_VALUES
     if write.f == "cas" and isinstance(write.value, tuple):
         return (write.value[-1],)
     return (write.value,)

@@ -278,8 +278,10 @@ def read_steps(trace: Trace) -> Iterator[Step | Event]:  # noqa: C901
                     yield _attach_envelope(Event(seq, *record), envelopes)
                     continue
                 cause = _CAUSES.get(kind, "wakeup")
-                before = attributes[node]
-                step = Step(node, time, seq, seq, cause, before=before, after=before)
+                attributes_before = attributes[node]
+                step = Step(
+                    node, time, seq, seq, cause, before=attributes_before, after=attributes_before
+                )
                 has_state = False
 
             # Add the event to the step.

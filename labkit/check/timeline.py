@@ -28,7 +28,7 @@ from labkit.errors import LabkitError
 
 _MAX_NAMED_FAULTS = 2  # A sentence names this many faults, and only counts the rest.
 
-_TIMELINE = """
+_TIMELINE_TEMPLATE = """
 <p class="said {{ outcome }}">{% if title %}<b>{{ title }}</b><br>{% endif %}{{ sentence }}</p>
 {{ image|safe }}
 {% if examples %}
@@ -95,9 +95,9 @@ class Timeline(Displayable):
 
     def __repr__(self) -> str:
         lines = [line for line in (self.title, self.sentence) if line]
-        counts = [f"{count:,} {status}" for status, count in self.counts.items() if count]
-        if counts:
-            lines.append(f"Operations: {', '.join(counts)}.")
+        status_counts = [f"{count:,} {status}" for status, count in self.counts.items() if count]
+        if status_counts:
+            lines.append(f"Operations: {', '.join(status_counts)}.")
         for number, example in enumerate(self.examples.values(), 1):
             lines.append(f"{number}. {example}".replace("\n", "\n   "))
         return "\n".join(lines)
@@ -113,7 +113,7 @@ class Timeline(Displayable):
             examples.append((name, meaning, [line.strip() for line in evidence]))
 
         body = markup(
-            _TIMELINE,
+            _TIMELINE_TEMPLATE,
             outcome=self.outcome,
             title=self.title,
             sentence=self.sentence,
@@ -176,15 +176,15 @@ def timeline(
 
 def _infer_model(history: History) -> str | None:
     """Return the name of the first built-in model that has all of the history's operations."""
-    names = {op.f for op in history}
+    operation_names = {op.f for op in history}
     reads_numbers = any(
         op.f in REGISTER_READS and type(op.result) in (int, float) for op in history
     )
-    if "add" in names and reads_numbers:
+    if "add" in operation_names and reads_numbers:
         return None  # This is a counter, although its operations are named like those of a set.
 
     for name, model in MODELS.items():
-        if names <= set(model().operations):
+        if operation_names <= set(model().operations):
             return name
     return None
 
@@ -305,23 +305,23 @@ def _check_transactions(
     verdict = serializable(history, model, consistency=consistency, max_steps=max_steps)
     result.verdict = verdict
     result.outcome = verdict.outcome
-    involved = [verdict.transactions[name] for name in verdict.involved]
-    result.statuses |= dict.fromkeys(involved, "anomaly")
+    involved_ops = [verdict.transactions[name] for name in verdict.involved]
+    result.statuses |= dict.fromkeys(involved_ops, "anomaly")
     for kind, anomaly in verdict.examples().items():
         result.examples[kind] = verdict.explain(anomaly)
         result.numbered.append(verdict.transactions[anomaly.transactions[-1]])
 
-    committed = _plural(sum(op.type == "ok" for op in history), "committed transaction")
-    if involved:
-        when = _describe_when(history, Clock(history), involved)
+    committed_phrase = _plural(sum(op.type == "ok" for op in history), "committed transaction")
+    if involved_ops:
+        when = _describe_when(history, Clock(history), involved_ops)
         summary = (
-            f"At least {len(involved):,} of {_plural(len(history), 'transaction')} take part "
+            f"At least {len(involved_ops):,} of {_plural(len(history), 'transaction')} take part "
             f"in an anomaly ({', '.join(result.examples)}), found {when}"
         )
     elif VIOLATED in verdict.levels.values():
-        summary = f"No order explains the {committed}."
+        summary = f"No order explains the {committed_phrase}."
     else:
-        summary = f"No anomaly was found in {committed}."
+        summary = f"No anomaly was found in {committed_phrase}."
 
     result.sentence = f"{summary} {_describe_levels(verdict.levels)}"
     if verdict.outcome == UNKNOWN:
@@ -330,13 +330,13 @@ def _check_transactions(
 
 def _describe_levels(levels: dict[str, str]) -> str:
     """Name the strongest isolation level that holds, and the weakest that is violated."""
-    satisfied = [level for level, outcome in levels.items() if outcome == HOLDS]
-    violated = [level for level, outcome in levels.items() if outcome == VIOLATED]
+    satisfied_levels = [level for level, outcome in levels.items() if outcome == HOLDS]
+    violated_levels = [level for level, outcome in levels.items() if outcome == VIOLATED]
     clauses = []
-    if satisfied:
-        clauses.append(f"satisfies {satisfied[-1]}")
-    if violated:
-        clauses.append(f"violates {violated[0]}")
+    if satisfied_levels:
+        clauses.append(f"satisfies {satisfied_levels[-1]}")
+    if violated_levels:
+        clauses.append(f"violates {violated_levels[0]}")
     return f"The history {' but '.join(clauses)}."
 
 
@@ -352,41 +352,43 @@ def _verb_forms(count: int) -> tuple[str, str]:
     return ("is", "It was") if count == 1 else ("are", "They were")
 
 
-def _last_event(op: Op) -> int:
+def _last_event_index(op: Op) -> int:
     """Return the index of an operation's completion, or of its invocation if it has none."""
     return op.invoked if op.completed is None else op.completed
 
 
 def _describe_operation(op: Op, clock: Clock) -> str:
-    verb = "answered" if op.type == "ok" else "sent"
-    return f"{process_name(op.process)}: {op.call}, {verb} {clock.describe(_last_event(op))}"
+    action = "answered" if op.type == "ok" else "sent"
+    return (
+        f"{process_name(op.process)}: {op.call}, {action} {clock.describe(_last_event_index(op))}"
+    )
 
 
 def _describe_when(history: History, clock: Clock, operations: Sequence[Op]) -> str:
     """End a sentence with the time at which operations ended, and add one about related faults."""
-    ends = [_last_event(op) for op in operations]
-    text = clock.describe(min(ends), max(ends))
+    end_indices = [_last_event_index(op) for op in operations]
+    text = clock.describe(min(end_indices), max(end_indices))
     processes = {op.process for op in operations}
     if len(processes) == 1 and len(operations) > 1:
         text += f", all for {process_name(operations[0].process)}"
 
     start = min(op.invoked for op in operations)
-    end = max(ends)
-    concurrent = [
+    end = max(end_indices)
+    concurrent_faults = [
         fault
         for fault in history.faults
         if fault.start < end and (fault.end is None or fault.end > start)
     ]
-    if concurrent:
-        faults = [_describe_fault(fault, clock) for fault in concurrent[:_MAX_NAMED_FAULTS]]
-        if len(concurrent) > _MAX_NAMED_FAULTS:
-            faults.append(f"and {len(concurrent) - _MAX_NAMED_FAULTS} more")
+    if concurrent_faults:
+        faults = [_describe_fault(fault, clock) for fault in concurrent_faults[:_MAX_NAMED_FAULTS]]
+        if len(concurrent_faults) > _MAX_NAMED_FAULTS:
+            faults.append(f"and {len(concurrent_faults) - _MAX_NAMED_FAULTS} more")
         return f"{text}. Meanwhile: {'; '.join(faults)}."
 
     # A later fault can explain why a write was lost, but not why a read was wrong.
-    later = [fault for fault in history.faults if fault.start > end]
-    if later and operations[0].f not in REGISTER_READS:
-        return f"{text}. Afterwards: {_describe_fault(later[0], clock)}."
+    later_faults = [fault for fault in history.faults if fault.start > end]
+    if later_faults and operations[0].f not in REGISTER_READS:
+        return f"{text}. Afterwards: {_describe_fault(later_faults[0], clock)}."
     return f"{text}."
 
 

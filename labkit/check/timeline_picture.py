@@ -101,8 +101,8 @@ class Clock:
 
     def __init__(self, history: History):
         raw_times = [event.get("time") for event in history.events]
-        known = [time for time in raw_times if isinstance(time, int | float)]
-        self.has_times = len(set(known)) > 1 and all(op.time is not None for op in history)
+        known_times = [time for time in raw_times if isinstance(time, int | float)]
+        self.has_times = len(set(known_times)) > 1 and all(op.time is not None for op in history)
         self.unit = ""
         self.times: list[float] = list(range(len(raw_times)))
         self._origin: float = 0
@@ -111,12 +111,12 @@ class Clock:
         if not self.has_times:
             return
 
-        self._detect_unit(known)
+        self._detect_unit(known_times)
         # An event without a time gets that of the event before it.
-        time = self._convert(min(known))
+        time = self._to_display_time(min(known_times))
         for index, raw_time in enumerate(raw_times):
             if raw_time is not None:
-                time = self._convert(raw_time)
+                time = self._to_display_time(raw_time)
             self.times[index] = time
         if self.unit:
             # Show about three significant digits of the history's duration.
@@ -133,7 +133,7 @@ class Clock:
         if min(raw_times) * self._scale > _MIN_ABSOLUTE_SECONDS:
             self._origin = min(raw_times)
 
-    def _convert(self, raw_time: float) -> float:
+    def _to_display_time(self, raw_time: float) -> float:
         return (raw_time - self._origin) * self._scale
 
     def span(self, op: Op) -> tuple[float, float | None]:
@@ -142,13 +142,13 @@ class Clock:
         if op.completed is not None:
             return start, self.times[op.completed]
         if self.has_times and op.end is not None:
-            return start, self._convert(op.end)
+            return start, self._to_display_time(op.end)
         return start, None
 
     def describe(self, first: int, last: int | None = None) -> str:
         """Describe the time of an event or a range of events: "at 1.5 s", "from 1.5 to 2.0 s"."""
-        start = self._format(first)
-        end = start if last is None else self._format(last)
+        start = self._format_event_time(first)
+        end = start if last is None else self._format_event_time(last)
         if self.unit:
             noun = ""
         elif self.has_times:
@@ -160,7 +160,7 @@ class Clock:
             return f"at {noun}{start}{self.unit}"
         return f"from {noun}{start} to {end}{self.unit}"
 
-    def _format(self, index: int) -> str:
+    def _format_event_time(self, index: int) -> str:
         return f"{self.times[index]:.{self._decimals}f}"
 
 
@@ -221,14 +221,14 @@ def _natural_sort_key(name: str) -> tuple[str, int, str]:
 def _time_range(history: History, clock: Clock) -> tuple[float, float]:
     """Return a range that covers all operations, and the last fault that began before their end."""
     times = [time for op in history for time in clock.span(op) if time is not None] or [0.0]
-    first = min(times)
-    last = max(times)
+    first_time = min(times)
+    last_time = max(times)
 
     fault_starts = [clock.times[fault.start] for fault in history.faults]
-    earlier_starts = [start for start in fault_starts if start < last]
+    earlier_starts = [start for start in fault_starts if start < last_time]
     if earlier_starts:
-        first = min(first, earlier_starts[-1])
-    return first, (last if last > first else first + 1)
+        first_time = min(first_time, earlier_starts[-1])
+    return first_time, (last_time if last_time > first_time else first_time + 1)
 
 
 def draw_timeline(
@@ -294,15 +294,15 @@ def _layout_faults(canvas: _Canvas, history: History) -> list[_FaultBand]:
 def _draw_faults(canvas: _Canvas, history: History) -> int:
     """Draw each fault as a labelled band across the rows, and return the y of the first row."""
     bands = _layout_faults(canvas, history)
-    labelled = [band for band in bands if band.lane < _MAX_LANES]
-    top = 16 + _LANE_HEIGHT * len({band.lane for band in labelled})
+    labelled_bands = [band for band in bands if band.lane < _MAX_LANES]
+    top = 16 + _LANE_HEIGHT * len({band.lane for band in labelled_bands})
     bottom = top + _ROW_HEIGHT * len(canvas.rows)
 
     for band in bands:
         y = 8 + _LANE_HEIGHT * band.lane
         opacity = 0.17 if band.width > 2 else 1  # A thin band would be invisible if it were faint.
         canvas.box(band.x, y, band.width, bottom - y, "muted", style=f'opacity="{opacity}"')
-    for band in labelled:
+    for band in labelled_bands:
         y = 8 + _LANE_HEIGHT * band.lane
         canvas.box(band.x, y, band.width, 2, "muted")
         canvas.text(band.label_x, y + 14, band.label, style='font-weight="600"')
@@ -332,11 +332,11 @@ def _draw_axis(canvas: _Canvas, y: int) -> None:
 
 def _tick_interval(canvas: _Canvas) -> float:
     """Return a round interval between ticks: 1, 2 or 5 times a power of ten."""
-    minimum = (canvas.last_time - canvas.first_time) / _MAX_TICKS
+    min_interval = (canvas.last_time - canvas.first_time) / _MAX_TICKS
     if not canvas.clock.unit:
-        minimum = max(minimum, 1)  # The times are integers.
-    power = 10 ** math.floor(math.log10(minimum))
-    return min(power * factor for factor in (1, 2, 5, 10) if power * factor >= minimum)
+        min_interval = max(min_interval, 1)  # The times are integers.
+    power = 10 ** math.floor(math.log10(min_interval))
+    return min(power * factor for factor in (1, 2, 5, 10) if power * factor >= min_interval)
 
 
 class _Bar(NamedTuple):
@@ -366,14 +366,14 @@ def _draw_operations(canvas: _Canvas, statuses: dict[Op, str], top: int) -> None
 
 
 def _merge_overlapping(sorted_bars: list[_Bar]) -> list[_Bar]:
-    merged: list[_Bar] = []
+    merged_bars: list[_Bar] = []
     for bar in sorted_bars:
-        if merged and bar.start < merged[-1].end - _MIN_OVERLAP_TO_MERGE:
-            previous = merged.pop()
-            merged.append(_Bar(previous.start, max(bar.end, previous.end), op=None))
+        if merged_bars and bar.start < merged_bars[-1].end - _MIN_OVERLAP_TO_MERGE:
+            previous = merged_bars.pop()
+            merged_bars.append(_Bar(previous.start, max(bar.end, previous.end), op=None))
         else:
-            merged.append(bar)
-    return merged
+            merged_bars.append(bar)
+    return merged_bars
 
 
 def _draw_symbols(canvas: _Canvas, sorted_bars: list[_Bar], symbol: str, row_top: int) -> None:
@@ -413,7 +413,7 @@ def _draw_badges(canvas: _Canvas, numbered: list[Op], top: int) -> None:
         row = canvas.row_of(op)
         used_xs = xs_by_row.setdefault(row, [])
         x = canvas.x(canvas.clock.times[op.invoked])
-        while any(abs(x - used) < _BADGE_SIZE for used in used_xs):
+        while any(abs(x - used_x) < _BADGE_SIZE for used_x in used_xs):
             x += radius
         used_xs.append(x)
 
@@ -423,14 +423,14 @@ def _draw_badges(canvas: _Canvas, numbered: list[Op], top: int) -> None:
 
 
 def _draw_legend(canvas: _Canvas, statuses: dict[Op, str], axis_y: int) -> None:
-    counts = Counter(statuses.values())
+    status_counts = Counter(statuses.values())
     x = 12.0
     for status, style in STATUS_STYLES.items():
-        if counts[status] == 0:
+        if status_counts[status] == 0:
             continue
         canvas.box(x, axis_y + 42 - style.height / 2, 12, style.height, style.colour)
         if style.symbol:
             canvas.symbol(x + 6, axis_y + 31, style.symbol)
-        label = f"{counts[status]:,} {style.legend}"
+        label = f"{status_counts[status]:,} {style.legend}"
         canvas.text(x + 17, axis_y + 46, label)
         x += 36 + _CHARACTER_WIDTH * len(label)

@@ -84,7 +84,7 @@ _LEVELS_TABLE = """
   {% endfor %}
 </table>
 """
-_EXAMPLE = """
+_EXAMPLE_TEMPLATE = """
 <p>{% for line in lines %}{% if not loop.first %}<br>{% endif %}{{ line }}{% endfor %}</p>
 {{ image|safe }}
 """
@@ -127,13 +127,15 @@ class Isolation(Verdict):
         worst_first = sorted(
             self.anomalies, key=lambda anomaly: (_weakest_level_violated(anomaly), anomaly.rank)
         )
-        by_kind: dict[str, list[Anomaly]] = {}
+        anomalies_by_kind: dict[str, list[Anomaly]] = {}
         for anomaly in worst_first:
             is_unnamed_cycle = anomaly.steps and not anomaly.known_as
             if is_unnamed_cycle and _weakest_level_violated(anomaly) in levels_with_named_example:
                 continue
-            by_kind.setdefault(anomaly.kind, []).append(anomaly)
-        return {kind: min(anomalies, key=complexity) for kind, anomalies in by_kind.items()}
+            anomalies_by_kind.setdefault(anomaly.kind, []).append(anomaly)
+        return {
+            kind: min(anomalies, key=complexity) for kind, anomalies in anomalies_by_kind.items()
+        }
 
     def explain(self, anomaly: Anomaly) -> str:
         """Describe an anomaly in a few lines: its meaning, its transactions, and what they did."""
@@ -178,7 +180,7 @@ class Isolation(Verdict):
             if anomaly.steps:
                 cycle_image = image(cycle_picture(anomaly, self.transactions), anomaly.words)
             lines = self.explain(anomaly).split("\n")
-            parts.append(markup(_EXAMPLE, lines=lines, image=cycle_image))
+            parts.append(markup(_EXAMPLE_TEMPLATE, lines=lines, image=cycle_image))
         return html_card(*parts)
 
 
@@ -242,14 +244,14 @@ def serializable(
         )
     with collector_paused():
         versions = infer_versions(history, model, linearizable_keys)
-        return _check(versions, model, consistency, Budget(max_steps))
+        return _check_isolation(versions, model, consistency, Budget(max_steps))
 
 
 def rules_out(name: str) -> list[str]:
     """Return the levels that forbid the anomaly with this formal name, weakest first."""
-    for number, forbidden in enumerate(LEVELS.values()):
-        if name in forbidden:
-            return list(LEVELS)[number:]
+    for level_index, forbidden_names in enumerate(LEVELS.values()):
+        if name in forbidden_names:
+            return list(LEVELS)[level_index:]
     return []
 
 
@@ -270,7 +272,9 @@ def _detect_workload(history: History) -> str:
     return "rw-register"
 
 
-def _check(versions: VersionHistory, model: str, consistency: str, budget: Budget) -> Isolation:
+def _check_isolation(
+    versions: VersionHistory, model: str, consistency: str, budget: Budget
+) -> Isolation:
     graph = dependency_graph(versions)
     anomalies = [*versions.anomalies, *find_cycle_anomalies(versions, graph)]
     anomalies = _without_repeated_lost_updates(anomalies)
@@ -283,8 +287,10 @@ def _check(versions: VersionHistory, model: str, consistency: str, budget: Budge
 
     outcome = search.levels[consistency]
     if outcome == VIOLATED:
-        forbidden = [anomaly for anomaly in anomalies if consistency in rules_out(anomaly.name)]
-        kinds = ", ".join(dict.fromkeys(anomaly.kind for anomaly in forbidden))
+        forbidden_anomalies = [
+            anomaly for anomaly in anomalies if consistency in rules_out(anomaly.name)
+        ]
+        kinds = ", ".join(dict.fromkeys(anomaly.kind for anomaly in forbidden_anomalies))
         why = f"The history contains anomalies that {consistency} forbids: {kinds}."
     elif outcome == HOLDS:
         why = (
@@ -377,10 +383,10 @@ class _LevelSearch:
         for index, level in enumerate(candidates):
             # Leave equal shares of the budget for the later searches, including that for snapshots.
             searches_left = len(candidates) - index + 1
-            allowance = budget.left // searches_left
-            share = Budget(allowance)
-            self._search_serial_order(level, share)
-            budget.spend(allowance - share.left)
+            allowed_steps = budget.left // searches_left
+            level_budget = Budget(allowed_steps)
+            self._search_serial_order(level, level_budget)
+            budget.spend(allowed_steps - level_budget.left)
             if self.levels[level] == HOLDS:
                 break
 
@@ -391,7 +397,7 @@ class _LevelSearch:
         kinds, anomaly_name, manner = _SERIAL_LEVELS[level]
         ordering = find_serial_order(self._versions, edges_of_kinds(self._graph, *kinds), budget)
         if ordering.exists:
-            self.serial_order = self._names(ordering.order)
+            self.serial_order = self._transaction_names(ordering.order)
             self._prove(level)
         elif ordering.exists is False:
             self._refute(anomaly_name, manner)
@@ -407,13 +413,13 @@ class _LevelSearch:
 
     def _prove(self, level: str) -> None:
         """Record that a level and all weaker ones hold, unless an anomaly violates them."""
-        for weaker in list(LEVELS)[: level_number(level) + 1]:
-            if self.levels[weaker] == UNKNOWN:
-                self.levels[weaker] = HOLDS
+        for weaker_level in list(LEVELS)[: level_number(level) + 1]:
+            if self.levels[weaker_level] == UNKNOWN:
+                self.levels[weaker_level] = HOLDS
 
     def _refute(self, anomaly_name: str, manner: str) -> None:
         """Record that an exhaustive search found no execution of a certain kind."""
-        names = self._names(sorted(self._graph))
+        names = self._transaction_names(sorted(self._graph))
         words = (
             f"no execution of the {len(names)} transactions {manner} explains their reads "
             "(the search was exhaustive)"
@@ -421,5 +427,5 @@ class _LevelSearch:
         self.refutation = Anomaly(anomaly_name, "", names, words, exhaustive=True)
         self.levels |= dict.fromkeys(rules_out(anomaly_name), VIOLATED)
 
-    def _names(self, numbers: Iterable[int]) -> tuple[str, ...]:
+    def _transaction_names(self, numbers: Iterable[int]) -> tuple[str, ...]:
         return tuple(self._versions.transaction(number).name for number in numbers)

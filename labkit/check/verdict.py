@@ -17,13 +17,13 @@ VIOLATED = "violated"
 UNKNOWN = "unknown"
 SIGNS = {HOLDS: "✓", VIOLATED: "✗", UNKNOWN: "?"}
 
-_CARD = """
+_CARD_TEMPLATE = """
 <div class="labkit-verdict">
   <style>{{ style|safe }}</style>
   {% for part in parts %}{{ part }}{% endfor %}
 </div>
 """
-_SUMMARY = '<p class="said {{ outcome }}">{{ text }}</p>'
+_SUMMARY_TEMPLATE = '<p class="said {{ outcome }}">{{ text }}</p>'
 
 
 @dataclass(frozen=True)
@@ -77,14 +77,14 @@ class Verdict(Displayable):
 
 def html_card(*parts: Markup) -> str:
     """Return the HTML of a cell's output, which consists of these parts and the style sheet."""
-    return str(markup(_CARD, style=STYLE, parts=parts))
+    return str(markup(_CARD_TEMPLATE, style=STYLE, parts=parts))
 
 
 def html_summary(text: str, outcome: str = "") -> Markup:
     """Return a paragraph, marked with the sign and the colour of the outcome if there is one."""
     if outcome:
         text = f"{SIGNS[outcome]} {text}"
-    return markup(_SUMMARY, outcome=outcome, text=text)
+    return markup(_SUMMARY_TEMPLATE, outcome=outcome, text=text)
 
 
 def operation_document(op: Op) -> dict[str, Any]:

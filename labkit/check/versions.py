@@ -27,7 +27,7 @@ from labkit.check.operation import Op, completion_index, show, transaction_steps
 from labkit.errors import LabkitError
 
 # Whether a transaction committed, by the type of its completion.
-_COMMITTED = {"ok": True, "fail": False, "info": None}
+_COMMITTED_BY_TYPE = {"ok": True, "fail": False, "info": None}
 # A transaction can read the same list several times. Only this many of the latest reads are
 # searched for such a repetition, because searching all would take quadratic time.
 _REPEATED_READ_WINDOW = 8
@@ -96,7 +96,7 @@ class VersionHistory:
     lists_read: dict[tuple[int, Any, Any], tuple[Any, ...]] = field(default_factory=dict)
     successors: dict[Any, dict[Any, list[Any]]] = field(default_factory=dict)
     anomalies: list[Anomaly] = field(default_factory=list)
-    _reported: set[tuple[Any, ...]] = field(default_factory=set)
+    _reported_anomalies: set[tuple[Any, ...]] = field(default_factory=set)
 
     def transaction(self, number: int) -> Txn:
         return self.transactions[number - 1]
@@ -121,11 +121,13 @@ class VersionHistory:
 
         They are the committed ones, and those of unknown outcome whose writes somebody read.
         """
-        observed = {
+        observed_writes = {
             (key, element) for (_, key, _), values in self.lists_read.items() for element in values
         }
-        observed |= {(key, version) for _, key, version in self.reads}
-        observed_writers = {self.writers[write] for write in observed if write in self.writers}
+        observed_writes |= {(key, version) for _, key, version in self.reads}
+        observed_writers = {
+            self.writers[write] for write in observed_writes if write in self.writers
+        }
         return {
             txn.number
             for txn in self.transactions
@@ -135,8 +137,8 @@ class VersionHistory:
     def report(self, name: str, words: str, *involved: Txn, known_as: str = "") -> None:
         """Record an anomaly, unless one with these names involves the same transactions."""
         txn_names = tuple(dict.fromkeys(txn.name for txn in involved))
-        if (name, known_as, txn_names) not in self._reported:
-            self._reported.add((name, known_as, txn_names))
+        if (name, known_as, txn_names) not in self._reported_anomalies:
+            self._reported_anomalies.add((name, known_as, txn_names))
             self.anomalies.append(Anomaly(name, known_as, txn_names, words))
 
 
@@ -152,13 +154,13 @@ def infer_versions(history: History, model: str, linearizable_keys: bool = False
         if problem := _record_writes(versions, txn, model):
             raise LabkitError(f"{history.place(txn.op.invoked)}: {problem}")
 
-    committed = [txn for txn in versions.transactions if txn.committed]
+    committed_txns = [txn for txn in versions.transactions if txn.committed]
     if versions.is_list_append:
-        for txn in committed:
+        for txn in committed_txns:
             _record_list_reads(versions, txn)
-        _order_list_versions(versions, committed)
+        _order_list_versions(versions, committed_txns)
     else:
-        for txn in committed:
+        for txn in committed_txns:
             _record_register_reads(versions, txn)
         _order_register_versions(versions)
         _discard_cyclic_orders(versions)
@@ -192,7 +194,7 @@ def _parse_transactions(history: History) -> list[Txn]:
             raise LabkitError(
                 f"{history.place(op.invoked)}: the completion, {op}, does not match the invocation"
             )
-        transactions.append(Txn(number, op, _COMMITTED[op.type], steps))
+        transactions.append(Txn(number, op, _COMMITTED_BY_TYPE[op.type], steps))
     return transactions
 
 
@@ -251,9 +253,9 @@ def _record_list_reads(versions: VersionHistory, txn: Txn) -> None:
     own_appends: dict[Any, tuple[Any, ...]] = {}
     expected_lists: dict[Any, tuple[Any, ...]] = {}  # for the keys that it has already read
     for f, key, value in txn.steps:
-        own = own_appends.get(key, ())
+        own_elements = own_appends.get(key, ())
         if f == "append":
-            own_appends[key] = (*own, value)
+            own_appends[key] = (*own_elements, value)
             if key in expected_lists:
                 expected_lists[key] = (*expected_lists[key], value)
             continue
@@ -261,11 +263,13 @@ def _record_list_reads(versions: VersionHistory, txn: Txn) -> None:
         elements = () if value is None else value
         expected = expected_lists.get(key)
         expected_lists[key] = elements
-        if not _ends_with(elements, own):
-            wanted = f"a list that ends in {show(own)}" if expected is None else show(expected)
+        if not _ends_with(elements, own_elements):
+            wanted = (
+                f"a list that ends in {show(own_elements)}" if expected is None else show(expected)
+            )
             _report_unexpected_read(versions, txn, key, elements, wanted=wanted)
         elif expected is not None and elements != expected:
-            if own:
+            if own_elements:
                 # Its own appends are there, but what precedes them has changed.
                 _report_unexpected_read(
                     versions,
@@ -277,7 +281,7 @@ def _record_list_reads(versions: VersionHistory, txn: Txn) -> None:
                 )
             else:
                 _report_changed_read(versions, txn, key, expected, elements)
-        _record_list_read(versions, txn, key, elements, own)
+        _record_list_read(versions, txn, key, elements, own_elements)
 
 
 def _ends_with(elements: tuple[Any, ...], suffix: tuple[Any, ...]) -> bool:
@@ -289,27 +293,33 @@ def _record_list_read(
 ) -> None:
     """Record the part of a list that precedes the reader's `own` appends, unless it is corrupt."""
     if len(set(elements)) < len(elements):
-        repeated = next(element for element in elements if elements.count(element) > 1)
-        problem = f"which contains {show(repeated)} more than once"
+        repeated_element = next(element for element in elements if elements.count(element) > 1)
+        problem = f"which contains {show(repeated_element)} more than once"
         versions.report(
             "duplicate elements", f"{_describe_read(txn, key, elements)}, {problem}", txn
         )
         return
 
-    external = elements[: len(elements) - len(own)] if _ends_with(elements, own) else elements
-    misplaced = [element for element in external if versions.writers.get((key, element)) is txn]
+    external_elements = (
+        elements[: len(elements) - len(own)] if _ends_with(elements, own) else elements
+    )
+    misplaced = [
+        element for element in external_elements if versions.writers.get((key, element)) is txn
+    ]
     if misplaced:
-        read = _describe_read(txn, key, elements)
+        read_text = _describe_read(txn, key, elements)
         if misplaced[0] in own:
-            words = f"{read}, with its own {show(misplaced[0])} in the wrong position"
+            words = f"{read_text}, with its own {show(misplaced[0])} in the wrong position"
             versions.report("internal", words, txn, known_as="internal inconsistency")
         else:
-            words = f"{read}, which contains its own {show(misplaced[0])} before it was appended"
+            words = (
+                f"{read_text}, which contains its own {show(misplaced[0])} before it was appended"
+            )
             versions.report("future read", words, txn)
         return
 
-    version = external[-1] if external else None
-    versions.lists_read[txn.number, key, version] = external
+    version = external_elements[-1] if external_elements else None
+    versions.lists_read[txn.number, key, version] = external_elements
     external_read = ExternalRead(txn, key, version)
     if external_read not in versions.reads[-_REPEATED_READ_WINDOW:]:
         versions.reads.append(external_read)
@@ -317,24 +327,26 @@ def _record_list_read(
 
 def _record_register_reads(versions: VersionHistory, txn: Txn) -> None:
     """Check a transaction's register reads against its own steps, and record the external ones."""
-    expected: dict[Any, Any] = {}  # by key, its last write or else its first read
+    expected_values: dict[Any, Any] = {}  # by key, its last write or else its first read
     written_keys: set[Any] = set()
     for f, key, value in txn.steps:
         if f == "w":
-            expected[key] = value
+            expected_values[key] = value
             written_keys.add(key)
         elif key in written_keys:
-            if value != expected[key]:
-                _report_unexpected_read(versions, txn, key, value, wanted=show(expected[key]))
-        elif key in expected and value != expected[key]:
-            _report_changed_read(versions, txn, key, expected[key], value)
+            if value != expected_values[key]:
+                _report_unexpected_read(
+                    versions, txn, key, value, wanted=show(expected_values[key])
+                )
+        elif key in expected_values and value != expected_values[key]:
+            _report_changed_read(versions, txn, key, expected_values[key], value)
             versions.rereads.append(ExternalRead(txn, key, value))
         elif versions.writers.get((key, value)) is txn:
             words = f"{_describe_read(txn, key, value)} before it wrote that value"
             versions.report("future read", words, txn)
-        elif key not in expected:
+        elif key not in expected_values:
             versions.reads.append(ExternalRead(txn, key, value))
-        expected.setdefault(key, value)
+        expected_values.setdefault(key, value)
 
 
 def _report_unexpected_read(
@@ -347,17 +359,17 @@ def _report_unexpected_read(
     known_as: str = "internal inconsistency",
 ) -> None:
     """Report a read of a key that contradicts what the transaction itself wrote there."""
-    read = _describe_read(txn, key, value)
-    words = f"{read}, but after its own earlier steps it should be {wanted}"
+    read_text = _describe_read(txn, key, value)
+    words = f"{read_text}, but after its own earlier steps it should be {wanted}"
     versions.report("internal", words, txn, known_as=known_as)
 
 
 def _report_changed_read(
-    versions: VersionHistory, txn: Txn, key: Any, first: Any, second: Any
+    versions: VersionHistory, txn: Txn, key: Any, first_value: Any, second_value: Any
 ) -> None:
     """Report two different reads of a key that the transaction had not written."""
-    words = f"{_describe_read(txn, key, first)}, and then {show(key)} = {show(second)}"
-    was_absent = first in (None, ())
+    words = f"{_describe_read(txn, key, first_value)}, and then {show(key)} = {show(second_value)}"
+    was_absent = first_value in (None, ())
     known_as = "phantom" if was_absent else "non-repeatable read"
     versions.report("internal", words, txn, known_as=known_as)
 
@@ -365,17 +377,17 @@ def _report_changed_read(
 # --- The order of the versions of a list
 
 
-def _order_list_versions(versions: VersionHistory, committed: list[Txn]) -> None:
+def _order_list_versions(versions: VersionHistory, committed_txns: list[Txn]) -> None:
     """Take the longest read of each key as the order of its versions."""
     longest_lists: dict[Any, tuple[Any, ...]] = {}
     conflicting_keys = set()
-    for key, reads in _list_reads_by_key(committed).items():
-        longest_reader, longest = max(reads, key=lambda read: len(read[1]))
-        longest_lists[key] = longest
+    for key, reads in _list_reads_by_key(committed_txns).items():
+        longest_reader, longest_list = max(reads, key=lambda read: len(read[1]))
+        longest_lists[key] = longest_list
         for reader, elements in reads:
-            if longest[: len(elements)] != elements:
+            if longest_list[: len(elements)] != elements:
                 words = (
-                    f"{_describe_read(longest_reader, key, longest)}, and {reader.name} read "
+                    f"{_describe_read(longest_reader, key, longest_list)}, and {reader.name} read "
                     f"{show(elements)}: neither is a prefix of the other"
                 )
                 versions.report("incompatible order", words, longest_reader, reader)
@@ -383,9 +395,9 @@ def _order_list_versions(versions: VersionHistory, committed: list[Txn]) -> None
 
     # Appends that took effect and are not in the longest read come after it, in an unknown order.
     unread_appends: dict[Any, list[Any]] = {}
-    effective = versions.effective_transactions()
+    effective_numbers = versions.effective_transactions()
     for (key, value), writer in versions.writers.items():
-        if writer.number in effective and value not in longest_lists.get(key, ()):
+        if writer.number in effective_numbers and value not in longest_lists.get(key, ()):
             unread_appends.setdefault(key, []).append(value)
 
     for key in dict.fromkeys([*longest_lists, *unread_appends]):
@@ -436,28 +448,32 @@ def _report_dirty_updates(versions: VersionHistory, key: Any, order: tuple[Any, 
 
 def _order_register_versions(versions: VersionHistory) -> None:
     """Order each write after the initial version, and after what its writer last read or wrote."""
-    effective = versions.effective_transactions()
+    effective_numbers = versions.effective_transactions()
     for (key, value), writer in versions.writers.items():
-        if writer.number in effective:
+        if writer.number in effective_numbers:
             _add_successor(versions, key, versions.initial_version(key), value)
 
     for txn in versions.transactions:
         if txn.committed is False:
             continue
-        latest: dict[Any, Any] = {}  # by key, the version that the transaction last read or wrote
+        latest_versions: dict[
+            Any, Any
+        ] = {}  # by key, the version that the transaction last read or wrote
         for f, key, value in txn.steps:
-            if f == "w" and latest.get(key) is not None:
-                _add_successor(versions, key, latest[key], value)
+            if f == "w" and latest_versions.get(key) is not None:
+                _add_successor(versions, key, latest_versions[key], value)
             # The values of the reads are known only if the transaction committed.
             if f == "w" or txn.committed:
-                latest[key] = value
+                latest_versions[key] = value
 
 
 def _discard_cyclic_orders(versions: VersionHistory) -> None:
     """Report each key whose inferred order has a cycle, and forget that order."""
     for key, successors in versions.successors.items():
         # networkx does not accept None as a node, so each version is wrapped in a tuple.
-        graph = nx.DiGraph(((old,), (new,)) for old, newer in successors.items() for new in newer)
+        graph = nx.DiGraph(
+            ((old,), (new,)) for old, newer_versions in successors.items() for new in newer_versions
+        )
         if nx.is_directed_acyclic_graph(graph):
             continue
 
@@ -507,32 +523,32 @@ def _report_invalid_reads(versions: VersionHistory) -> None:
     }
     for reader, key, version in [*versions.reads, *versions.rereads]:
         value = versions.value_read(reader.number, key, version)
-        read = _describe_read(reader, key, value)
+        read_text = _describe_read(reader, key, value)
 
-        observed = value if versions.is_list_append else (value,)
-        initial = versions.initial_versions(key)
-        if observed[: len(initial)] == initial:
-            observed = observed[len(initial) :]
+        observed_values = value if versions.is_list_append else (value,)
+        initial_versions = versions.initial_versions(key)
+        if observed_values[: len(initial_versions)] == initial_versions:
+            observed_values = observed_values[len(initial_versions) :]
         elif versions.is_list_append or version is None:
             # Neither workload can remove an initial value.
-            words = f"{read}, but its initial value is {show(versions.initial[key])}"
+            words = f"{read_text}, but its initial value is {show(versions.initial[key])}"
             versions.report("garbage read", words, reader)
             continue
 
-        for element in observed:
+        for element in observed_values:
             writer = versions.writers.get((key, element))
             if writer is None:
-                words = f"{read}, but no transaction wrote {show(element)}"
+                words = f"{read_text}, but no transaction wrote {show(element)}"
                 versions.report("garbage read", words, reader)
             elif writer.committed is False:
-                words = f"{read}, although {writer.name}, which wrote {show(element)}, aborted"
+                words = f"{read_text}, although {writer.name}, which wrote {show(element)}, aborted"
                 versions.report("G1a", words, writer, reader, known_as="aborted read")
 
         writer = versions.writers.get((key, version))
         if writer is not None and writer is not reader:
-            final = final_writes[writer.number, key]
-            if final != version:
-                words = f"{read}, but {writer.name} went on to write {show(final)}"
+            final_value = final_writes[writer.number, key]
+            if final_value != version:
+                words = f"{read_text}, but {writer.name} went on to write {show(final_value)}"
                 versions.report("G1b", words, writer, reader, known_as="intermediate read")
 
 
@@ -542,14 +558,14 @@ def _report_lost_updates(versions: VersionHistory) -> None:
     for txn, key, version in versions.reads:
         if not any(written_key == key for written_key, _ in txn.writes()):
             continue
-        first = first_updaters.setdefault((key, version), txn)
-        if first is not txn:
+        first_updater = first_updaters.setdefault((key, version), txn)
+        if first_updater is not txn:
             value = versions.value_read(txn.number, key, version)
             words = (
-                f"{first.name} and {txn.name} both read {show(key)} = {show(value)}, and both "
-                f"wrote {show(key)}"
+                f"{first_updater.name} and {txn.name} both read {show(key)} = {show(value)}, "
+                f"and both wrote {show(key)}"
             )
-            versions.report("lost update", words, first, txn)
+            versions.report("lost update", words, first_updater, txn)
 
 
 def _report_fractured_reads(versions: VersionHistory) -> None:
@@ -560,8 +576,10 @@ def _report_fractured_reads(versions: VersionHistory) -> None:
     """
     written_keys = {txn: {key for key, _ in txn.writes()} for txn in versions.transactions}
     for reader, reads in itertools.groupby(versions.reads, key=lambda read: read.reader):
-        observed = [(key, value) for _, key, value in reads if (key, value) in versions.writers]
-        for (key1, value1), (key2, value2) in itertools.combinations(observed, 2):
+        observed_writes = [
+            (key, value) for _, key, value in reads if (key, value) in versions.writers
+        ]
+        for (key1, value1), (key2, value2) in itertools.combinations(observed_writes, 2):
             writer1 = versions.writers[key1, value1]
             writer2 = versions.writers[key2, value2]
             if writer1 is writer2 or not writer1.committed or not writer2.committed:

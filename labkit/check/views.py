@@ -89,15 +89,17 @@ class Views:
     def required_by(self, consistency: str) -> Iterator[View]:
         """Yield the views that must each have a valid order under a consistency model."""
         # A read without a result neither changes nor reveals anything.
-        relevant = [
+        relevant_ops = [
             op for op in self.operations if op.completed is not None or op not in self._reads
         ]
         if consistency in ("linearizable", "sequential"):
-            yield View(None, relevant)
+            yield View(None, relevant_ops)
             return
         for process in self._operations_by_process:
-            visible = [op for op in relevant if op.process == process or op not in self._reads]
-            yield View(process, visible)
+            visible_ops = [
+                op for op in relevant_ops if op.process == process or op not in self._reads
+            ]
+            yield View(process, visible_ops)
 
     def has_order(self, view: View, consistency: str, budget: Budget) -> bool | None:
         """Return whether a view has a valid order, or None if the budget runs out first."""
@@ -105,12 +107,12 @@ class Views:
         ops = sorted(
             view.operations, key=lambda op: (op.completed is None, op.completed or op.invoked)
         )
-        numbers = {op: number for number, op in enumerate(ops)}
+        op_numbers = {op: op_number for op_number, op in enumerate(ops)}
         direct_predecessors = [0] * len(ops)
         for earlier, later in self._constraints(ops, consistency):
-            direct_predecessors[numbers[later]] |= 1 << numbers[earlier]
+            direct_predecessors[op_numbers[later]] |= 1 << op_numbers[earlier]
 
-        register_reads = self._register_reads(numbers)
+        register_reads = self._register_reads(op_numbers)
         predecessors = saturate(direct_predecessors, register_reads)
         if predecessors is None:
             return False
@@ -141,14 +143,14 @@ class Views:
             step_arguments.append((slot, op.f, argument(op), UNKNOWN if is_foreign else op.result))
             is_optional.append(is_foreign or op.completed is None)
 
-        def step(state: tuple[Any, ...], number: int) -> tuple[Any, ...] | None:
-            slot, f, value, result = step_arguments[number]
-            after = model.step(state[slot], f, value, result)
-            if after is None:
+        def step(state: tuple[Any, ...], op_number: int) -> tuple[Any, ...] | None:
+            slot, f, value, result = step_arguments[op_number]
+            object_state = model.step(state[slot], f, value, result)
+            if object_state is None:
                 return None
-            if after == state[slot]:
+            if object_state == state[slot]:
                 return state
-            return (*state[:slot], after, *state[slot + 1 :])
+            return (*state[:slot], object_state, *state[slot + 1 :])
 
         ordering = find_order(
             predecessors,
@@ -160,20 +162,20 @@ class Views:
         )
         return ordering.exists
 
-    def _register_reads(self, numbers: dict[Op, int]) -> list[RegisterRead]:
+    def _register_reads(self, op_numbers: dict[Op, int]) -> list[RegisterRead]:
         """Return a view's reads whose source is known, on keys that are only overwritten."""
         if not self._is_register:
             return []
         write_masks: dict[Any, int] = {}
         keys_with_other_updates = set()
-        for op, number in numbers.items():
+        for op, op_number in op_numbers.items():
             if op not in self._reads:
-                write_masks[op.key] = write_masks.get(op.key, 0) | (1 << number)
+                write_masks[op.key] = write_masks.get(op.key, 0) | (1 << op_number)
                 if op.f not in _OVERWRITES:
                     keys_with_other_updates.add(op.key)
 
         register_reads = []
-        for op, number in numbers.items():
+        for op, op_number in op_numbers.items():
             if op not in self._reads or op.completed is None or op in self.ambiguous:
                 continue
             if op.key in keys_with_other_updates:
@@ -181,9 +183,9 @@ class Views:
             sources = self.sources.get(op, [])
             key_writes = write_masks.get(op.key, 0)
             if not sources:
-                register_reads.append(RegisterRead(number, None, key_writes))
-            elif len(sources) == 1 and sources[0] in numbers:
-                register_reads.append(RegisterRead(number, numbers[sources[0]], key_writes))
+                register_reads.append(RegisterRead(op_number, None, key_writes))
+            elif len(sources) == 1 and sources[0] in op_numbers:
+                register_reads.append(RegisterRead(op_number, op_numbers[sources[0]], key_writes))
         return register_reads
 
     # --- The constraints of each consistency model
@@ -204,13 +206,13 @@ class Views:
         edges: list[_Edge] = []
         for operations in self._operations_by_process.values():
             # The updates that the process has seen since its last completed operation in the view.
-            seen: dict[Op, None] = {}
+            seen_updates: dict[Op, None] = {}
             for op in operations:
-                seen |= dict.fromkeys(self.sources.get(op, ()))
+                seen_updates |= dict.fromkeys(self.sources.get(op, ()))
                 if op in view:
-                    edges += [(source, op) for source in seen if source in view]
+                    edges += [(source, op) for source in seen_updates if source in view]
                     if op.completed is not None:
-                        seen.clear()
+                        seen_updates.clear()
         return edges
 
     # --- Explaining a violation
@@ -228,11 +230,15 @@ class Views:
             size_before = len(core)
             start = 0
             while start < len(core) and budget.left > 0:
-                removed = self._with_dependents(core[start : start + chunk_size], core)
-                rest = [op for op in core if op not in removed]
-                budget.spend(len(core) + len(rest) ** 2)  # the cost of deriving the constraints
-                if rest and Views(rest, self.model).is_refuted(process, consistency, budget):
-                    core = rest
+                removed_ops = self._with_dependents(core[start : start + chunk_size], core)
+                remaining_ops = [op for op in core if op not in removed_ops]
+                budget.spend(
+                    len(core) + len(remaining_ops) ** 2
+                )  # the cost of deriving the constraints
+                if remaining_ops and Views(remaining_ops, self.model).is_refuted(
+                    process, consistency, budget
+                ):
+                    core = remaining_ops
                 else:
                     start += chunk_size
 
@@ -252,20 +258,20 @@ class Views:
 
         Removing an update without its readers would create a violation that the history lacks.
         """
-        removed = set(chunk)
+        removed_ops = set(chunk)
         while True:
-            updated_keys = {op.key for op in removed if op not in self._reads}
+            updated_keys = {op.key for op in removed_ops if op not in self._reads}
             dependents = set()
             for op in core:
-                if op in removed:
+                if op in removed_ops:
                     continue
                 may_have_seen_any = op in self.ambiguous or not self._is_register
-                saw_removed = not removed.isdisjoint(self.sources.get(op, ()))
+                saw_removed = not removed_ops.isdisjoint(self.sources.get(op, ()))
                 if saw_removed or (may_have_seen_any and op.key in updated_keys):
                     dependents.add(op)
             if not dependents:
-                return removed
-            removed |= dependents
+                return removed_ops
+            removed_ops |= dependents
 
 
 def _group_by_process(operations: list[Op]) -> dict[Any, list[Op]]:

@@ -64,7 +64,7 @@ class Memory(Node):
         self._memory = self._model.initial_state()
         self._requested_steps: dict[str, MemoryStep] = {}  # by the id of the process's node
         self._schedule_position = 0
-        self._publish()
+        self._publish_memory()
         if self._schedule is not None:
             self.every(REPLAY_STEP_INTERVAL, self.next_step)
 
@@ -96,13 +96,13 @@ class Memory(Node):
         if action is None:
             outcome = self.random.choice(outcomes)
         else:
-            selected = select_outcome(outcomes, action)
-            assert selected is not None, "the schedule comes from a valid execution"
-            outcome = selected
+            selected_outcome = select_outcome(outcomes, action)
+            assert selected_outcome is not None, "the schedule comes from a valid execution"
+            outcome = selected_outcome
 
         was_buffered = outcome.memory.buffers[process] != self._memory.buffers[process]
         self._memory = outcome.memory
-        self._publish()
+        self._publish_memory()
         if outcome.completed:
             del self._requested_steps[sender]
             reply = Done(None) if outcome.result is None else Value(tuples_to_lists(outcome.result))
@@ -121,7 +121,7 @@ class Memory(Node):
         step that waits for a timer. That is harmless, because a step may take any amount of time.
         """
         self._memory = self._model.flush(self._memory, process) or self._memory
-        self._publish()
+        self._publish_memory()
         node_id = f"p{process}"
         if self._schedule is None and node_id in self._requested_steps:
             self._take(node_id)
@@ -142,7 +142,7 @@ class Memory(Node):
         else:
             self._take(f"p{action.process}", action)
 
-    def _publish(self) -> None:
+    def _publish_memory(self) -> None:
         """Copy the values and the store buffers to public attributes, which the trace records."""
         attributes: dict[str, Any] = {}
         for (name, index), value in zip(self._model.locations, self._memory.values, strict=True):

@@ -110,7 +110,7 @@ def abbreviate(value: Any) -> str:
     return {"True": "T", "False": "F", "None": "–"}.get(repr(value), repr(value))
 
 
-def _frame(parts: list[Markup]) -> str:
+def _wrap_in_frame(parts: list[Markup]) -> str:
     """Wrap pieces of HTML in the element that carries the style sheet."""
     return str(markup(_FRAME, style=_STYLE, parts=parts))
 
@@ -124,8 +124,8 @@ def execution_text(run: Execution) -> str:
     widths = [max(len(cell) for cell in column) for column in zip(*table, strict=True)]
     lines = []
     for row in table:
-        padded = [cell.ljust(width) for cell, width in zip(row, widths, strict=True)]
-        lines.append("  ".join(padded).rstrip())
+        padded_cells = [cell.ljust(width) for cell, width in zip(row, widths, strict=True)]
+        lines.append("  ".join(padded_cells).rstrip())
     lines.insert(1, "-" * max(map(len, lines)))
 
     if run.loop is not None:
@@ -150,7 +150,7 @@ def execution_html(run: Execution) -> str:
     elif _has_results(run):
         results = ", ".join(f"p{me} returns {value!r}" for me, value in run.results.items())
         parts.append(markup(_SENTENCE, text=results))
-    return _frame(parts)
+    return _wrap_in_frame(parts)
 
 
 def _has_results(run: Execution) -> bool:
@@ -194,11 +194,11 @@ def _loop_note(run: Execution) -> str:
     """Return a sentence that says which steps repeat, or "" if the execution has no cycle."""
     if run.loop is None:
         return ""
-    first = run.loop + 1
-    last = len(run.rows)
-    if first == last:
-        return f"Step {first} repeats forever."
-    return f"Steps {first} to {last} repeat forever."
+    first_step = run.loop + 1
+    last_step = len(run.rows)
+    if first_step == last_step:
+        return f"Step {first_step} repeats forever."
+    return f"Steps {first_step} to {last_step} repeat forever."
 
 
 def _table_html(run: Execution) -> Markup:
@@ -233,8 +233,8 @@ def _html_row(run: Execution, body: list[list[str]], step_number: int) -> _HtmlR
 
     previous_texts = body[max(step_number - 1, 0)]
     for column in range(1 + run.n, len(texts)):
-        changed = texts[column] != previous_texts[column]
-        cells.append(_HtmlCell(texts[column], "memory changed" if changed else "memory"))
+        has_changed = texts[column] != previous_texts[column]
+        cells.append(_HtmlCell(texts[column], "memory changed" if has_changed else "memory"))
     return _HtmlRow(cells, row_class)
 
 
@@ -243,7 +243,7 @@ def _html_row(run: Execution, body: list[list[str]], step_number: int) -> _HtmlR
 
 def counterexample_html(counterexample: Counterexample) -> str:
     """Render a counterexample: the violation, the execution, and a test that reproduces it."""
-    return _frame([_counterexample_markup(counterexample)])
+    return _wrap_in_frame([_counterexample_markup(counterexample)])
 
 
 def _counterexample_markup(counterexample: Counterexample) -> Markup:
@@ -319,7 +319,7 @@ def search_html(result: SearchResult) -> str:
         else:
             parts.append(markup(_PROPERTY, name=name, status=_STATUSES[holds]))
     parts += [markup(_SENTENCE, text=remark) for remark in result.remarks]
-    return _frame(parts)
+    return _wrap_in_frame(parts)
 
 
 def _headline(result: SearchResult) -> str:

@@ -104,12 +104,16 @@ class Execution:
     @property
     def results(self) -> dict[int, Any]:
         """The return value of each process that has finished, by process number."""
-        return {me: local.result for me, local in enumerate(self.locals) if local.phase == DONE}
+        return {
+            me: local_state.result
+            for me, local_state in enumerate(self.locals)
+            if local_state.phase == DONE
+        }
 
     @property
     def phases(self) -> list[str]:
         """The phase of each process at the end."""
-        return [local.phase for local in self.locals]
+        return [local_state.phase for local_state in self.locals]
 
     def cluster(self, **options: Any) -> Any:
         """Return a cluster that has already run this execution, ready to `view()`.
@@ -180,9 +184,9 @@ def play(
         inputs = [default_input(program, me) for me in range(n)]
     input_assignments = resolve_inputs(program, n, inputs)
 
-    table = LocalStates(program.__name__, local_replayer(program, n, rounds))
+    local_states = LocalStates(program.__name__, local_replayer(program, n, rounds))
     model = MemoryModel(program, n, buffered=buffered)
-    graph = Graph(model, table, input_assignments, properties, max_crashes=n)
+    graph = Graph(model, local_states, input_assignments, properties, max_crashes=n)
     options = {"rounds": rounds, "buffered": buffered}
     return execute(graph, root_id=0, schedule=schedule, program=program, options=options)
 
@@ -196,8 +200,8 @@ def execute(
 ) -> Execution:
     """Follow a schedule through a state graph, starting in the initial state `root_id`."""
     violation = _violation_in(graph, root_id, step_count=0)
-    initial = graph.global_state(root_id)
-    steps = [[local.step] if local.step else [] for local in initial.locals]
+    initial_state = graph.global_state(root_id)
+    steps = [[local_state.step] if local_state.step else [] for local_state in initial_state.locals]
 
     state_id = root_id
     rows: list[Row] = []
@@ -214,17 +218,17 @@ def execute(
         if violation is None:
             violation = _violation_in(graph, state_id, step_count)
 
-    final = graph.global_state(state_id)
+    final_state = graph.global_state(state_id)
     return Execution(
         program=program,
         n=graph.n,
         schedule=list(schedule),
         options=options,
-        inputs=initial.inputs,
-        first=initial.memory,
+        inputs=initial_state.inputs,
+        first=initial_state.memory,
         rows=rows,
-        locals=final.locals,
-        memory=final.memory,
+        locals=final_state.locals,
+        memory=final_state.memory,
         steps=tuple(map(tuple, steps)),
         violation=violation,
     )
@@ -286,11 +290,13 @@ def _take_action(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]
     if action.kind == FLUSH:
         return _take_flush(graph, state_id, action)
 
-    local = graph.local_state(state_id, action.process)
-    if local.step is None:
-        raise LabkitError(f"p{action.process} {_why_stopped(local)}, so it cannot take a step")
+    local_state = graph.local_state(state_id, action.process)
+    if local_state.step is None:
+        raise LabkitError(
+            f"p{action.process} {_why_stopped(local_state)}, so it cannot take a step"
+        )
     if action.kind == STEP:
-        return _take_step(graph, state_id, action, local.step)
+        return _take_step(graph, state_id, action, local_state.step)
 
     target_id = graph.follow(state_id, action)
     assert target_id is not None, "a process that has not stopped can crash"
@@ -311,8 +317,8 @@ def _take_flush(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]:
 def _take_step(graph: Graph, state_id: int, action: Action, step: MemoryStep) -> tuple[Row, int]:
     process = action.process
     memory = graph.memory(state_id)
-    taken = graph.take_step(state_id, action)
-    if taken is None:
+    outcome_and_target = graph.take_step(state_id, action)
+    if outcome_and_target is None:
         outcomes = graph.model.outcomes(memory, process, step)
         if not outcomes:
             raise LabkitError(f"p{process} waits for its store buffer to empty")
@@ -320,7 +326,7 @@ def _take_step(graph: Graph, state_id: int, action: Action, step: MemoryStep) ->
         raise LabkitError(
             f"{step} has no outcome {action.choice!r} ({choices or 'only one outcome'})"
         )
-    outcome, target_id = taken
+    outcome, target_id = outcome_and_target
 
     text = _describe_step(step, outcome, was_pending=memory.pending[process] is not None)
     if outcome.memory.buffers[process] != memory.buffers[process]:
@@ -338,11 +344,11 @@ def _make_row(graph: Graph, target_id: int, action: Action, text: str) -> Row:
     return Row(action.process, text, state.memory, tuple(state.phases), kind=action.kind)
 
 
-def _why_stopped(local: LocalState) -> str:
-    if local.phase == CRASHED:
+def _why_stopped(local_state: LocalState) -> str:
+    if local_state.phase == CRASHED:
         return "has crashed"
-    if local.phase == FAILED:
-        return f"has failed with {local.error}"
+    if local_state.phase == FAILED:
+        return f"has failed with {local_state.error}"
     return "has finished"
 
 
@@ -407,14 +413,14 @@ def resolve_properties(
     program: type[Process], properties: Iterable[Property] | None
 ) -> tuple[Property, ...]:
     """Validate the properties to check, which default to the program's own."""
-    resolved = tuple(program.properties if properties is None else properties)
-    for prop in resolved:
+    property_tuple = tuple(program.properties if properties is None else properties)
+    for prop in property_tuple:
         if not isinstance(prop, Property):
             raise LabkitError(
                 f"{prop!r} is not a property: use one from labkit.shared_memory, or create one "
                 "with always(name, check)"
             )
-    return resolved
+    return property_tuple
 
 
 def resolve_inputs(

@@ -152,26 +152,26 @@ class Graph:
         """Add the outgoing edges of a state, unless it already has them."""
         if self.edges[state_id]:
             return
-        while missing := self._try_expand(state_id):
-            self.table.compute_successors(missing.values())
+        while missing_transitions := self._try_expand(state_id):
+            self.table.compute_successors(missing_transitions.values())
 
     def _expand_level(self, level: Sequence[int], limit: int) -> None:
         """Expand the states of one level, computing the local transitions they need in batches."""
-        unexpanded = level
-        while unexpanded and self.violation is None:
-            missing: _MissingTransitions = {}
-            postponed = []
-            for state_id in unexpanded:
-                if needed := self._try_expand(state_id):
-                    postponed.append(state_id)
-                    missing.update(needed)
+        unexpanded_ids = level
+        while unexpanded_ids and self.violation is None:
+            missing_transitions: _MissingTransitions = {}
+            postponed_ids = []
+            for state_id in unexpanded_ids:
+                if needed_transitions := self._try_expand(state_id):
+                    postponed_ids.append(state_id)
+                    missing_transitions.update(needed_transitions)
                 if len(self.states) > limit:
                     self.stopped = f"it stopped at {limit:,} states, {max(self.depths)} steps deep"
                     return
                 if self.violation is not None:
                     break
-            self.table.compute_successors(missing.values())
-            unexpanded = postponed
+            self.table.compute_successors(missing_transitions.values())
+            unexpanded_ids = postponed_ids
 
     def _try_expand(self, state_id: int) -> _MissingTransitions:
         """Add the outgoing edges of a state, if all the local transitions for them are known.
@@ -184,7 +184,7 @@ class Graph:
         state = self.states[state_id]
         table = self.table
         successors = []
-        missing: _MissingTransitions = {}
+        missing_transitions: _MissingTransitions = {}
         for process in range(self.n):
             local_id = state[1 + process]
             step_id = table.step_ids[local_id]
@@ -200,12 +200,12 @@ class Graph:
                 # A process that has only begun an operation stays in the same local state.
                 next_local_id = table.successor(local_id, result) if completed else local_id
                 if next_local_id is None:
-                    missing[local_id, typed_key(result)] = (local_id, result)
+                    missing_transitions[local_id, typed_key(result)] = (local_id, result)
                     continue
                 target = (memory_id, *state[1 : 1 + process], next_local_id, *state[2 + process :])
                 successors.append((action_id, target))
-        if missing:
-            return missing
+        if missing_transitions:
+            return missing_transitions
 
         if self.model.buffered or self._max_crashes:
             successors.extend(self._flushes_and_crashes(state))
@@ -222,13 +222,13 @@ class Graph:
         self, memory_id: int, process: int, step_id: int
     ) -> list[_InternedOutcome]:
         memory = self._memories[memory_id]
-        interned = []
+        interned_outcomes = []
         for outcome in self.model.outcomes(memory, process, self.table.steps[step_id]):
             action = Action(STEP, process, outcome.has_choice, outcome.choice)
             action_id = self._intern_action(action)
             next_memory_id = self._intern_memory(outcome.memory)
-            interned.append((action_id, next_memory_id, outcome.completed, outcome.result))
-        return interned
+            interned_outcomes.append((action_id, next_memory_id, outcome.completed, outcome.result))
+        return interned_outcomes
 
     def _flushes_and_crashes(self, state: State) -> Iterator[tuple[int, State]]:
         """Yield (action id, next state) for each flush and each crash that can happen."""
@@ -290,9 +290,11 @@ class Graph:
     def check_safety(self, state_id: int) -> PropertyViolation | None:
         """Return the first violation in a state: an exception in a process, or of an invariant."""
         state = self.global_state(state_id)
-        for process, local in enumerate(state.locals):
-            if local.phase == FAILED:
-                return PropertyViolation(NO_ERRORS, f"p{process} raised {local.error}", state_id)
+        for process, local_state in enumerate(state.locals):
+            if local_state.phase == FAILED:
+                return PropertyViolation(
+                    NO_ERRORS, f"p{process} raised {local_state.error}", state_id
+                )
         for name, check in self._invariants:
             message = check(state)
             if message is not None:
@@ -417,16 +419,16 @@ class Graph:
                 in_degree[target_id] += 1
 
         path_counts = [1 if state_id < self.root_count else 0 for state_id in state_ids]
-        ready = [state_id for state_id in range(self.root_count) if in_degree[state_id] == 0]
+        ready_ids = [state_id for state_id in range(self.root_count) if in_degree[state_id] == 0]
         visited_count = 0
-        while ready:
-            state_id = ready.pop()
+        while ready_ids:
+            state_id = ready_ids.pop()
             visited_count += 1
             for target_id in self.targets(state_id):
                 path_counts[target_id] += path_counts[state_id]
                 in_degree[target_id] -= 1
                 if in_degree[target_id] == 0:
-                    ready.append(target_id)
+                    ready_ids.append(target_id)
 
         if visited_count < len(self.states):
             raise LabkitError(

@@ -55,12 +55,14 @@ def find_deadlock(graph: Graph) -> Lasso | None:
     # State ids grow with depth, so the deadlock with the lowest id is reached in the fewest steps.
     components = sorted(_components(graph, nobody_enters), key=lambda component: component.entry)
     for component in components:
-        stuck = [process for process in range(graph.n) if component.is_stuck(process)]
-        if stuck and component.has_fair_cycle():
-            names = " and ".join(f"p{process}" for process in stuck)
-            verb = "waits" if len(stuck) == 1 else "wait"
+        stuck_processes = [process for process in range(graph.n) if component.is_stuck(process)]
+        if stuck_processes and component.has_fair_cycle():
+            names = " and ".join(f"p{process}" for process in stuck_processes)
+            wait_or_waits = "waits" if len(stuck_processes) == 1 else "wait"
             loop = component.cycle(component.entry, fair_to=range(graph.n))
-            return Lasso(component.entry, loop, f"{names} {verb} forever, and no process enters")
+            return Lasso(
+                component.entry, loop, f"{names} {wait_or_waits} forever, and no process enters"
+            )
     return None
 
 
@@ -82,10 +84,10 @@ CHECKS = {"deadlock": find_deadlock, "starvation": find_starvation, "wait-free":
 
 def _starving_lassos(graph: Graph, process: int) -> Iterator[Lasso]:
     """Yield a lasso for each component in which `process` can starve."""
-    trying = _states_in_phase(graph, process, TRYING)
+    trying_states = _states_in_phase(graph, process, TRYING)
 
     def keeps_trying(source: int, action: Action, target: int) -> bool:
-        return source in trying and target in trying
+        return source in trying_states and target in trying_states
 
     # The starving process keeps trying, so any process that enters is another one.
     enters = partial(_enters, graph)
@@ -104,10 +106,10 @@ def _starving_lassos(graph: Graph, process: int) -> Iterator[Lasso]:
 
 def _endless_lassos(graph: Graph, process: int) -> Iterator[Lasso]:
     """Yield a lasso for each component in which `process` can take steps forever."""
-    running = _states_in_phase(graph, process, RUNNING)
+    running_states = _states_in_phase(graph, process, RUNNING)
 
     def keeps_running(source: int, action: Action, target: int) -> bool:
-        return target in running
+        return target in running_states
 
     def is_own_step(source: int, action: Action, target: int) -> bool:
         return action.process == process and action.kind == STEP
@@ -196,26 +198,26 @@ class _Component:
             through: A test that one of the cycle's edges must pass.
         """
         actions: list[Action] = []
-        visited = [start]
+        visited_states = [start]
 
         def extend_to(is_goal: EdgeTest) -> None:
-            for action, target in self._shortest_path(visited[-1], is_goal):
+            for action, target in self._shortest_path(visited_states[-1], is_goal):
                 actions.append(action)
-                visited.append(target)
+                visited_states.append(target)
 
         def neglected_processes() -> list[int]:
-            stepped = {action.process for action in actions if action.kind == STEP}
+            stepped_processes = {action.process for action in actions if action.kind == STEP}
             return [
                 process
                 for process in fair_to
-                if process not in stepped and self._must_step(process, visited)
+                if process not in stepped_processes and self._must_step(process, visited_states)
             ]
 
         if through is not None:
             extend_to(through)
         while neglected := neglected_processes():
             extend_to(partial(self._is_fair_to_any, neglected))
-        if visited[-1] != start or not actions:
+        if visited_states[-1] != start or not actions:
             extend_to(lambda source, action, target: target == start)
         return actions
 
@@ -227,8 +229,8 @@ class _Component:
     def _must_step(self, process: int, states: Iterable[int]) -> bool:
         """Return whether fairness obliges a process to take a step in all of these states."""
         for state in states:
-            local = self._graph.local_state(state, process)
-            if local.step is None or local.phase == REMAINDER:
+            local_state = self._graph.local_state(state, process)
+            if local_state.step is None or local_state.phase == REMAINDER:
                 return False
         return True
 
@@ -292,33 +294,33 @@ class _Tarjan:
 
     def __init__(self, targets: list[list[int]]):
         self._targets = targets
-        self._number: dict[int, int] = {}
+        self._discovery_number: dict[int, int] = {}
         self._low_link: dict[int, int] = {}
         # The states that are in no component yet: an ordered set, used as a stack.
-        self._unassigned: dict[int, None] = {}
+        self._unassigned_states: dict[int, None] = {}
 
     def components(self) -> Iterator[set[int]]:
         """Yield the components. States that have no edges at all are skipped."""
         for root, targets in enumerate(self._targets):
-            if targets and root not in self._number:
+            if targets and root not in self._discovery_number:
                 yield from self._search_from(root)
 
     def _search_from(self, root: int) -> Iterator[set[int]]:
-        number = self._number
+        discovery_number = self._discovery_number
         low_link = self._low_link
         path = [self._discover(root)]
         while path:
             state, remaining_targets = path[-1]
             for target in remaining_targets:
-                if target not in number:
+                if target not in discovery_number:
                     path.append(self._discover(target))
                     break
-                if target in self._unassigned:
-                    low_link[state] = min(low_link[state], number[target])
+                if target in self._unassigned_states:
+                    low_link[state] = min(low_link[state], discovery_number[target])
             else:
                 # All edges of this state have been followed, so the search returns to its parent.
                 path.pop()
-                if low_link[state] == number[state]:
+                if low_link[state] == discovery_number[state]:
                     yield self._pop_component(state)
                 if path:
                     parent, _ = path[-1]
@@ -326,13 +328,13 @@ class _Tarjan:
 
     def _discover(self, state: int) -> tuple[int, Iterator[int]]:
         """Number a new state, and return it with an iterator over its targets."""
-        self._number[state] = self._low_link[state] = len(self._number)
-        self._unassigned[state] = None
+        self._discovery_number[state] = self._low_link[state] = len(self._discovery_number)
+        self._unassigned_states[state] = None
         return state, iter(self._targets[state])
 
     def _pop_component(self, root: int) -> set[int]:
         component: set[int] = set()
         while root not in component:
-            state, _ = self._unassigned.popitem()
+            state, _ = self._unassigned_states.popitem()
             component.add(state)
         return component

@@ -162,11 +162,11 @@ class LocalStates:
         """
         for path in paths:
             (state,) = self._replayer(path.me, path.input, [path.results])
-            if self._find(path.me, path.input, state) != path.local_id:
-                expected = self.records[path.local_id]
+            if self._find_id(path.me, path.input, state) != path.local_id:
+                expected_state = self.records[path.local_id]
                 raise ProgramError(
                     f"{self._program_name} is not deterministic: when it is replayed, the same "
-                    f"results lead to a different step ({expected.step or 'its end'}, and "
+                    f"results lead to a different step ({expected_state.step or 'its end'}, and "
                     f"then {state.step or 'its end'}). Processes share the declared objects and "
                     "nothing else"
                 )
@@ -194,7 +194,7 @@ class LocalStates:
         result_key = result if type(result) is int else typed_key(result)
         self._successors[local_id, result_key] = successor_id
 
-    def _find(self, me: int, input: Any, state: LocalState) -> int | None:
+    def _find_id(self, me: int, input: Any, state: LocalState) -> int | None:
         """Return the id of a local state, or None if it is new.
 
         Raises:
@@ -204,11 +204,11 @@ class LocalStates:
         if local_id is None:
             return None
 
-        known = self.records[local_id]
-        if (known.step, known.phase) != (state.step, state.phase):
+        known_state = self.records[local_id]
+        if (known_state.step, known_state.phase) != (state.step, state.phase):
             raise ProgramError(
                 f"{self._program_name} is not deterministic: from the same state and with the same "
-                f"results, it continues once with {known.step} and once with {state.step}. "
+                f"results, it continues once with {known_state.step} and once with {state.step}. "
                 "Does it keep something in a global variable or a class attribute, use "
                 "randomness, or read a clock? Processes share the declared objects and "
                 "nothing else"
@@ -225,7 +225,7 @@ class LocalStates:
         critical_sections: int,
     ) -> int:
         """Return the id of a local state, adding the state to the table if it is new."""
-        local_id = self._find(me, input, state)
+        local_id = self._find_id(me, input, state)
         if local_id is not None:
             return local_id
 

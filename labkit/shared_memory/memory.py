@@ -142,7 +142,7 @@ class MemoryModel:
             return self._non_atomic_outcomes(memory, process, step, address)
 
         if self.buffered and step.op == "write":
-            buffers = _replaced(memory.buffers, process, (*buffer, (address, step.args[0])))
+            buffers = _with_item(memory.buffers, process, (*buffer, (address, step.args[0])))
             return [Outcome(memory._replace(buffers=buffers), completed=True)]
         if self.buffered and step.op == "read":
             own_writes = [value for target, value in buffer if target == address]
@@ -159,8 +159,8 @@ class MemoryModel:
             return None
         address, value = buffer[0]
         return memory._replace(
-            values=_replaced(memory.values, address, value),
-            buffers=_replaced(memory.buffers, process, buffer[1:]),
+            values=_with_item(memory.values, address, value),
+            buffers=_with_item(memory.buffers, process, buffer[1:]),
         )
 
     def crash(self, memory: MemoryState, process: int) -> MemoryState:
@@ -197,27 +197,29 @@ class MemoryModel:
             return self._end_write(_with_pending(memory, process, None), operation)
 
         if step.op == "read":
-            after = self._begin_read(memory, process, address)
+            next_memory = self._begin_read(memory, process, address)
         else:
-            after = self._begin_write(memory, process, address, step.args[0])
-        return [Outcome(after, completed=False)]
+            next_memory = self._begin_write(memory, process, address, step.args[0])
+        return [Outcome(next_memory, completed=False)]
 
     def _begin_read(self, memory: MemoryState, process: int, address: int) -> MemoryState:
-        being_written = _values_being_written(memory, address)
-        if being_written and self.objects[address].kind == SAFE:
+        values_being_written = _values_being_written(memory, address)
+        if values_being_written and self.objects[address].kind == SAFE:
             candidates = None
         else:
-            candidates = _distinct([memory.values[address], *being_written])
+            candidates = _distinct([memory.values[address], *values_being_written])
         return _with_pending(memory, process, PendingRead(address, candidates))
 
     def _begin_write(
         self, memory: MemoryState, process: int, address: int, value: Any
     ) -> MemoryState:
         write = PendingWrite(address, value, _distinct(_values_being_written(memory, address)))
-        pending = tuple(self._overlap(operation, write) for operation in memory.pending)
-        return memory._replace(pending=_replaced(pending, process, write))
+        pending = tuple(
+            self._with_overlapping_write(operation, write) for operation in memory.pending
+        )
+        return memory._replace(pending=_with_item(pending, process, write))
 
-    def _overlap(
+    def _with_overlapping_write(
         self, operation: PendingOperation | None, write: PendingWrite
     ) -> PendingOperation | None:
         """Return a pending operation, updated for a `write` that begins while it is pending."""
@@ -252,8 +254,10 @@ class MemoryModel:
         has_choice = len(candidates) > 1
         outcomes = []
         for value in candidates:
-            after = _with_value(memory, write.address, value)
-            outcomes.append(Outcome(after, completed=True, choice=value, has_choice=has_choice))
+            next_memory = _with_value(memory, write.address, value)
+            outcomes.append(
+                Outcome(next_memory, completed=True, choice=value, has_choice=has_choice)
+            )
         return outcomes
 
 
@@ -277,16 +281,16 @@ def _values_being_written(memory: MemoryState, address: int) -> list[Any]:
 
 
 def _with_value(memory: MemoryState, address: int, value: Any) -> MemoryState:
-    return memory._replace(values=_replaced(memory.values, address, value))
+    return memory._replace(values=_with_item(memory.values, address, value))
 
 
 def _with_pending(
     memory: MemoryState, process: int, operation: PendingOperation | None
 ) -> MemoryState:
-    return memory._replace(pending=_replaced(memory.pending, process, operation))
+    return memory._replace(pending=_with_item(memory.pending, process, operation))
 
 
-def _replaced(items: tuple[Any, ...], index: int, item: Any) -> tuple[Any, ...]:
+def _with_item(items: tuple[Any, ...], index: int, item: Any) -> tuple[Any, ...]:
     """Return a copy of `items` with `item` at `index`."""
     return (*items[:index], item, *items[index + 1 :])
 

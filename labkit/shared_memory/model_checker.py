@@ -150,7 +150,7 @@ class SearchResult:
         Raises:
             LabkitError: There is no object with this name.
         """
-        distinct: dict[Any, Any] = {}
+        distinct_outcomes: dict[Any, Any] = {}
         for state_id in self.graph.final_states():
             state = self.graph.global_state(state_id)
             if what is None:
@@ -160,12 +160,12 @@ class SearchResult:
             else:
                 names = ", ".join(state.memory)
                 raise LabkitError(f"unknown object {what!r}; the objects are {names}")
-            distinct[typed_key(outcome)] = outcome
+            distinct_outcomes[typed_key(outcome)] = outcome
 
         # Values of different types, such as None and 1, cannot be compared directly.
         if what is None:
-            return sorted(distinct.values(), key=repr)
-        return sorted(distinct.values(), key=lambda value: (str(type(value)), value))
+            return sorted(distinct_outcomes.values(), key=repr)
+        return sorted(distinct_outcomes.values(), key=lambda value: (str(type(value)), value))
 
     def schedule_to(self, wanted: Callable[[Any], Any]) -> Execution:
         """Return a shortest execution that reaches a certain kind of state.
@@ -240,9 +240,9 @@ def search(
     graph = Graph(model, table, resolve_inputs(program, n, inputs), properties, crashes)
     graph.search(limit)
     if graph.stopped:
-        for walk in range(random_walks):
+        for walk_number in range(random_walks):
             if graph.violation is None:
-                graph.random_walk(random.Random(f"roam/{walk}"), RANDOM_WALK_STEPS)
+                graph.random_walk(random.Random(f"roam/{walk_number}"), RANDOM_WALK_STEPS)
     table.check_determinism(list(_sample_paths(graph)))
 
     result = SearchResult(
@@ -317,8 +317,8 @@ def _execution_to(result: SearchResult, state_id: int, loop: Sequence[Action] = 
 def _sample_paths(graph: Graph) -> Iterator[ProcessPath]:
     """Take random walks through the graph, and yield each process's part of each walk."""
     rng = random.Random("walks")
-    for walk in range(DETERMINISM_CHECK_WALKS):
-        yield from _sample_walk(graph, walk % graph.root_count, rng)
+    for walk_number in range(DETERMINISM_CHECK_WALKS):
+        yield from _sample_walk(graph, walk_number % graph.root_count, rng)
 
 
 def _sample_walk(graph: Graph, state_id: int, rng: random.Random) -> list[ProcessPath]:
@@ -334,8 +334,8 @@ def _sample_walk(graph: Graph, state_id: int, rng: random.Random) -> list[Proces
         if not successors:
             break
         action, target_id = rng.choice(successors)
-        if action.kind == STEP and (taken := graph.take_step(state_id, action)):
-            outcome, _ = taken
+        if action.kind == STEP and (outcome_and_target := graph.take_step(state_id, action)):
+            outcome, _ = outcome_and_target
             if outcome.completed:
                 path = paths[action.process]
                 paths[action.process] = path._replace(

@@ -349,15 +349,15 @@ class Array:
 
 def declarations(program: type) -> dict[str, SharedObject | Array]:
     """Return the objects and arrays that a program declares or inherits, by name, in order."""
-    by_name: dict[str, SharedObject | Array] = {}
+    declarations_by_name: dict[str, SharedObject | Array] = {}
     for base in reversed(program.__mro__):
         for name, value in vars(base).items():
             if isinstance(value, SharedObject | Array):
-                by_name[name] = value
-            elif name in by_name:
+                declarations_by_name[name] = value
+            elif name in declarations_by_name:
                 # A subclass has overridden the declaration with an ordinary attribute.
-                del by_name[name]
-    return by_name
+                del declarations_by_name[name]
+    return declarations_by_name
 
 
 def declared_objects(program: type, n: int) -> Iterator[tuple[Location, SharedObject]]:
@@ -418,9 +418,9 @@ class ObjectOperation(NamedTuple):
         step = MemoryStep(self.op, self.location, args)
         allowed_counts = ARGUMENT_COUNTS[self.op]
         if len(args) not in allowed_counts:
-            counts = " or ".join(map(str, allowed_counts))
+            counts_text = " or ".join(map(str, allowed_counts))
             noun = "argument" if allowed_counts == (1,) else "arguments"
-            raise LabkitError(f"{step}: {self.op} takes {counts} {noun}")
+            raise LabkitError(f"{step}: {self.op} takes {counts_text} {noun}")
 
         if self.op == "fetch_and_add" and not args:
             step = step._replace(args=(1,))

@@ -375,7 +375,7 @@ class Driver:
             if not name.startswith("_labkit")
         }
         try:
-            frozen = freeze([attributes, self._coroutine], {id(self._process): "self"})
+            frozen_state = freeze([attributes, self._coroutine], {id(self._process): "self"})
         except NotComparable as error:
             # The results so far determine the state too, but such keys never merge two histories.
             key = tuple(self._result_keys)
@@ -386,7 +386,7 @@ class Driver:
                 is_comparable=False,
                 incomparable_variable=str(error),
             )
-        return LocalState(self._next_step, self._phase, key=(self._phase, frozen))
+        return LocalState(self._next_step, self._phase, key=(self._phase, frozen_state))
 
 
 class _NoCluster:
@@ -416,10 +416,10 @@ def replay(
 
     driver = Driver(process, guard)
     state = driver.start(fast_forward=len(results) > 0)
-    for count, result in enumerate(results[:MAX_REPLAYED_STEPS], 1):
+    for step_count, result in enumerate(results[:MAX_REPLAYED_STEPS], 1):
         if state.step is None:
             break
-        state = driver.resume(result, fast_forward=count < len(results))
+        state = driver.resume(result, fast_forward=step_count < len(results))
     return state
 
 

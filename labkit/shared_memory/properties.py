@@ -83,10 +83,10 @@ def always(name: str, check: Callable[[GlobalState], str | None]) -> Property:
 
 
 def _check_mutual_exclusion(state: GlobalState) -> str | None:
-    inside = [f"p{me}" for me, phase in enumerate(state.phases) if phase == CRITICAL]
-    if len(inside) < 2:
+    critical_processes = [f"p{me}" for me, phase in enumerate(state.phases) if phase == CRITICAL]
+    if len(critical_processes) < 2:
         return None
-    return f"{' and '.join(inside)} are in the critical section at the same time"
+    return f"{' and '.join(critical_processes)} are in the critical section at the same time"
 
 
 def _check_agreement(state: GlobalState) -> str | None:
@@ -98,9 +98,9 @@ def _check_agreement(state: GlobalState) -> str | None:
 
 
 def _check_validity(state: GlobalState) -> str | None:
-    proposed = {typed_key(value) for value in state.inputs}
+    proposed_keys = {typed_key(value) for value in state.inputs}
     for me, decision in state.results.items():
-        if typed_key(decision) not in proposed:
+        if typed_key(decision) not in proposed_keys:
             proposals = " and ".join(sorted({repr(value) for value in state.inputs}))
             return f"p{me} decides {decision!r}, which no process proposed (only {proposals})"
     return None

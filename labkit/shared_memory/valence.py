@@ -63,12 +63,12 @@ def valences(result: SearchResult) -> list[frozenset[Any]]:
 def critical_states(result: SearchResult) -> list[int]:
     """Return the bivalent states whose successors are all univalent."""
     valence = valences(result)
-    critical = []
+    critical_ids = []
     for state_id, values in enumerate(valence):
         targets = result.graph.targets(state_id)
         if len(values) > 1 and targets and all(len(valence[target]) == 1 for target in targets):
-            critical.append(state_id)
-    return critical
+            critical_ids.append(state_id)
+    return critical_ids
 
 
 def valence_graph(result: SearchResult) -> nx.DiGraph[int]:
@@ -80,11 +80,11 @@ def valence_graph(result: SearchResult) -> nx.DiGraph[int]:
     import networkx as nx
 
     graph = result.graph
-    critical = set(critical_states(result))
+    critical_ids = set(critical_states(result))
     digraph: nx.DiGraph[int] = nx.DiGraph()
     for state_id, values in enumerate(valences(result)):
         depth = graph.depths[state_id]
-        digraph.add_node(state_id, valence=values, critical=state_id in critical, depth=depth)
+        digraph.add_node(state_id, valence=values, critical=state_id in critical_ids, depth=depth)
     for state_id in range(len(graph.states)):
         for action, target_id in graph.successors(state_id):
             step = graph.local_state(state_id, action.process).step
@@ -176,13 +176,13 @@ def _layout(digraph: nx.DiGraph[int]) -> Positions:
 
     positions: Positions = {}
     for depth, level in sorted(levels.items()):
-        preferred = {state_id: _preferred_x(digraph, state_id, positions) for state_id in level}
+        preferred_xs = {state_id: _preferred_x(digraph, state_id, positions) for state_id in level}
 
         # From left to right, push each state aside until it is clear of its neighbour.
         xs: dict[int, float] = {}
         min_x = float("-inf")
-        for state_id in sorted(level, key=lambda state_id: (preferred[state_id], state_id)):
-            xs[state_id] = max(preferred[state_id], min_x)
+        for state_id in sorted(level, key=lambda state_id: (preferred_xs[state_id], state_id)):
+            xs[state_id] = max(preferred_xs[state_id], min_x)
             min_x = xs[state_id] + _MIN_STATE_GAP
 
         centre = sum(xs[state_id] for state_id in level) / len(level)
