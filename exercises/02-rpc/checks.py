@@ -119,13 +119,13 @@ def _send(s: Scenario, request: ScriptedRequest, timeout: float) -> bool:
         word = s.rng(client).choice(WORDS[client])
         command = s.message(kind, key=key, value=f"{word}{number} ")
 
-    replied = s.sends("Reply", lambda reply: reply.receiver == client)
+    has_replied = s.sends("Reply", lambda reply: reply.receiver == client)
     fields = {"client": client, "number": number, "command": command, "done": number - 1}
     s.call(client, SERVER, "Request", timeout=timeout, **fields)
-    return bool(replied())
+    return bool(has_replied())
 
 
-def _complete(s: Scenario, request: ScriptedRequest) -> bool:
+def _complete_request(s: Scenario, request: ScriptedRequest) -> bool:
     """Send a request, retry it once if necessary, and return whether it is complete.
 
     A late duplicate is complete without a reply, because its client no longer waits for one.
@@ -144,7 +144,7 @@ def _complete(s: Scenario, request: ScriptedRequest) -> bool:
 def direct_requests(s: Scenario) -> None:
     """Two clients take turns, on a reliable network. One request is repeated."""
     for request in SCRIPT:
-        if not _complete(s, request):
+        if not _complete_request(s, request):
             return
 
 
@@ -155,7 +155,7 @@ def server_crashes(s: Scenario) -> None:
     Then it crashes in the middle of requests, which are retried.
     """
     for request in SCRIPT:
-        if not _complete(s, request):
+        if not _complete_request(s, request):
             return
         s.restart(SERVER)
 
@@ -163,14 +163,14 @@ def server_crashes(s: Scenario) -> None:
     # separately. The request numbers continue those of the script.
     crash_points = (("write", 1), ("write", 2), ("write", 3), ("send", 1))
     for number, (event, count) in enumerate(crash_points, start=6):
-        append = ScriptedRequest("client1", number, "Append", "x")
+        append_request = ScriptedRequest("client1", number, "Append", "x")
         s.crash_at(SERVER, event, count, within=CRASH_WINDOW)
-        _send(s, append, timeout=CRASH_WINDOW)
+        _send(s, append_request, timeout=CRASH_WINDOW)
         s.wait(RESTART_DELAY)
         s.restart(SERVER)
 
-        read = ScriptedRequest("client2", number - 1, "Get", "x")
-        if not (_complete(s, append) and _complete(s, read)):
+        read_request = ScriptedRequest("client2", number - 1, "Get", "x")
+        if not (_complete_request(s, append_request) and _complete_request(s, read_request)):
             return
 
 
@@ -243,10 +243,10 @@ def duplicates(s: Scenario) -> None:
 
     clients = s.running("Client")
     if s.cluster.seed % 4 == 0 and clients:
-        _late_copy(s, clients[0])
+        _deliver_late_copy(s, clients[0])
 
 
-def _late_copy(s: Scenario, client: str) -> None:
+def _deliver_late_copy(s: Scenario, client: str) -> None:
     """Deliver a copy of a request after a long silence, and then read its key."""
 
     def is_request(message: Envelope) -> bool:
@@ -254,10 +254,10 @@ def _late_copy(s: Scenario, client: str) -> None:
 
     s.invoke("max", client, "Append", key="z", value="late ", timeout=REPLY_TIMEOUT)
     s.wait_until(s.sends(where=is_request), REPLY_TIMEOUT)
-    for pending in in_flight(s.cluster.network):
-        if pending.sender == client and pending.receiver == SERVER:
+    for in_transit in in_flight(s.cluster.network):
+        if in_transit.sender == client and in_transit.receiver == SERVER:
             s.cluster.duplicate(
-                client, SERVER, pending.kind, pending.number, seconds=LATE_COPY_DELAY
+                client, SERVER, in_transit.kind, in_transit.number, seconds=LATE_COPY_DELAY
             )
 
     s.wait(LATE_COPY_DELAY + 0.1)
@@ -290,9 +290,9 @@ def _lose_replies(s: Scenario, seconds: float) -> None:
     s.invoke("max", "client1", "Append", key="z", value="slow ", timeout=NO_TIMEOUT)
     while s.wait_until(s.sends(where=is_reply), end - s.now):
         # Dropping a message renumbers the later ones, so start with the last.
-        for pending in reversed(in_flight(s.cluster.network)):
-            if pending.sender == SERVER and "slow" in repr(pending.envelope.message):
-                s.cluster.drop(SERVER, pending.receiver, pending.kind, pending.number)
+        for in_transit in reversed(in_flight(s.cluster.network)):
+            if in_transit.sender == SERVER and "slow" in repr(in_transit.envelope.message):
+                s.cluster.drop(SERVER, in_transit.receiver, in_transit.kind, in_transit.number)
 
 
 @scenario
@@ -311,10 +311,10 @@ def crashes(s: Scenario) -> None:
 
     read_back(s, users, "xy")
     if s.cluster.seed % 4 == 1:
-        _old_request(s)
+        _restart_with_old_request(s)
 
 
-def _old_request(s: Scenario) -> None:
+def _restart_with_old_request(s: Scenario) -> None:
     """Restart the server while a request is pending and many later ones have been answered.
 
     This catches a server that saves only the last few replies to each client.
@@ -366,13 +366,13 @@ def long_run(s: Scenario) -> None:
     disturb_links = partial(s.cluster.link, duplicate=0.1, reorder=0.1, clients=False)
 
     disturb_links()
-    for number in range(rounds):
+    for round_number in range(rounds):
         operations = [
-            _invoke_random(s, client, keys, value=f"{user}{number} ")
+            _invoke_random(s, client, keys, value=f"{user}{round_number} ")
             for user, client in zip(USERS, 2 * s.nodes("Client"), strict=True)
         ]
 
-        restarts, phase = divmod(number, rounds_per_restart)
+        restarts, phase = divmod(round_number, rounds_per_restart)
         if phase == rounds_per_restart // 2:
             s.wait(0.03)  # until the requests are under way
             victim = s.nodes()[restarts % len(ROLES)]
@@ -394,9 +394,9 @@ def adversary(s: Scenario) -> None:
     """Random faults strike a workload of random length, size and pace."""
     seconds = s.random.choice([1.0, 2.0, 3.0])
     keys = s.random.choice(["x", "xy"])
-    count = s.random.randint(2, 4)
+    user_count = s.random.randint(2, 4)
     pause = s.random.choice([0.02, 0.15, 0.4])
-    users = start_users(s, seconds, keys, count, pause=pause)
+    users = start_users(s, seconds, keys, user_count, pause=pause)
     s.attack(MODEL, seconds)
     read_back(s, users, keys)
 

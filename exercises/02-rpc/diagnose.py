@@ -79,24 +79,24 @@ def _highest_received(past: Past, client: str, field: str, before: float = math.
     return max((value for value in values if type(value) is int), default=0)
 
 
-def _reused_number(past: Past, call: Call) -> Explanation:
+def _why_number_reused(past: Past, call: Call) -> Explanation:
     """Detect that the call's number is one that its client has used before."""
-    sent = attempts(past, call)
-    if not sent:
+    sent_attempts = attempts(past, call)
+    if not sent_attempts:
         return None
-    first = sent[0]
+    first_attempt = sent_attempts[0]
     earlier_uses = [
         request
         for request in past.sent(call.node, "Request")
-        if request.seq < first.seq
+        if request.seq < first_attempt.seq
         and request.time < call.time
-        and request["number"] == first["number"]
+        and request["number"] == first_attempt["number"]
     ]
     if not earlier_uses:
         return None
 
-    fact = f"{call.node} already used the number {first['number']} for an earlier request"
-    if _restarted_between(past, call.node, earlier_uses[-1].seq, first.seq):
+    fact = f"{call.node} already used the number {first_attempt['number']} for an earlier request"
+    if _restarted_between(past, call.node, earlier_uses[-1].seq, first_attempt.seq):
         hint = f"{fact}, before it restarted. Numbers must stay unique across a crash"
         return "number-not-durable", hint
     return "number-reused", f"{fact}. The server can tell requests apart only by client and number"
@@ -112,40 +112,40 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     sent = attempts(past, call)
     if not sent:
         return None
-    if explanation := _reused_number(past, call):
+    if explanation := _why_number_reused(past, call):
         return explanation
 
-    arrived = arrivals(past, call)
-    if any(reply.delivered for step in arrived for reply in step.sent):
+    arrival_steps = arrivals(past, call)
+    if any(reply.delivered for step in arrival_steps for reply in step.sent):
         return "reply-ignored", f"A reply did reach {client}. Had its timeout already expired?"
 
-    last = sent[-1]
-    if past.now > last.time + GAVE_UP:
-        advice = f"last at {last.time:.3f} s. Keep retrying, at least every 2 s"
+    last_attempt = sent[-1]
+    if past.now > last_attempt.time + GAVE_UP:
+        advice = f"last at {last_attempt.time:.3f} s. Keep retrying, at least every 2 s"
         if len(sent) == 1:
             return "no-retry", f"{client} sent it once, {advice}"
         return "gave-up", f"{client} sent it {len(sent)} times, {advice}"
 
-    if arrived and not arrived[-1].sent:
-        return _why_server_is_silent(past, request_id(last), arrived)
+    if arrival_steps and not arrival_steps[-1].sent:
+        return _why_server_is_silent(past, request_id(last_attempt), arrival_steps)
     return None
 
 
-def _why_server_is_silent(past: Past, id: RequestId, arrived: list[Step]) -> Explanation:
+def _why_server_is_silent(past: Past, id: RequestId, arrival_steps: list[Step]) -> Explanation:
     """Explain why the server did not reply in the last of the steps in which a request arrived."""
     client, number = id
-    done = _highest_received(past, client, "done")
-    if done >= number:
+    highest_done = _highest_received(past, client, "done")
+    if highest_done >= number:
         return "done-too-high", (
-            f"{client} sent done={done} while its request {number} was pending. "
+            f"{client} sent done={highest_done} while its request {number} was pending. "
             "`done` may include a number only when all requests up to that number are complete"
         )
-    if any(step.sent for step in arrived):
+    if any(step.sent for step in arrival_steps):
         return "silent-on-retry", (
             f"The server's reply to Request {number} was lost, "
             "and it does not reply to the retries. Resend the saved reply"
         )
-    if _highest_received(past, client, "number", before=arrived[0].seq) > number:
+    if _highest_received(past, client, "number", before=arrival_steps[0].seq) > number:
         return "overtaken", (
             f"Request {number} arrived after one with a higher number, and the server has never "
             "replied to it. Does it assume that requests arrive in order?"
@@ -166,8 +166,8 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
             "written since"
         )
     if anomaly.kind == "applied-twice" and write is not None:
-        return _executed_again(past, write)
-    if explanation := _reused_number(past, call) or _not_its_reply(past, anomaly):
+        return _why_executed_again(past, write)
+    if explanation := _why_number_reused(past, call) or _why_reply_mismatched(past, anomaly):
         return explanation
 
     # A Put that is executed twice makes no value appear twice, but it undoes the writes in between.
@@ -176,13 +176,13 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
         writes_same_key = other.kind != "Get" and other.request["key"] == call.request["key"]
         if not writes_same_key or other.seq >= call.end_seq:
             continue
-        if explanation := _executed_again(past, other):
+        if explanation := _why_executed_again(past, other):
             return explanation
 
     if write is None:
         return None
-    arrived = arrivals(past, write)
-    if arrived and _restarted_between(past, SERVER, arrived[0].seq, call.end_seq):
+    arrival_steps = arrivals(past, write)
+    if arrival_steps and _restarted_between(past, SERVER, arrival_steps[0].seq, call.end_seq):
         return "lost-in-crash", (
             f"The server restarted after receiving {describe(write)}. "
             "Do its effect and its saved reply reach the disk in one write, before the reply?"
@@ -195,13 +195,13 @@ def _changes_data(past: Past, step: Step) -> bool:
 
     If a crash interrupted the step, the next boot shows what had reached the disk.
     """
-    after = step.after
+    state_after = step.after
     if step.interrupted and (later_boots := past.boots(step.node, step.time)):
-        after = later_boots[0].after
-    return bool(step.before["store.data"] != after["store.data"])
+        state_after = later_boots[0].after
+    return bool(step.before["store.data"] != state_after["store.data"])
 
 
-def _executed_again(past: Past, write: Call) -> Explanation:
+def _why_executed_again(past: Past, write: Call) -> Explanation:
     """Detect that two copies of a write changed the data, and say in which circumstances."""
     executions = [step for step in arrivals(past, write) if _changes_data(past, step)]
     if len(executions) < 2:
@@ -221,10 +221,10 @@ def _executed_again(past: Past, write: Call) -> Explanation:
         f"The server executed {describe(write)} again when a copy of Request {number} arrived at "
         f"{second.time:.3f} s"
     )
-    done = _highest_received(past, write.node, "done", before=second.seq)
-    if done >= number:
+    highest_done = _highest_received(past, write.node, "done", before=second.seq)
+    if highest_done >= number:
         question = "Does it reject a request whose reply it has discarded?"
-        return "late-duplicate", f"{fact}, after done={done}. {question}"
+        return "late-duplicate", f"{fact}, after done={highest_done}. {question}"
     if _restarted_between(past, SERVER, first.seq, second.seq):
         question = "Are the effect and the saved reply stored in a single disk write?"
         return "duplicate-after-crash", f"{fact}, after a restart. {question}"
@@ -232,7 +232,7 @@ def _executed_again(past: Past, write: Call) -> Explanation:
     return "duplicate-executed", f"{fact}. {advice}"
 
 
-def _not_its_reply(past: Past, anomaly: Anomaly) -> Explanation:
+def _why_reply_mismatched(past: Past, anomaly: Anomaly) -> Explanation:
     """Detect that a user got something other than the server's first reply to its request."""
     call = anomaly.call
     sent = attempts(past, call)
@@ -277,37 +277,37 @@ def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -
         expected: The correct answer to each request.
     """
     requests = past.received(SERVER)
-    *earlier, latest = [request_id(request) for request in requests]
+    *earlier_ids, latest_id = [request_id(request) for request in requests]
     words = str(answer).split()
     restarted = len(past.boots(SERVER)) > 1
     if len(set(words)) < len(words):
-        return _why_value_appears_twice(earlier, restarted)
+        return _why_value_appears_twice(earlier_ids, restarted)
 
     written_words = set(requests[-1]["command"].get("value", "").split())
-    missing_words = set(expected[latest].split()) - set(words)
+    missing_words = set(expected[latest_id].split()) - set(words)
     if restarted and written_words <= set(words) and missing_words:
         return "lost-in-crash", (
             "The server has restarted, and a value is missing. "
             "Is the whole store saved in one write before the reply, and loaded in `start`?"
         )
-    if latest in earlier:
+    if latest_id in earlier_ids:
         hint = "This request is a retry. Does it get the same reply as the first time?"
         return "reply-changed", hint
     for other, other_answer in expected.items():
-        if other != latest and other.number == latest.number and other_answer == answer:
+        if other != latest_id and other.number == latest_id.number and other_answer == answer:
             return "ignores-client", (
-                f"That is the answer to another client's Request {latest.number}. "
+                f"That is the answer to another client's Request {latest_id.number}. "
                 "Does the store identify a request by both client and number?"
             )
     hint = "Is the answer the key's value just after the command? An unwritten key has the value ''"
     return "wrong-reply", hint
 
 
-def _why_value_appears_twice(earlier: list[RequestId], restarted: bool) -> tuple[str, str]:
+def _why_value_appears_twice(earlier_ids: list[RequestId], restarted: bool) -> tuple[str, str]:
     """Explain a repeated value by the requests that arrived before the latest one."""
-    if earlier:
-        previous = earlier[-1]
-        if RequestId(previous.client, previous.number + 1) in earlier:
+    if earlier_ids:
+        previous_id = earlier_ids[-1]
+        if RequestId(previous_id.client, previous_id.number + 1) in earlier_ids:
             return "late-duplicate", (
                 "A late duplicate arrived, and a value now appears twice. "
                 "Does the store reject a request whose reply it has discarded?"

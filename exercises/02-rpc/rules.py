@@ -54,23 +54,23 @@ def _too_many_messages(past: Past, message: Envelope) -> Finding | None:
     if client == SERVER or len(send_times) <= IDLE_RATE:
         return None
 
-    requests = sum(
+    request_count = sum(
         call.node == client and (call.ended is None or call.ended >= window_start)
         for call in past.calls
     )
-    if len(send_times) <= IDLE_RATE + RATE_PER_REQUEST * requests:
+    if len(send_times) <= IDLE_RATE + RATE_PER_REQUEST * request_count:
         return None
 
     text = f"{client} sent {len(send_times)} messages within a second"
-    if not requests:
+    if not request_count:
         hint = "Stop retrying once the reply has arrived"
         return Finding(f"{text}, with no request pending", [client], hint, "idle")
-    noun = "request" if requests == 1 else "requests"
+    noun = "request" if request_count == 1 else "requests"
     hint = (
         "Does it wait for a whole round trip before it retries, and stop once the reply has "
         "arrived?"
     )
-    return Finding(f"{text}, for {requests} {noun}", [client], hint, "too-frequent")
+    return Finding(f"{text}, for {request_count} {noun}", [client], hint, "too-frequent")
 
 
 # The rules of the parts without a Client. Their scenarios send a new request only after the last
@@ -100,12 +100,12 @@ def _expected_answers(requests: list[Envelope]) -> dict[RequestId, str]:
     return answers
 
 
-def _is_late(id: RequestId, known: Iterable[RequestId]) -> bool:
+def _is_late(id: RequestId, known_ids: Iterable[RequestId]) -> bool:
     """Return whether the request's client has already moved on to a later one."""
-    return any(other.client == id.client and other.number > id.number for other in known)
+    return any(other.client == id.client and other.number > id.number for other in known_ids)
 
 
-def _describe(request: Envelope) -> str:
+def _describe_request(request: Envelope) -> str:
     command = request["command"]
     value = f", {command['value']!r}" if "value" in command else ""
     operation = f"{command['$']}({command['key']}{value})"
@@ -123,48 +123,48 @@ def _wrong_reply(past: Past, reply: Envelope) -> Finding | None:
     if reply.receiver != id.client or _is_late(id, expected):
         return None  # no client is waiting for this reply
 
-    answered = [
+    answered_ids = [
         RequestId(earlier.receiver, earlier["number"])
         for earlier in past.sent(SERVER, "Reply")
         if earlier.seq < reply.seq
     ]
-    if any(other != id and other not in answered for other in expected):
+    if any(other != id and other not in answered_ids for other in expected):
         # This happens in a shrunk run. The unanswered request may or may not have been executed.
         return None
 
     nodes = [SERVER, id.client]
     if reply["number"] != id.number:
-        text = f"the reply to {_describe(request)}, has the number {reply['number']!r}"
+        text = f"the reply to {_describe_request(request)}, has the number {reply['number']!r}"
         return Finding(text, nodes, "Give the Reply the number of its Request", "wrong-number")
 
-    is_repeated_read = request["command"]["$"] == "Get" and id in answered
+    is_repeated_read = request["command"]["$"] == "Get" and id in answered_ids
     if reply["answer"] == expected[id] or is_repeated_read:
         return None
     diagnosis, hint = why_unexpected(past, reply["answer"], expected)
-    text = f"{_describe(request)}, returned {reply['answer']!r} instead of {expected[id]!r}"
+    text = f"{_describe_request(request)}, returned {reply['answer']!r} instead of {expected[id]!r}"
     return Finding(text, nodes, hint, diagnosis)
 
 
 @all_replied.on_end
 def _no_reply(past: Past) -> Finding | None:
     pending: dict[RequestId, Envelope] = {}
-    answered: set[RequestId] = set()
-    latest = RequestId(client="", number=0)
+    answered_ids: set[RequestId] = set()
+    latest_id = RequestId(client="", number=0)
     for step in past.steps(SERVER):
         if step.message:
-            latest = request_id(step.message)
-            if not _is_late(latest, answered):
-                pending[latest] = step.message
-        if any(reply.kind == "Reply" and reply.receiver == latest.client for reply in step.sent):
-            pending.pop(latest, None)
-            answered.add(latest)
+            latest_id = request_id(step.message)
+            if not _is_late(latest_id, answered_ids):
+                pending[latest_id] = step.message
+        if any(reply.kind == "Reply" and reply.receiver == latest_id.client for reply in step.sent):
+            pending.pop(latest_id, None)
+            answered_ids.add(latest_id)
     if not pending:
         return None
 
-    oldest = next(iter(pending))
-    text = f"{_describe(pending[oldest])}, got no reply"
-    nodes = [SERVER, oldest.client]
-    if oldest in answered:
+    oldest_id = next(iter(pending))
+    text = f"{_describe_request(pending[oldest_id])}, got no reply"
+    nodes = [SERVER, oldest_id.client]
+    if oldest_id in answered_ids:
         hint = "A client retries when a reply is lost. Resend the saved reply"
         return Finding(f"a retry of {text}", nodes, hint, "silent-on-retry")
     hint = "Does `apply` return a Reply, and does the handler pass it on?"

@@ -112,8 +112,8 @@ def slow(s: Scenario) -> None:
     # Three more stalls are enough to exceed the two mistakes that ADAPTS allows.
     stalls_before_crash = STALLS_TO_ADAPT + 3
     stalls_after_crash = int(DETECTION_DURING_STALLS // stall_length) + 1
-    for number in range(stalls_before_crash + stalls_after_crash):
-        if number == stalls_before_crash:
+    for stall_number in range(stalls_before_crash + stalls_after_crash):
+        if stall_number == stalls_before_crash:
             s.crash(second)
         s.cluster.link(clog=True)
         s.wait(stall_length)

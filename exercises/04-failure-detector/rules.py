@@ -43,8 +43,8 @@ def _not_a_set(past: Past, step: Step) -> Finding | None:
 
 def _new_suspects(step: Step) -> list[str]:
     """Return the nodes that a step begins to suspect."""
-    before = [] if step.cause == "boot" else suspects(step.before)
-    return [node for node in suspects(step.after) if node not in before]
+    old_suspects = [] if step.cause == "boot" else suspects(step.before)
+    return [node for node in suspects(step.after) if node not in old_suspects]
 
 
 def _new_mistakes(past: Past, step: Step) -> list[str]:
@@ -55,32 +55,32 @@ def _new_mistakes(past: Past, step: Step) -> list[str]:
 # --- completeness
 
 
-def why_unnoticed(past: Past, node: str, down: str) -> tuple[str, str]:
+def why_unnoticed(past: Past, node: str, crashed_node: str) -> tuple[str, str]:
     """Return a diagnosis and a hint for a node that does not suspect a crashed one."""
-    since = max(past.up[node], past.crashed.get(down, 0))
+    since = max(past.up[node], past.crashed.get(crashed_node, 0))
     suspecting_steps = [
         step
         for step in past.steps(node, since)
-        if step.cause != "boot" and down in suspects(step.before)
+        if step.cause != "boot" and crashed_node in suspects(step.before)
     ]
     if suspecting_steps:
-        last = suspecting_steps[-1]
-        fact = f"{node} suspected it until {last.time:.2f} s"
-        if last.message:
+        last_step = suspecting_steps[-1]
+        fact = f"{node} suspected it until {last_step.time:.2f} s"
+        if last_step.message:
             fact += (
-                f", when it received a {last.message.kind} that {last.message.sender} had sent at "
-                f"{last.message.time:.2f} s"
+                f", when it received a {last_step.message.kind} that {last_step.message.sender} "
+                f"had sent at {last_step.message.time:.2f} s"
             )
         question = "Which messages show that a node is alive, and how old may they be?"
         return "trusts-again", f"{fact}. {question}"
 
-    informed = [other for other in past.up if down in suspects(past.state[other])]
-    if informed:
-        fact = f"It is suspected by {', '.join(informed)}"
+    informed_nodes = [other for other in past.up if crashed_node in suspects(past.state[other])]
+    if informed_nodes:
+        fact = f"It is suspected by {', '.join(informed_nodes)}"
         return "not-spread", f"{fact}. How does that information reach {node}?"
     return "unnoticed", (
         "No node suspects it. Silence is the only sign of a crash: "
-        f"which node waits for a message from {down}, and for how long?"
+        f"which node waits for a message from {crashed_node}, and for how long?"
     )
 
 
@@ -97,18 +97,18 @@ def detected(within: float, until: float = math.inf) -> Rule:
     )
 
     def overdue(past: Past) -> Finding | None:
-        for down, crash_time in past.crashed.items():
-            if down in past.up or crash_time >= until:
+        for crashed_node, crash_time in past.crashed.items():
+            if crashed_node in past.up or crash_time >= until:
                 continue
             for node, boot_time in past.up.items():
                 deadline = max(crash_time, boot_time) + within
-                if past.now + SLACK >= deadline and down not in suspects(past.state[node]):
-                    diagnosis, hint = why_unnoticed(past, node, down)
+                if past.now + SLACK >= deadline and crashed_node not in suspects(past.state[node]):
+                    diagnosis, hint = why_unnoticed(past, node, crashed_node)
                     text = (
-                        f"{down} crashed at {crash_time:.2f} s, and "
+                        f"{crashed_node} crashed at {crash_time:.2f} s, and "
                         f"{past.now - crash_time:.1f} s later {node} still trusts it"
                     )
-                    return Finding(text, [node, down], hint, diagnosis)
+                    return Finding(text, [node, crashed_node], hint, diagnosis)
         return None
 
     @rule.on_boot
@@ -165,9 +165,9 @@ def why_still_suspected(past: Past, node: str, other: str) -> tuple[str, str]:
             f"{other} restarted at {past.up[other]:.2f} s. How does {node} learn that, and how "
             "does it tell new reports from stale ones?"
         )
-    trusting = [id for id in past.up if id != other and other not in suspects(past.state[id])]
-    if trusting:
-        fact = f"It is trusted by {', '.join(trusting)}"
+    trusting_nodes = [id for id in past.up if id != other and other not in suspects(past.state[id])]
+    if trusting_nodes:
+        fact = f"It is trusted by {', '.join(trusting_nodes)}"
         return "others-trust", f"{fact}. How could {node} learn that it is alive?"
     return "not-refuted", (
         f"How does {other} learn that it is suspected, and how do the others learn that it is "
@@ -281,5 +281,5 @@ def mistakes(trace: Trace) -> float:
 
 def load(trace: Trace) -> float:
     """Return the mean number of messages that a node sends per second."""
-    messages = sum(1 for _ in trace.select("send"))
-    return messages / len(trace.nodes) / trace.now
+    message_count = sum(1 for _ in trace.select("send"))
+    return message_count / len(trace.nodes) / trace.now

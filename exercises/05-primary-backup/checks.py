@@ -344,7 +344,7 @@ def restarts(s: Scenario, script: Script) -> None:
     script.wait_for_members()
     s.repair()
     _slow_transfer(s, script)
-    _old_messages(s, script, in_next_view=s.cluster.seed % 2 == 0)
+    _replay_old_messages(s, script, in_next_view=s.cluster.seed % 2 == 0)
     script.finish()
 
 
@@ -363,7 +363,7 @@ def _slow_transfer(s: Scenario, script: Script) -> None:
     s.cluster.heal()
 
 
-def _old_messages(s: Scenario, script: Script, in_next_view: bool) -> None:
+def _replay_old_messages(s: Scenario, script: Script, in_next_view: bool) -> None:
     """Deliver late copies of the first messages from a primary to its new backup.
 
     Either one copy arrives after many later messages or, if `in_next_view`, many copies arrive
@@ -392,10 +392,12 @@ def _old_messages(s: Scenario, script: Script, in_next_view: bool) -> None:
     for _ in range(messages_to_copy):
         pending = [message for message in in_flight(s.cluster.network) if is_to_backup(message)]
         if pending:
-            newest = pending[-1]
+            newest_message = pending[-1]
             for arrival in arrival_times:
                 delay = arrival - s.now
-                s.cluster.duplicate(primary, backup, newest.kind, newest.number, seconds=delay)
+                s.cluster.duplicate(
+                    primary, backup, newest_message.kind, newest_message.number, seconds=delay
+                )
         s.wait_until(s.sends(where=is_to_backup), copying_ends - s.now)
     s.wait(max(0.0, copying_ends - s.now))
 
@@ -420,11 +422,11 @@ def partitions(s: Scenario, script: Script) -> None:
         script.wait_for_members()
         s.wait(0.3, 0.5)
         members = script.wait_for_members()
-        cut_off = [members[role], "client2"]
-        rest = s.others(*cut_off)
+        cut_off_nodes = [members[role], "client2"]
+        other_nodes = s.others(*cut_off_nodes)
         if reaches_other:
-            cut_off.append(members[1 - role])  # the other server is on both sides
-        s.cluster.partition(cut_off, rest)
+            cut_off_nodes.append(members[1 - role])  # the other server is on both sides
+        s.cluster.partition(cut_off_nodes, other_nodes)
         s.wait(seconds)
         s.repair()
     script.finish()

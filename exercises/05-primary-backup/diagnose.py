@@ -117,14 +117,18 @@ class Views:
             return None
 
         self.boots_at_announcement = self.boots
-        old = self.current
-        if old is not None and (number, primary, backup) == (old.number, old.primary, old.backup):
+        old_view = self.current
+        if old_view is not None and (number, primary, backup) == (
+            old_view.number,
+            old_view.primary,
+            old_view.backup,
+        ):
             return None
 
         boots = {id: self.boots.get(id, 1) for id in (primary, backup) if id is not None}
-        if old is not None and primary in old.boots and self.ever_acknowledged:
+        if old_view is not None and primary in old_view.boots and self.ever_acknowledged:
             # The primary has the data only if it has not restarted since the previous view.
-            boots[primary] = old.boots[primary]
+            boots[primary] = old_view.boots[primary]
         self.current = View(number, primary, backup, time=message.time, boots=boots)
         return self.current
 
@@ -147,9 +151,9 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
         hint = f"{clerk} has sent the servers nothing for {GAVE_UP:g} s. What is it waiting for?"
         return "not-retrying", hint
 
-    down = [id for id in view.members if id not in past.up]
-    if down:
-        hint = f"{down[0]} is down, and the view service has not replaced {view}."
+    down_members = [id for id in view.members if id not in past.up]
+    if down_members:
+        hint = f"{down_members[0]} is down, and the view service has not replaced {view}."
         if not view.acknowledged:
             hint += " Is it waiting for an acknowledgement that cannot arrive?"
         return "not-replaced", hint
@@ -193,11 +197,11 @@ def _confirmations(past: Past, call: Call, reply: Envelope) -> list[Envelope] | 
     """
     assert reply.step is not None
     server = reply.sender
-    arrived = [step for step in arrivals(past, call, server) if step.seq <= reply.step.seq]
-    if not arrived or reply.step.after["backup"] is None:
+    arrival_steps = [step for step in arrivals(past, call, server) if step.seq <= reply.step.seq]
+    if not arrival_steps or reply.step.after["backup"] is None:
         return None
 
-    arrival = arrived[0]
+    arrival = arrival_steps[0]
     confirmations = []
     for step in past.steps(server, arrival.time):
         message = step.message
@@ -250,8 +254,8 @@ def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: b
     if confirmations is None:
         return None
 
-    announced = [view for view in past.sent(SERVICE, "View") if view.seq < reply.seq]
-    is_deposed = bool(announced) and announced[-1]["primary"] != server
+    announced_views = [view for view in past.sent(SERVICE, "View") if view.seq < reply.seq]
+    is_deposed = bool(announced_views) and announced_views[-1]["primary"] != server
     if not confirmations:
         diagnosis = "unconfirmed-read" if call.kind == "Get" else "unconfirmed-write"
         fact += " without hearing from its backup after the request arrived"
@@ -261,10 +265,15 @@ def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: b
             return diagnosis, f"{fact}. Wait for the backup's acknowledgement"
         return None
 
-    last = confirmations[-1]
-    if is_deposed and last.step and last.cause and last.step.after["role"] == "primary":
+    last_confirmation = confirmations[-1]
+    if (
+        is_deposed
+        and last_confirmation.step
+        and last_confirmation.cause
+        and last_confirmation.step.after["role"] == "primary"
+    ):
         return "old-view-confirmed", (
-            f"{fact} after hearing from {last.sender}, which was already the primary. "
+            f"{fact} after hearing from {last_confirmation.sender}, which was already the primary. "
             "Does it reject an older view?"
         )
     return None

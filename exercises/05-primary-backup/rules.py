@@ -50,11 +50,11 @@ def _wrong_boot(past: Past, message: Envelope) -> Finding | None:
     server = message.sender
     boot = message["boot"]
     boots = past.boots(server)
-    completed = sum(not step.interrupted for step in boots)
-    is_right = type(boot) is int and completed <= boot <= len(boots)
+    completed_boots = sum(not step.interrupted for step in boots)
+    is_right = type(boot) is int and completed_boots <= boot <= len(boots)
     if is_right or message.receiver != SERVICE:
         return None
-    text = f"{server} pings with boot={boot!r}, but its boot number is {completed}"
+    text = f"{server} pings with boot={boot!r}, but its boot number is {completed_boots}"
     hint = "`Member` counts the boots. Does the server change that count?"
     return Finding(text, [server], hint, "wrong-boot")
 
@@ -62,66 +62,75 @@ def _wrong_boot(past: Past, message: Envelope) -> Finding | None:
 @view_changes.on_send("View")
 def _wrong_view(past: Past, message: Envelope) -> Finding | None:
     views: Views = past.memory
-    old = views.current
+    old_view = views.current
     known_boots = views.boots_at_announcement
-    new = views.announce(message)
-    if new is None:
+    new_view = views.announce(message)
+    if new_view is None:
         return None
-    flaw = _wrong_change(views, old, new, known_boots)
+    flaw = _wrong_change(views, old_view, new_view, known_boots)
     if flaw is None:
         return None
-    members = [id for id in new.members if id in past.nodes]
+    members = [id for id in new_view.members if id in past.nodes]
     return Finding(flaw.text, [SERVICE, *members], flaw.hint, flaw.diagnosis)
 
 
 def _wrong_change(
-    views: Views, old: View | None, new: View, known_boots: dict[str, int]
+    views: Views, old_view: View | None, new_view: View, known_boots: dict[str, int]
 ) -> WrongChange | None:
-    """Return why `new` may not follow `old`, or None if it may.
+    """Return why `new_view` may not follow `old_view`, or None if it may.
 
-    `known_boots` holds the boot numbers that the view service knew when it last announced `old`.
+    `known_boots` has the boot numbers the view service knew when it last announced `old_view`.
     """
-    if new.primary == new.backup:
-        text = f"{new.primary} is its own backup in view {new.number}"
+    if new_view.primary == new_view.backup:
+        text = f"{new_view.primary} is its own backup in view {new_view.number}"
         return WrongChange("own-backup", text, "Choose two different servers")
-    if old is None:
+    if old_view is None:
         return None
-    if new.number <= old.number:
+    if new_view.number <= old_view.number:
         hint = "Every change starts a new view with a higher number"
-        return WrongChange("number", f"{new} follows {old}", hint)
+        return WrongChange("number", f"{new_view} follows {old_view}", hint)
     if not views.ever_acknowledged:
         return None  # there is no data yet
-    return _primary_lacks_data(old, new, known_boots) or _needless_change(views, old, new)
+    return _primary_lacks_data(old_view, new_view, known_boots) or _needless_change(
+        views, old_view, new_view
+    )
 
 
-def _primary_lacks_data(old: View, new: View, known_boots: dict[str, int]) -> WrongChange | None:
-    primary = new.primary
-    fact = f"{primary} is the primary of view {new.number}"
-    if primary not in old.members:
+def _primary_lacks_data(
+    old_view: View, new_view: View, known_boots: dict[str, int]
+) -> WrongChange | None:
+    primary = new_view.primary
+    fact = f"{primary} is the primary of view {new_view.number}"
+    if primary not in old_view.members:
         hint = "Only the primary and its backup have the data"
-        return WrongChange("not-a-member", f"{fact}, but was not in {old}", hint)
-    if known_boots.get(primary, 0) > old.boots[primary]:
+        return WrongChange("not-a-member", f"{fact}, but was not in {old_view}", hint)
+    if known_boots.get(primary, 0) > old_view.boots[primary]:
         text = f"{fact}, although the view service knows that it restarted"
         hint = "A ping with a higher boot number means that the server has lost its data"
         return WrongChange("restarted", text, hint)
-    if primary != old.primary and not old.acknowledged:
-        text = f"{fact}, although {old.primary} has not acknowledged view {old.number}"
+    if primary != old_view.primary and not old_view.acknowledged:
+        text = f"{fact}, although {old_view.primary} has not acknowledged view {old_view.number}"
         hint = "Until the primary acknowledges a view, its backup may not have all the data"
         return WrongChange("unacknowledged", text, hint)
     return None
 
 
-def _needless_change(views: Views, old: View, new: View) -> WrongChange | None:
-    if new.members == old.members:
+def _needless_change(views: Views, old_view: View, new_view: View) -> WrongChange | None:
+    if new_view.members == old_view.members:
         # The only reason to repeat a view is that its backup needs a new copy of the data.
-        replaced = old.members[1:]
+        replaced_members = old_view.members[1:]
     else:
-        demoted = old.primary if old.primary != new.primary else None
-        replaced = [id for id in old.members if id not in new.members or id == demoted]
+        demoted_primary = old_view.primary if old_view.primary != new_view.primary else None
+        replaced_members = [
+            id for id in old_view.members if id not in new_view.members or id == demoted_primary
+        ]
 
-    for id in replaced:
-        if not views.is_suspect(id, old, new.time):
-            text = f"{new} replaces {old}, although {id} has kept pinging and has not restarted"
+    for id in replaced_members:
+        if not views.is_suspect(id, old_view, new_view.time):
+            text = (
+                f"{new_view} replaces {old_view}, although {id} has kept pinging and has not "
+                "restarted"
+            )
             hint = (
                 "Start a new view only when one of its servers fails or a vacant role can be filled"
             )
@@ -163,10 +172,10 @@ def _incomplete_view(past: Past) -> Finding | None:
         return None
 
     view = views.current
-    when = f"after {FAILOVER:g} s without a fault"
+    time_phrase = f"after {FAILOVER:g} s without a fault"
     if view is None:
         hint = "Does the view service reply to every Ping?"
-        return Finding(f"there is no view {when}", [SERVICE], hint, "no-view")
+        return Finding(f"there is no view {time_phrase}", [SERVICE], hint, "no-view")
 
     for id in view.members:
         if id in running and _has_survived(past, id, view):
@@ -178,16 +187,16 @@ def _incomplete_view(past: Past) -> Finding | None:
                 "Does the view service wait for that?"
             )
         fate = "has restarted" if id in running else "is down"
-        text = f"{id} {fate}, and is still in {view} {when}"
+        text = f"{id} {fate}, and is still in {view} {time_phrase}"
         return Finding(text, [SERVICE], hint, "not-replaced")
 
     if view.backup is None:
-        text = f"{view.primary} has no backup {when}"
+        text = f"{view.primary} has no backup {time_phrase}"
         hint = "Give the primary a backup as soon as a server is free"
         return Finding(text, [SERVICE, view.primary], hint, "no-backup")
     if not view.acknowledged:
         diagnosis, hint = _why_unacknowledged(past, view)
-        text = f"{view.primary} has not acknowledged {view} {when}"
+        text = f"{view.primary} has not acknowledged {view} {time_phrase}"
         return Finding(text, view.members, hint, diagnosis)
     return None
 
@@ -199,9 +208,9 @@ def _why_unacknowledged(past: Past, view: View) -> tuple[str, str]:
         return "views-keep-changing", hint
 
     steps = past.steps(view.primary)
-    became_backup = [step.time for step in steps if step.changed.get("role") == "backup"]
-    if past.calls and became_backup:
-        received = past.received(view.primary, since=became_backup[-1])
+    became_backup_times = [step.time for step in steps if step.changed.get("role") == "backup"]
+    if past.calls and became_backup_times:
+        received = past.received(view.primary, since=became_backup_times[-1])
         if not any(is_server(message.sender) for message in received):
             return "acknowledged-too-early", (
                 f"{view.primary} has not heard from any server since it became the backup. "
@@ -235,12 +244,12 @@ def _too_much_traffic(past: Past, message: Envelope) -> Finding | None:
     if content in sizes:
         return None
     sizes[content] = message.size
-    total = sum(sizes.values())
-    if total <= VIEW_TRAFFIC_LIMIT:
+    total_bytes = sum(sizes.values())
+    if total_bytes <= VIEW_TRAFFIC_LIMIT:
         return None
 
     text = (
-        f"the view service has sent and received {len(sizes)} distinct messages, {total:,} "
+        f"the view service has sent and received {len(sizes)} distinct messages, {total_bytes:,} "
         "bytes in total"
     )
     hint = "The view service only assigns roles. Do requests or data pass through it?"
@@ -258,10 +267,13 @@ few_lookups = Rule(
 def _too_many_lookups(past: Past) -> Finding | None:
     clerks = [id for id in past.nodes if id != SERVICE and not is_server(id)]
     receivers = [message.receiver for clerk in clerks for message in past.sent(clerk)]
-    lookups = receivers.count(SERVICE)
-    requests = sum(is_server(id) for id in receivers if id in past.nodes)
-    if len(past.calls) < MIN_CALLS_FOR_RATIO or lookups <= MAX_LOOKUP_RATIO * requests:
+    lookup_count = receivers.count(SERVICE)
+    request_count = sum(is_server(id) for id in receivers if id in past.nodes)
+    if len(past.calls) < MIN_CALLS_FOR_RATIO or lookup_count <= MAX_LOOKUP_RATIO * request_count:
         return None
-    text = f"the clerks sent {lookups} messages to the view service, and {requests} to servers"
+    text = (
+        f"the clerks sent {lookup_count} messages to the view service, and {request_count} to "
+        "servers"
+    )
     hint = "Cache the primary, and look it up only a few times a second"
     return Finding(text, [SERVICE], hint, "too-many")

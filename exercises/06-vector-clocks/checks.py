@@ -86,17 +86,17 @@ MODEL = SystemModel(
 )
 
 
-def typist(s: Scenario, member: str, texts: int, seconds: float) -> Process:
-    """Type `texts` texts within `seconds`, each after a pause or in answer to a new message."""
+def typist(s: Scenario, member: str, text_count: int, seconds: float) -> Process:
+    """Type `text_count` texts within `seconds`, each after a pause or in answer to a message."""
     rng = s.rng(member)
     client = f"c{member[1:]}"
-    slot = seconds / texts  # the three waits for one text add up to at most this
-    for number in range(1, texts + 1):
-        yield rng.choice([0.0, rng.uniform(0, 0.4 * slot)])
-        yield Until(s.changes("shown", among=[member]), rng.uniform(0, 0.55 * slot))
+    seconds_per_text = seconds / text_count  # the three waits for one text add up to at most this
+    for number in range(1, text_count + 1):
+        yield rng.choice([0.0, rng.uniform(0, 0.4 * seconds_per_text)])
+        yield Until(s.changes("shown", among=[member]), rng.uniform(0, 0.55 * seconds_per_text))
         # One text is empty, which catches a program that ignores a falsy text.
         text = "" if (member, number) == ("n2", 2) else f"{member}.{number}"
-        yield s.invoke(client, member, "Say", text=text, timeout=0.05 * slot)
+        yield s.invoke(client, member, "Say", text=text, timeout=0.05 * seconds_per_text)
 
 
 def start_typists(
@@ -134,10 +134,10 @@ def ask_comparisons(s: Scenario, count: int) -> None:
     for _ in range(count):
         base = rng.choice([0, 0, 8])  # with a base of 8, some entries have two digits
         stamp = {id: base + rng.randint(0, 3) for id in s.others()}
-        later = {id: stamp[id] + rng.choice([0, 0, 1, 2]) for id in s.others()}
-        equal = {id: stamp[id] for id in later}
-        unrelated = {id: base + rng.randint(0, 3) for id in later}
-        pair = [stamp, rng.choice([equal, later, unrelated])]
+        later_stamp = {id: stamp[id] + rng.choice([0, 0, 1, 2]) for id in s.others()}
+        equal_stamp = {id: stamp[id] for id in later_stamp}
+        unrelated_stamp = {id: base + rng.randint(0, 3) for id in later_stamp}
+        pair = [stamp, rng.choice([equal_stamp, later_stamp, unrelated_stamp])]
         first, second = rng.sample(pair, 2)
         s.call(s.idle_client(), s.others()[0], "Compare", one=first, other=second)
     s.wait(COMPARISON_TIME + 0.1)
@@ -214,8 +214,8 @@ def adversary(s: Scenario) -> None:
         s.cluster.link(sender, receiver, one_way=True, latency=(0.005, 0.8))
 
     duration = 1.5
-    most_texts = 24 // len(s.nodes())  # a limit on the total keeps the run short
-    start_typists(s, texts=s.random.choice([2, 4, most_texts]), seconds=duration)
+    max_texts = 24 // len(s.nodes())  # a limit on the total keeps the run short
+    start_typists(s, texts=s.random.choice([2, 4, max_texts]), seconds=duration)
     s.attack(MODEL, duration)
     s.wait(0.01)
 

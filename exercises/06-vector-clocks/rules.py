@@ -30,14 +30,14 @@ def screen(state: Fields) -> list[Line]:
     return [Line(message["origin"], message["text"]) for message in state["shown"] or ()]
 
 
-def _old_length(step: Step) -> int:
+def _old_screen_length(step: Step) -> int:
     """Return how many messages a member showed before a step."""
     return len(step.before["shown"] or ())
 
 
-def _added(step: Step) -> list[Line]:
+def _added_lines(step: Step) -> list[Line]:
     """Return the messages that a step has added to the screen."""
-    return screen(step.after)[_old_length(step) :]
+    return screen(step.after)[_old_screen_length(step) :]
 
 
 def _causes(past: Past, line: Line) -> list[Line]:
@@ -74,13 +74,13 @@ def _invalid_screen(past: Past, step: Step) -> Finding | None:
         hint = "Call super().start() in start, and pass each Said to self.show"
         return Finding(f"{node}.shown is not a list of Said messages", [node], hint, "wrong-type")
 
-    before = screen(step.before)
-    if screen(step.after)[: len(before)] != before:
+    old_screen = screen(step.before)
+    if screen(step.after)[: len(old_screen)] != old_screen:
         text = f"{node} removed or moved a message on its screen"
         hint = "Change the screen only with self.show, which appends to it and saves it to disk"
         return Finding(text, [node], hint, "rewritten")
 
-    for line in _added(step):
+    for line in _added_lines(step):
         if line not in past.memory:
             text = f"{node} shows {line.text!r} from {line.author}, who did not send it"
             hint = "A message's origin is the member at which its text was typed"
@@ -117,8 +117,8 @@ exact_stamps = Rule(
 def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Finding | None:
     """Compare a message's timestamp with the messages on its author's screen."""
     author, text = line
-    counts = Counter(message.author for message in [*_causes(past, line), line])
-    expected = {id: counts[id] for id in past.nodes}
+    counts_by_author = Counter(message.author for message in [*_causes(past, line), line])
+    expected = {id: counts_by_author[id] for id in past.nodes}
     entries = stamp if isinstance(stamp, dict) else {}
     # A mistake in the author's own entry is reported first.
     wrong_ids = [id for id in (author, *past.nodes) if entries.get(id, 0) != expected[id]]
@@ -164,7 +164,7 @@ def _wrong_stamp_sent(past: Past, message: Envelope) -> Finding | None:
 
 @exact_stamps.on_change("shown")
 def _wrong_stamp_shown(past: Past, step: Step) -> Finding | None:
-    for message in step.after["shown"][_old_length(step) :]:
+    for message in step.after["shown"][_old_screen_length(step) :]:
         line = Line(message["origin"], message["text"])
         if line.author == step.node and line not in screen(step.before):
             return _wrong_stamp(past, line, message.get("vt"))
@@ -185,13 +185,13 @@ right_comparisons = Rule(
 
 def _relation(first: dict[str, int], second: dict[str, int]) -> str:
     """Return how two vector timestamps are ordered."""
-    smaller = any(first[id] < second[id] for id in first)
-    larger = any(first[id] > second[id] for id in first)
-    if smaller and larger:
+    has_smaller_entry = any(first[id] < second[id] for id in first)
+    has_larger_entry = any(first[id] > second[id] for id in first)
+    if has_smaller_entry and has_larger_entry:
         return "concurrent"
-    if smaller:
+    if has_smaller_entry:
         return "before"
-    if larger:
+    if has_larger_entry:
         return "after"
     return "equal"
 
@@ -225,14 +225,14 @@ causal_order = Rule(
 @causal_order.on_change("shown")
 def _shown_too_early(past: Past, step: Step) -> Finding | None:
     lines = screen(step.after)
-    for position in range(_old_length(step), len(lines)):
+    for position in range(_old_screen_length(step), len(lines)):
         line = lines[position]
-        above = set(lines[:position])
-        missing = [cause for cause in _causes(past, line) if cause not in above]
-        if not missing:
+        lines_above = set(lines[:position])
+        missing_causes = [cause for cause in _causes(past, line) if cause not in lines_above]
+        if not missing_causes:
             continue
 
-        cause = missing[0]
+        cause = missing_causes[0]
         nodes = [step.node, line.author]
         fact = f"{step.node} shows {line.text!r} before {cause.text!r}, which {line.author} had"
         if cause.author == line.author:
@@ -253,12 +253,14 @@ shown_once = Rule("No duplication", "A screen shows each message at most once.")
 def _shown_twice(past: Past, step: Step) -> Finding | None:
     node = step.node
     lines = screen(step.after)
-    repeated = [line.text for line in _added(step) if lines.count(line) > 1]
-    if not repeated:
+    repeated_texts = [line.text for line in _added_lines(step) if lines.count(line) > 1]
+    if not repeated_texts:
         return None
 
-    fact = f"{node} shows {repeated[0]!r} twice"
-    copies = [message for message in past.received(node, "Said") if message["text"] == repeated[0]]
+    fact = f"{node} shows {repeated_texts[0]!r} twice"
+    copies = [
+        message for message in past.received(node, "Said") if message["text"] == repeated_texts[0]
+    ]
     if len(copies) > 1:
         hint = (
             "It arrived more than once. "
@@ -322,7 +324,7 @@ def _why_not_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
 
     causes = set(_causes(past, line))
     later_steps = [step for step in past.steps(node, arrival) if step.time > arrival]
-    if any(causes.intersection(_added(step)) for step in later_steps):
+    if any(causes.intersection(_added_lines(step)) for step in later_steps):
         question = "Do you recheck all waiting messages each time you show one?"
         return "still-waiting", f"{fact}, before one of its causes. {question}"
     question = "What is it waiting for? A message is not its own cause"

@@ -114,7 +114,7 @@ class Hole:
         except (LabkitError, WrongAnswer) as error:
             return SearchVerdict(False, str(error), VALID_HISTORY, diagnosis="not-a-short-list")
 
-        lengths = []  # the length of each history that fits
+        fitting_lengths = []  # the length of each history that fits
         errors = []
         misses = []  # (how many models are unmet, history number, first such model, its verdict)
         for number, text in enumerate(histories, start=1):
@@ -123,16 +123,20 @@ class Hole:
             except LabkitError as error:
                 errors.append(f"in history {number}, {error}")
                 continue
-            if models := self._unmet(verdicts):
-                misses.append((len(models), number, models[0], verdicts[models[0]]))
+            if unmet_models := self._unmet_models(verdicts):
+                misses.append(
+                    (len(unmet_models), number, unmet_models[0], verdicts[unmet_models[0]])
+                )
             else:
-                lengths.append(length)
+                fitting_lengths.append(length)
 
-        if lengths:
-            best = min(lengths)
-            if best <= self.par:
-                return SearchVerdict(True, f"{best} operations, which is the minimum")
-            return SearchVerdict(True, f"{best} operations, but it can be done in {self.par}")
+        if fitting_lengths:
+            shortest_length = min(fitting_lengths)
+            if shortest_length <= self.par:
+                return SearchVerdict(True, f"{shortest_length} operations, which is the minimum")
+            return SearchVerdict(
+                True, f"{shortest_length} operations, but it can be done in {self.par}"
+            )
         if errors:
             return SearchVerdict(False, errors[0], VALID_HISTORY, diagnosis="invalid")
         if misses:
@@ -141,11 +145,15 @@ class Hole:
         text = "You have not written a history yet"
         return SearchVerdict(False, text, VALID_HISTORY, diagnosis="empty")
 
-    def _unmet(self, verdicts: dict[str, Any]) -> list[str]:
+    def _unmet_models(self, verdicts: dict[str, Any]) -> list[str]:
         """Return the models whose verdict is not the one that this part asks for."""
-        forbidding = [model for model in self.allowed_by if verdicts[model].outcome == VIOLATED]
-        allowing = [model for model in self.forbidden_by if verdicts[model].outcome != VIOLATED]
-        return forbidding + allowing
+        forbidding_models = [
+            model for model in self.allowed_by if verdicts[model].outcome == VIOLATED
+        ]
+        allowing_models = [
+            model for model in self.forbidden_by if verdicts[model].outcome != VIOLATED
+        ]
+        return forbidding_models + allowing_models
 
 
 def _closest_miss(number: int, model: str, verdict: Any) -> SearchVerdict:

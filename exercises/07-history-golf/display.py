@@ -52,17 +52,19 @@ MAP = """
 
 def show_map(histories: Any) -> Card:
     """Tabulate the length of the shortest history that each row allows and each column forbids."""
-    shortest: dict[tuple[str, str], int] = {}
+    shortest_lengths: dict[tuple[str, str], int] = {}
     for text in submitted_histories(histories):
         try:
             length, verdicts = judge_history(text)
         except LabkitError:
             continue  # `check` says what is wrong with it
-        forbidding = [model for model in MODELS if verdicts[model].outcome == VIOLATED]
-        allowing = [model for model in MODELS if model not in forbidding]
-        for square in product(allowing, forbidding):
-            shortest[square] = min(length, shortest.get(square, length))
+        forbidding_models = [model for model in MODELS if verdicts[model].outcome == VIOLATED]
+        allowing_models = [model for model in MODELS if model not in forbidding_models]
+        for square in product(allowing_models, forbidding_models):
+            shortest_lengths[square] = min(length, shortest_lengths.get(square, length))
 
-    summary = f"{len(shortest)} of {SQUARES} squares filled"
-    html = markup(MAP, style=STYLE + MAP_STYLE, summary=summary, models=MODELS, shortest=shortest)
+    summary = f"{len(shortest_lengths)} of {SQUARES} squares filled"
+    html = markup(
+        MAP, style=STYLE + MAP_STYLE, summary=summary, models=MODELS, shortest=shortest_lengths
+    )
     return Card(str(html), summary)

@@ -86,12 +86,15 @@ def _too_many_heartbeats(past: Past, message: Envelope) -> Finding | None:
         return None
     leader = message.sender
     follower = message.receiver
-    times = past.memory[leader, follower, past.state[leader]["term"], past.period.since]
-    times.append(past.now)
-    if len(times) <= MAX_HEARTBEATS or past.now >= times[0] + RATE_WINDOW:
+    send_times = past.memory[leader, follower, past.state[leader]["term"], past.period.since]
+    send_times.append(past.now)
+    if len(send_times) <= MAX_HEARTBEATS or past.now >= send_times[0] + RATE_WINDOW:
         return None
 
-    text = f"{leader} sent {follower} {len(times)} messages within {past.now - times[0]:.2f} s"
+    text = (
+        f"{leader} sent {follower} {len(send_times)} messages within "
+        f"{past.now - send_times[0]:.2f} s"
+    )
     if message.cause is not None:
         hint = (
             f"It sent the last one on receiving {message.cause.kind}. "
@@ -116,8 +119,10 @@ def _expect_election(past: Past, step: Step) -> None:
     def stayed_passive() -> Finding | None:
         if node not in past.up:
             return None
-        for later in past.steps(node, step.time):
-            if later is not step and (later.message or later.sent or later.cause == "boot"):
+        for later_step in past.steps(node, step.time):
+            if later_step is not step and (
+                later_step.message or later_step.sent or later_step.cause == "boot"
+            ):
                 return None
         text = (
             f"{node} stepped down at {step.time:.3f} s, has heard nothing since, "

@@ -172,9 +172,9 @@ def leaders(s: Scenario) -> None:
     for _ in range(2):
         load.commit(2)
         leader = load.wait_for_leader()
-        lagging = s.others(leader, among=s.running() or None)[:1]
-        s.isolate(*lagging)
-        load.commit(1, without=lagging)
+        lagging_servers = s.others(leader, among=s.running() or None)[:1]
+        s.isolate(*lagging_servers)
+        load.commit(1, without=lagging_servers)
         load.burst(leader, s.random.randint(0, 2), pause=s.random.uniform(0, 0.03))
         s.wait(s.random.choice([0.0, 0.3]))  # the last entries may still be in flight
         s.crash(leader)
@@ -277,13 +277,13 @@ def figure_8(s: Scenario) -> None:
         load.burst(rival, 1, pause=0.03)
 
         # The first two regain a majority, and have a moment to copy the old entry to it.
-        rest = [server for server in majority if server != rival]
-        s.isolate(leader, ally, rest[0])
+        other_voters = [server for server in majority if server != rival]
+        s.isolate(leader, ally, other_voters[0])
         load.wait_for_leader(rival)
         s.wait(0.02, 0.12)
 
         # If the rival can win now, it overwrites that entry.
-        s.isolate(rival, *rest)
+        s.isolate(rival, *other_voters)
         load.wait_for_leader(leader, ally)
         s.wait(0.1)
         s.cluster.heal()
@@ -353,10 +353,10 @@ def messages_per_command(trace: Trace) -> float:
         for message in past.sent(since=past.calls[0].time)
         if message.time <= applying_steps[-1].time and message.receiver in past.nodes
     ]
-    messages = max(senders.count(server) for server in past.nodes)
-    commands = max(len(step.after["applied"]) for step in applying_steps)
-    followers = len(past.nodes) - 1
-    return messages / commands / followers
+    message_count = max(senders.count(server) for server in past.nodes)
+    command_count = max(len(step.after["applied"]) for step in applying_steps)
+    follower_count = len(past.nodes) - 1
+    return message_count / command_count / follower_count
 
 
 SAFETY = (

@@ -58,10 +58,12 @@ def false_acknowledgement(past: Past, reply: Envelope) -> tuple[str, str]:
     assert reply.step is not None
     request = reply.cause
     if request is not None and request.kind == "AppendEntries":
-        previous = request["previous_index"]
+        previous_index = request["previous_index"]
         log = whole_log(past, reply.step.before)
-        is_missing = previous > len(log)
-        if is_missing or (previous and log[previous - 1]["term"] != request["previous_term"]):
+        is_missing = previous_index > len(log)
+        if is_missing or (
+            previous_index and log[previous_index - 1]["term"] != request["previous_term"]
+        ):
             return "no-consistency-check", (
                 "It lacks the entry that precedes the new ones. "
                 "Check that entry's index and term first"
@@ -129,7 +131,9 @@ def not_applied(past: Past, node: str, index: int) -> tuple[str, str]:
             "Do you test entries with `is None`?"
         )
     has_restarted = len(past.boots(node)) > 1
-    if has_restarted and all(applied > index for applied, _ in past.state[node]["applied"]):
+    if has_restarted and all(
+        applied_index > index for applied_index, _ in past.state[node]["applied"]
+    ):
         hint = f"{node} has restarted. A restarted server reapplies the log from its first entry"
         return "after-restart", hint
     return "not-applied", "When the commit index grows, is every entry up to it applied?"
@@ -141,26 +145,28 @@ def stalled(past: Past, leader: str, node: str, index: int) -> tuple[str, str]:
         return not_applied(past, node, index)
 
     entries = log_of(past, leader)[:index]
-    connected = past.majority()
-    lacking = [server for server in connected if log_of(past, server)[:index] != entries]
+    connected_servers = past.majority()
+    lagging_servers = [
+        server for server in connected_servers if log_of(past, server)[:index] != entries
+    ]
     if node != leader:
-        if node in lacking:
+        if node in lagging_servers:
             return _not_replicated(past, leader, node)
         return "commit-unknown", (
             f"The entry is committed, and {node} holds it. From which message does it learn that?"
         )
-    if 2 * (len(connected) - len(lacking)) > len(past.nodes):
+    if 2 * (len(connected_servers) - len(lagging_servers)) > len(past.nodes):
         return "not-committed", (
             f"A majority holds the entry, and {leader} has not committed it. "
             "What is it waiting for?"
         )
-    return _not_replicated(past, leader, lacking[0])
+    return _not_replicated(past, leader, lagging_servers[0])
 
 
 def _not_replicated(past: Past, leader: str, follower: str) -> tuple[str, str]:
     """Explain why a follower does not catch up with its leader."""
-    discarded = past.state[leader]["discarded"] if past.shared else 0
-    if log_of(past, follower)[:discarded] != log_of(past, leader)[:discarded]:
+    discarded_count = past.state[leader]["discarded"] if past.shared else 0
+    if log_of(past, follower)[:discarded_count] != log_of(past, leader)[:discarded_count]:
         if past.sent(leader, "InstallSnapshot", to=follower, since=past.now - SNAPSHOT_WINDOW):
             return "snapshot-ignored", (
                 f"{leader} keeps sending {follower} its snapshot. "
@@ -170,8 +176,10 @@ def _not_replicated(past: Past, leader: str, follower: str) -> tuple[str, str]:
             f"{follower} needs entries that {leader} has discarded. When does it send its snapshot?"
         )
 
-    recent = past.sent(leader, "AppendEntries", to=follower, since=past.now - ENTRIES_WINDOW)
-    if not any(message["entries"] for message in recent):
+    recent_appends = past.sent(
+        leader, "AppendEntries", to=follower, since=past.now - ENTRIES_WINDOW
+    )
+    if not any(message["entries"] for message in recent_appends):
         return "not-sent", (
             f"{follower} lacks the entry, and {leader} has stopped sending it entries. "
             "When does it resend?"

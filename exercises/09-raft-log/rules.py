@@ -247,12 +247,12 @@ def _wrong_commit_index(past: Past, step: Step) -> Finding | None:
         return Finding(text, [node], hint, "decreases")
 
     log = whole_log(past, step.after)
-    committed = past.memory
-    overlap = min(index, len(committed))
-    contradicts = index > len(log) or log[:overlap] != committed[:overlap]
-    commits_more = index > len(committed)
+    committed_entries = past.memory
+    overlap = min(index, len(committed_entries))
+    contradicts = index > len(log) or log[:overlap] != committed_entries[:overlap]
+    commits_more = index > len(committed_entries)
     if contradicts or (commits_more and not _may_be_first_to_commit(past, step, log[:index])):
-        entry = describe_entry(log, _first_difference(log, committed, limit=index))
+        entry = describe_entry(log, _first_difference(log, committed_entries, limit=index))
         text = f"{node} treats {entry} as committed, but no leader has committed that entry"
         diagnosis, hint = diagnose.false_commit(step)
         return Finding(text, [node], hint, diagnosis)
@@ -260,7 +260,7 @@ def _wrong_commit_index(past: Past, step: Step) -> Finding | None:
     if commits_more:
         if finding := _premature_commit(past, step, log):
             return finding
-        committed[:] = log[:index]
+        committed_entries[:] = log[:index]
     return None
 
 
@@ -272,7 +272,7 @@ def _may_be_first_to_commit(past: Past, step: Step, entries: list[Any]) -> bool:
     """
     if step.after["role"] == "leader":
         return True
-    states = [earlier.before for earlier in past.steps() if earlier.interrupted]
+    states = [earlier_step.before for earlier_step in past.steps() if earlier_step.interrupted]
     return any(
         state["role"] == "leader" and whole_log(past, state)[: len(entries)] == entries
         for state in states
@@ -322,32 +322,32 @@ applies_in_order = Rule(
 @applies_in_order.on_change("applied")
 def _misapplied(past: Past, step: Step) -> Finding | None:
     applied = step.after["applied"]
-    before = [] if step.cause == "boot" else step.before["applied"]
-    if applied[: len(before)] != before:
+    applied_before = [] if step.cause == "boot" else step.before["applied"]
+    if applied[: len(applied_before)] != applied_before:
         text = f"{step.node} changed commands in applied"
         return Finding(text, [step.node], "Only apply may append to it", "rewritten")
 
-    previous = before[-1][0] if before else 0
-    for index, command in applied[len(before) :]:
-        if finding := _wrong_application(past, step, index, command, previous):
+    previous_index = applied_before[-1][0] if applied_before else 0
+    for index, command in applied[len(applied_before) :]:
+        if finding := _wrong_application(past, step, index, command, previous_index):
             return finding
-        previous = index
+        previous_index = index
     return None
 
 
 def _wrong_application(
-    past: Past, step: Step, index: int, command: Any, previous: int
+    past: Past, step: Step, index: int, command: Any, previous_index: int
 ) -> Finding | None:
-    """Check one command that a step has applied, after the one at the index `previous`."""
+    """Check one command that a step has applied, after the one at the index `previous_index`."""
     node = step.node
     if command is None:
         text = f"{node} applied index {index}, which holds no command"
         return Finding(text, [node], "Skip no-op entries", "no-op")
 
     fact = f"{node} applied {show(command)} as index {index}"
-    if index <= previous:
+    if index <= previous_index:
         hint = "Keep track of the last applied index"
-        return Finding(f"{fact} after index {previous}", [node], hint, "twice")
+        return Finding(f"{fact} after index {previous_index}", [node], hint, "twice")
 
     commit_index = step.after["commit_index"]
     if index > commit_index:
@@ -360,10 +360,10 @@ def _wrong_application(
         text = f"{fact}, but its log has a different entry there"
         return Finding(text, [node], "Is your first index 1?", "wrong-index")
 
-    for skipped in range(previous + 1, index):
-        if log[skipped - 1]["command"] is not None:
-            text = f"{fact}, but not {describe_entry(log, skipped)}"
-            diagnosis, hint = diagnose.not_applied(past, node, skipped)
+    for skipped_index in range(previous_index + 1, index):
+        if log[skipped_index - 1]["command"] is not None:
+            text = f"{fact}, but not {describe_entry(log, skipped_index)}"
+            diagnosis, hint = diagnose.not_applied(past, node, skipped_index)
             return Finding(text, [node], hint, diagnosis)
     return None
 
@@ -486,12 +486,13 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Finding | None:
     follower = reply.sender
     if not reply["success"]:
         past.memory[leader, follower] += 1
-    rejections = past.memory[leader, follower]
-    if rejections <= MAX_REJECTIONS:
+    rejection_count = past.memory[leader, follower]
+    if rejection_count <= MAX_REJECTIONS:
         return None
 
     text = (
-        f"{follower} has rejected {leader}'s entries {rejections} times, and its log is unchanged"
+        f"{follower} has rejected {leader}'s entries {rejection_count} times, and its log is "
+        "unchanged"
     )
     hint = (
         "Can a rejection tell the leader where to resume: "

@@ -125,16 +125,20 @@ class Users:
             s.wait(POLL_INTERVAL)
             users = [user for user, clerk in self.clerk_of.items() if clerk in clerks]
             # A user's last request may be pending, so look at the one before it too.
-            recent = [op for user in users for op in s.cluster.client(user).operations[-2:]]
-            if any(op.invoked > start and op.outcome == "ok" for op in recent):
+            recent_operations = [
+                op for user in users for op in s.cluster.client(user).operations[-2:]
+            ]
+            if any(op.invoked > start and op.outcome == "ok" for op in recent_operations):
                 return
 
     def finish(self) -> None:
         """Wait for the pending requests, lose the clerks, and read all keys through a new one."""
         s = self.s
         s.stop(self.clients)
-        latest = [op for user in self.clerk_of for op in s.cluster.client(user).operations[-1:]]
-        s.wait_until(lambda: all(op.outcome != "pending" for op in latest), REPLY_TIMEOUT)
+        last_operations = [
+            op for user in self.clerk_of for op in s.cluster.client(user).operations[-1:]
+        ]
+        s.wait_until(lambda: all(op.outcome != "pending" for op in last_operations), REPLY_TIMEOUT)
 
         s.crash(*CLERKS)
         s.restart(SPARE)
@@ -207,11 +211,13 @@ def apart(s: Scenario) -> None:
         leader = find_leader(s)
         followers = s.others(leader, among=SERVERS)[: s.random.randint(0, 1)]
         minority = {leader, *followers, minority_clerk}
-        on_both_sides = s.random.choice([(), (minority_clerk,), CLERKS])
-        s.cluster.partition({*minority, *on_both_sides}, {*s.others(*minority), *on_both_sides})
+        clerks_on_both_sides = s.random.choice([(), (minority_clerk,), CLERKS])
+        s.cluster.partition(
+            {*minority, *clerks_on_both_sides}, {*s.others(*minority), *clerks_on_both_sides}
+        )
 
         users.wait_for_reply([majority_clerk])
-        if on_both_sides:
+        if clerks_on_both_sides:
             users.wait_for_reply([minority_clerk])
         s.wait(0.2, 0.4)
         s.cluster.heal()
@@ -226,9 +232,11 @@ def _drop_acknowledgements(s: Scenario) -> Process:
         yield Until(s.sends("raft.Appended"), math.inf)
         s.cluster.advance(s.now)
         # Dropping a message renumbers the later ones, so start with the last.
-        for pending in reversed(in_flight(s.cluster.network)):
-            if pending.kind == "raft.Appended":
-                s.cluster.drop(pending.sender, pending.receiver, pending.kind, pending.number)
+        for in_transit in reversed(in_flight(s.cluster.network)):
+            if in_transit.kind == "raft.Appended":
+                s.cluster.drop(
+                    in_transit.sender, in_transit.receiver, in_transit.kind, in_transit.number
+                )
 
 
 @scenario
@@ -239,29 +247,29 @@ def successor(s: Scenario) -> None:
     acknowledgements are lost.
     """
     users = Users(s)
-    for number in range(3):
-        _read_from_successor(s, number)
+    for round_number in range(3):
+        _read_from_successor(s, round_number)
     users.finish()
 
 
-def _read_from_successor(s: Scenario, number: int) -> None:
-    """Play one round of `successor`. Its `number` makes values and user names unique."""
+def _read_from_successor(s: Scenario, round_number: int) -> None:
+    """Play one round of `successor`. Its `round_number` makes values and user names unique."""
     write_clerk, read_clerk = CLERKS
     s.call(s.idle_client(), write_clerk, "Get", timeout=REPLY_TIMEOUT, key="x")
     leader = find_leader(s)
 
     # The leader can still answer the write, but cannot tell its followers that it is committed.
-    write = _start_append(s, write_clerk, f"w{number} ")
+    write = _start_append(s, write_clerk, f"w{round_number} ")
     s.wait_until(s.changes("raft.commit_index", among=[leader]), 1.0)
     s.cluster.partition({leader, *CLERKS}, s.others(leader))
     s.wait_until(lambda: write.outcome != "pending", 0.1)
     s.crash(leader)
 
-    dropping = s.spawn(_drop_acknowledgements(s))
-    names = [f"{name}{number}" for name in ("joe", "kim", "lou")]
+    droppers = s.spawn(_drop_acknowledgements(s))
+    names = [f"{name}{round_number}" for name in ("joe", "kim", "lou")]
     readers = s.spawn(*(key_value.read_all(s, name, read_clerk, "x") for name in names))
     s.join(readers, 1.0)
-    s.stop(dropping)
+    s.stop(droppers)
     s.repair()
     s.join(readers, REPLY_TIMEOUT)
 
@@ -275,20 +283,27 @@ def usurper(s: Scenario) -> None:
     links to the servers are slower, which catches a lease that is used only on slow links.
     """
     users = Users(s)
-    for number in range(3):
+    for round_number in range(3):
         if s.cluster.seed % 2:
             s.call(s.idle_client(), CLERKS[1], "Get", timeout=REPLY_TIMEOUT, key="x")
             leader = find_leader(s)
             for other in s.others(leader, among=SERVERS):
                 s.cluster.link(leader, other, latency=0.01)
-        _read_from_deposed_leader(s, number)
+        _read_from_deposed_leader(s, round_number)
     users.finish()
 
 
-def _read_from_deposed_leader(s: Scenario, number: int) -> None:
-    """Play one round of `usurper`. Its `number` makes values unique."""
+def _read_from_deposed_leader(s: Scenario, round_number: int) -> None:
+    """Play one round of `usurper`. Its `round_number` makes values unique."""
     write_clerk, read_clerk = CLERKS
-    s.call(s.idle_client(), read_clerk, "Put", timeout=REPLY_TIMEOUT, key="x", value=f"v{number} ")
+    s.call(
+        s.idle_client(),
+        read_clerk,
+        "Put",
+        timeout=REPLY_TIMEOUT,
+        key="x",
+        value=f"v{round_number} ",
+    )
     s.wait(0.06)
 
     # The leader hears from a majority until the instant at which its rival stands for election.
@@ -300,7 +315,7 @@ def _read_from_deposed_leader(s: Scenario, number: int) -> None:
     s.wait_until(lambda: s.leader(leader), 1.0)
 
     s.restart(write_clerk)  # so that it forgets the old leader
-    writes = [_start_append(s, write_clerk, f"w{number}{letter} ") for letter in "abc"]
+    writes = [_start_append(s, write_clerk, f"w{round_number}{letter} ") for letter in "abc"]
     s.wait_until(lambda: any(write.outcome == "ok" for write in writes), 1.0)
     reads = [
         s.invoke(s.idle_client(), read_clerk, "Get", timeout=NO_TIMEOUT, key="x") for _ in range(4)
@@ -378,14 +393,14 @@ def messages_per_request(trace: Trace) -> float:
     if len(reply_times) > 2 * WARM_UP:
         # Also omit the last requests, which no longer share the cost of heartbeats with others.
         start = reply_times[WARM_UP - 1]
-        steady = [time for time in reply_times[WARM_UP:] if time <= calls[-1].time]
-        reply_times = steady or reply_times
+        steady_reply_times = [time for time in reply_times[WARM_UP:] if time <= calls[-1].time]
+        reply_times = steady_reply_times or reply_times
 
-    messages = sum(
+    message_count = sum(
         message.receiver in ROLES and message.time <= reply_times[-1]
         for message in past.sent(since=start)
     )
-    return messages / len(reply_times)
+    return message_count / len(reply_times)
 
 
 def reaches_a_majority(past: Past, call: Call) -> bool:

@@ -13,7 +13,7 @@ from labkit.authoring import Call, Envelope, Explanation, Fields, Past
 from labkit.authoring.key_value import Anomaly
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
-RECENT = 2.0  # seconds before a missed deadline in which to look for its reason
+RECENT_SECONDS = 2.0  # seconds before a missed deadline in which to look for its reason
 
 
 def _committed_entries(state: Fields) -> list[dict[str, Any]]:
@@ -190,20 +190,22 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     attempts = _attempts(past, call)
     if not attempts:
         return None
-    first = attempts[0]
-    since = past.now - RECENT
+    first_attempt = attempts[0]
+    since = past.now - RECENT_SECONDS
     # The nodes to which the clerk has recently sent any message, and this request in particular.
-    contacted = {message.receiver for message in past.sent(clerk, since=since)}
-    asked = sorted({request.receiver for request in attempts if request.time > since})
+    contacted_nodes = {message.receiver for message in past.sent(clerk, since=since)}
+    asked_servers = sorted({request.receiver for request in attempts if request.time > since})
 
-    if len(attempts) == 1 and first.receiver not in contacted:
+    if len(attempts) == 1 and first_attempt.receiver not in contacted_nodes:
         return "no-retry", (
-            f"{clerk} sent this request once, to {first.receiver}. "
+            f"{clerk} sent this request once, to {first_attempt.receiver}. "
             "A clerk must retry until it gets a reply"
         )
-    if asked and not any(past.connected(clerk, id) for id in contacted if id in SERVERS):
+    if asked_servers and not any(
+        past.connected(clerk, id) for id in contacted_nodes if id in SERVERS
+    ):
         return "asks-the-dead", (
-            f"{clerk} keeps trying {' and '.join(asked)}, which it cannot reach. "
+            f"{clerk} keeps trying {' and '.join(asked_servers)}, which it cannot reach. "
             "After a timeout, try another server"
         )
 
@@ -212,14 +214,14 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
         hint = "No server in the majority is the leader. Does every Server start its Raft part?"
         return "no-leader", hint
     leader = leaders[0]
-    if _times_committed(past.state[leader], first):
+    if _times_committed(past.state[leader], first_attempt):
         return "committed", (
             f"The request is committed, and {leader} is the leader. "
             "Who replies when it is applied, even if it is a duplicate?"
         )
-    if asked and leader not in asked:
+    if asked_servers and leader not in asked_servers:
         return "leader-not-asked", (
-            f"{leader} is the leader, but {clerk} sends its request to {' and '.join(asked)}. "
-            "How does the request reach the leader?"
+            f"{leader} is the leader, but {clerk} sends its request to "
+            f"{' and '.join(asked_servers)}. How does the request reach the leader?"
         )
     return None

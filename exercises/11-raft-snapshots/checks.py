@@ -86,10 +86,12 @@ class Chat(log.Workload):
         """
         s = self.s
         logs = [event.data.get("log") for event in s.cluster.trace.select("state", node=server)]
-        longest = max((len(entries) for entries in logs if isinstance(entries, list)), default=0)
+        longest_log_length = max(
+            (len(entries) for entries in logs if isinstance(entries, list)), default=0
+        )
         for _ in range(LOG_LIMIT):
             entries = s.state(server)["log"]
-            if not isinstance(entries, list) or len(entries) >= longest - 1:
+            if not isinstance(entries, list) or len(entries) >= longest_log_length - 1:
                 break
             self.write(1)
 
@@ -141,19 +143,19 @@ def behind(s: Scenario) -> None:
     """
     chat = Chat(s)
     chat.write(s.random.randint(5, 25), long=True)
-    absent = s.others(s.leader())[0]
+    absent_server = s.others(s.leader())[0]
     take_away = s.random.choice([s.crash, s.isolate])
-    take_away(absent)
+    take_away(absent_server)
 
-    chat.write(ENOUGH_TO_FILL_DISK, without=[absent], pause=0.005, long=True)
+    chat.write(ENOUGH_TO_FILL_DISK, without=[absent_server], pause=0.005, long=True)
     s.wait(0.1)
-    s.restart(*s.others(absent))
-    chat.commit(1, without=[absent])
+    s.restart(*s.others(absent_server))
+    chat.commit(1, without=[absent_server])
 
     s.repair()
     chat.write(10, long=True)
     chat.commit(1)
-    s.crash(s.others(absent)[0])
+    s.crash(s.others(absent_server)[0])
     chat.commit(2)
 
 
@@ -173,15 +175,15 @@ def rough(s: Scenario) -> None:
     for pair in combinations(s.nodes(), 2):
         s.cluster.link(*pair, **settings)
     for _ in range(2):
-        absent = s.others(s.leader())[0]
-        s.crash(absent)
-        chat.write(ENOUGH_TO_COMPACT, without=[absent])
-        s.restart(absent)
-        _echo_snapshot(s, absent)
+        absent_server = s.others(s.leader())[0]
+        s.crash(absent_server)
+        chat.write(ENOUGH_TO_COMPACT, without=[absent_server])
+        s.restart(absent_server)
+        _echo_snapshot(s, absent_server)
         event = s.random.choice(["write", "disk", "send"])
-        s.crash_at(absent, event, count=s.random.randint(1, 3), within=0.1)
+        s.crash_at(absent_server, event, count=s.random.randint(1, 3), within=0.1)
         chat.write(12)
-        s.restart(absent)
+        s.restart(absent_server)
         chat.write(30)
     s.repair()
     chat.commit(2)
@@ -226,12 +228,12 @@ def voters(s: Scenario) -> None:
     chat = Chat(s)
     chat.commit(1)
     leader = chat.wait_for_leader()
-    absent, voter = s.others(leader)
-    s.isolate(absent)
-    compacted = s.changes("discarded", among=[voter])
+    absent_server, voter = s.others(leader)
+    s.isolate(absent_server)
+    has_compacted = s.changes("discarded", among=[voter])
     for _ in range(LOG_LIMIT + 1):
-        if not compacted() and s.now < 3 * log.ELECTION_TIME:
-            chat.commit(1, without=[absent])
+        if not has_compacted() and s.now < 3 * log.ELECTION_TIME:
+            chat.commit(1, without=[absent_server])
     s.crash(leader)
     s.restart(s.random.choice([voter, None]))
     s.cluster.heal()
@@ -295,7 +297,7 @@ def snapshots_sent(trace: Trace) -> float:
     It counts the long commands that fit in each message, apart from entries of the sender's log.
     A snapshot holds `CHAT_LENGTH` commands.
     """
-    commands = 0
+    command_count = 0
     for message in Past.of(trace).sent():
         step = message.step
         if step is None or message.size <= COMMAND_LENGTH:
@@ -303,8 +305,8 @@ def snapshots_sent(trace: Trace) -> float:
         senders_log = (step.before["log"] or []) + (step.after["log"] or [])
         entries = message["entries"] if isinstance(message["entries"], list) else []
         log_entries = [entry for entry in entries if entry in senders_log]
-        commands += (message.size - encoded_size(log_entries)) // COMMAND_LENGTH
-    return commands / CHAT_LENGTH
+        command_count += (message.size - encoded_size(log_entries)) // COMMAND_LENGTH
+    return command_count / CHAT_LENGTH
 
 
 # The log lab's rules still apply, because `rules.compaction` restores the discarded entries for

@@ -48,40 +48,49 @@ def _may_load_snapshot(step: Step) -> bool:
 
 @compaction.on_change("log", "discarded", "role", "commit_index")
 def _wrong_compaction(past: Past, step: Step) -> Finding | None:
-    highest: HighWaterMarks = past.memory
-    highest.commit_index = max(highest.commit_index, step.after["commit_index"])
+    high_water_marks: HighWaterMarks = past.memory
+    high_water_marks.commit_index = max(high_water_marks.commit_index, step.after["commit_index"])
     leaders_log = past.shared.get(LEADERS_LOG, [])
 
-    finding = _wrong_prefix(step, leaders_log, highest.commit_index)
+    finding = _wrong_prefix(step, leaders_log, high_water_marks.commit_index)
     has_compacted = step.after["discarded"] != (step.before["discarded"] or 0)
     if finding is None and (has_compacted or _may_load_snapshot(step)):
         finding = _moved_entry(past, step, leaders_log) or _wrong_suffix(past, step, leaders_log)
     if finding:
         return finding
 
-    if step.after["role"] == "leader" and step.after["term"] >= highest.leader_term:
-        highest.leader_term = step.after["term"]
+    if step.after["role"] == "leader" and step.after["term"] >= high_water_marks.leader_term:
+        high_water_marks.leader_term = step.after["term"]
         past.shared[LEADERS_LOG] = whole_log(past, step.after)
     return None
 
 
-def _wrong_prefix(step: Step, leaders_log: list[Any], committed: int) -> Finding | None:
+def _wrong_prefix(step: Step, leaders_log: list[Any], highest_commit_index: int) -> Finding | None:
     """Check how many entries a server has discarded, given the highest commit index so far."""
     node = step.node
-    discarded = step.after["discarded"]
+    discarded_count = step.after["discarded"]
     # A loaded snapshot may go beyond `committed`: if a crash interrupted the step that took it, the
     # trace does not record that step's commit index.
-    limit = len(leaders_log) if _may_load_snapshot(step) else min(committed, len(leaders_log))
-    if not 0 <= discarded <= limit:
-        text = f"{node} has discarded its log up to index {discarded}, which is not committed"
+    limit = (
+        len(leaders_log)
+        if _may_load_snapshot(step)
+        else min(highest_commit_index, len(leaders_log))
+    )
+    if not 0 <= discarded_count <= limit:
+        text = f"{node} has discarded its log up to index {discarded_count}, which is not committed"
         hint = "A snapshot covers only applied entries. Which index do you assign to it?"
         return Finding(text, [node], hint, "uncommitted")
 
-    before = step.before["discarded"] or 0
+    discarded_before = step.before["discarded"] or 0
     snapshot = _received_snapshot(step)
-    if discarded < before and snapshot and snapshot["last_index"] == discarded:
+    if (
+        discarded_count < discarded_before
+        and snapshot
+        and snapshot["last_index"] == discarded_count
+    ):
         text = (
-            f"{node} had discarded its log up to index {before}, but went back to index {discarded}"
+            f"{node} had discarded its log up to index {discarded_before}, but went back to index "
+            f"{discarded_count}"
         )
         return Finding(text, [node], LATE_SNAPSHOT_HINT, "old-snapshot")
     return None
@@ -90,19 +99,21 @@ def _wrong_prefix(step: Step, leaders_log: list[Any], committed: int) -> Finding
 def _moved_entry(past: Past, step: Step, leaders_log: list[Any]) -> Finding | None:
     """Check that the entries after a snapshot have kept their indexes."""
     node = step.node
-    discarded = step.after["discarded"]
+    discarded_count = step.after["discarded"]
     old_log = whole_log(past, step.before)
     new_log = whole_log(past, step.after)
-    for index, entry in enumerate(new_log[discarded:], start=discarded + 1):
+    for index, entry in enumerate(new_log[discarded_count:], start=discarded_count + 1):
         is_recognizable = entry["command"] and old_log.count(entry) == 1
         if not is_recognizable or entry in (entry_at(old_log, index), entry_at(leaders_log, index)):
             continue
 
         text = (
-            f"{node} has discarded {discarded} entries, so it now has "
+            f"{node} has discarded {discarded_count} entries, so it now has "
             f"{describe_entry(new_log, index)}. That entry had index {old_log.index(entry) + 1}"
         )
-        hint = f"The first entry of `log` has index {discarded + 1}. Does the list begin there?"
+        hint = (
+            f"The first entry of `log` has index {discarded_count + 1}. Does the list begin there?"
+        )
         if step.cause == "boot":
             hint = (
                 "After a restart, how does the server know "
@@ -115,7 +126,7 @@ def _moved_entry(past: Past, step: Step, leaders_log: list[Any]) -> Finding | No
 def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Finding | None:
     """Check that the entries after a snapshot are kept, unless they conflict with it."""
     node = step.node
-    discarded = step.after["discarded"]
+    discarded_count = step.after["discarded"]
     old_log = whole_log(past, step.before)
     new_log = whole_log(past, step.after)
 
@@ -130,23 +141,28 @@ def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Finding | N
         )
         return Finding(text, [node], hint, "log-behind-snapshot")
 
-    dropped = len(new_log) + 1  # the index of the first entry that the server may have dropped
-    if dropped <= len(old_log) and old_log[:dropped] == leaders_log[:dropped]:
+    first_dropped_index = (
+        len(new_log) + 1
+    )  # the index of the first entry that the server may have dropped
+    if (
+        first_dropped_index <= len(old_log)
+        and old_log[:first_dropped_index] == leaders_log[:first_dropped_index]
+    ):
         text = (
-            f"{node} dropped {describe_entry(old_log, dropped)}, "
-            f"although its snapshot ends at index {discarded}"
+            f"{node} dropped {describe_entry(old_log, first_dropped_index)}, "
+            f"although its snapshot ends at index {discarded_count}"
         )
         hint = "Keep the entries after a snapshot: a leader may rely on them"
         return Finding(text, [node], hint, "drops-suffix")
 
-    conflicts = entry_at(old_log, discarded) != entry_at(leaders_log, discarded)
-    suffix = new_log[discarded:]
-    kept_suffix = suffix and suffix == old_log[discarded:]
-    suffix_is_wrong = suffix != leaders_log[discarded : len(old_log)]
-    if _received_snapshot(step) and conflicts and kept_suffix and suffix_is_wrong:
+    has_conflict = entry_at(old_log, discarded_count) != entry_at(leaders_log, discarded_count)
+    suffix = new_log[discarded_count:]
+    kept_suffix = suffix and suffix == old_log[discarded_count:]
+    suffix_is_wrong = suffix != leaders_log[discarded_count : len(old_log)]
+    if _received_snapshot(step) and has_conflict and kept_suffix and suffix_is_wrong:
         text = (
-            f"{node} installed a snapshot that conflicts with its entry at index {discarded}, "
-            "but kept the entries after it"
+            f"{node} installed a snapshot that conflicts with its entry at index "
+            f"{discarded_count}, but kept the entries after it"
         )
         hint = (
             "Keep the rest of the log only if it contains the snapshot's last entry, "
@@ -174,7 +190,7 @@ class Misstatement(NamedTuple):
 def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement | None:
     """Return what is wrong with a message, assuming that its sender was in this state."""
     log = whole_log(past, state)
-    discarded = state["discarded"] or 0
+    discarded_count = state["discarded"] or 0
     is_append = message.kind == "AppendEntries"
     index = message["previous_index" if is_append else "last_index"]
     term = message["previous_term" if is_append else "last_term"]
@@ -182,33 +198,33 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
 
     if message.kind == "RequestVote" and index != len(log):
         text = f"says that its log ends at index {index}, but it ends at index {len(log)}"
-        hint = "Do the discarded entries count?" if discarded else "Is your first index 1?"
+        hint = "Do the discarded entries count?" if discarded_count else "Is your first index 1?"
         return Misstatement(text, "wrong-index", hint)
     if type(index) is not int or not 0 <= index <= len(log):
         return None
-    if is_append and index < discarded and not entries:
+    if is_append and index < discarded_count and not entries:
         return None  # a heartbeat about a discarded index can only be refused, so it does no harm
 
     true_term = last_term(log[:index])
     entries_differ = entries != log[index : index + len(entries)]
-    if entries and index < discarded and (entries_differ or term != true_term):
+    if entries and index < discarded_count and (entries_differ or term != true_term):
         text = f"claims to hold the entries after index {index}, which are gone"
         hint = (
-            f"It has discarded the entries up to index {discarded}. "
+            f"It has discarded the entries up to index {discarded_count}. "
             "A follower that needs one of them must get the snapshot"
         )
         return Misstatement(text, "discarded-entries", hint)
     if entries_differ:
         text = f"holds entries that differ from those after index {index}"
         hint = (
-            f"{discarded} entries have been discarded. "
+            f"{discarded_count} entries have been discarded. "
             f"Where in the list is the entry with index {index + 1}?"
         )
         return Misstatement(text, "wrong-entries", hint)
     if term != true_term:
         text = f"says that the entry at index {index} has term {term}, but it has term {true_term}"
         hint = "Which entry's term does it look up?"
-        if message.kind == "InstallSnapshot" or 0 < index <= discarded:
+        if message.kind == "InstallSnapshot" or 0 < index <= discarded_count:
             hint = (
                 "A snapshot keeps the term of the last entry that it replaces. "
                 "Where does this term come from?"
@@ -267,27 +283,35 @@ def _wrong_chat(past: Past, step: Step) -> Finding | None:
     """Compare a server's chat with the commands that it has applied or discarded."""
     node = step.node
     log = whole_log(past, step.after)
-    end = _last_applied(step.after)
-    discarded = step.after["discarded"]
-    count = step.after["count"]
+    last_applied = _last_applied(step.after)
+    discarded_count = step.after["discarded"]
+    command_count = step.after["count"]
     expected = [
         [index, entry["command"]]
-        for index, entry in enumerate(log[: max(end, discarded)], start=1)
+        for index, entry in enumerate(log[: max(last_applied, discarded_count)], start=1)
         if entry["command"] is not None
     ]
     # Unlike the lists themselves, their reprs tell 0 from False.
-    if repr(step.after["applied"]) == repr(expected[-CHAT_LENGTH:]) and count == len(expected):
+    if repr(step.after["applied"]) == repr(expected[-CHAT_LENGTH:]) and command_count == len(
+        expected
+    ):
         return None
 
-    if expected and end < expected[-1][0]:
+    if expected and last_applied < expected[-1][0]:
         text = (
-            f"{node} has discarded its log up to index {discarded}, "
-            f"but its chat ends at index {end}"
+            f"{node} has discarded its log up to index {discarded_count}, "
+            f"but its chat ends at index {last_applied}"
         )
-    elif count != len(expected):
-        text = f"{node} counts {count} messages up to index {end}, but there are {len(expected)}"
+    elif command_count != len(expected):
+        text = (
+            f"{node} counts {command_count} messages up to index {last_applied}, but there are "
+            f"{len(expected)}"
+        )
     else:
-        text = f"{node}'s chat does not show the last {CHAT_LENGTH} commands up to index {end}"
+        text = (
+            f"{node}'s chat does not show the last {CHAT_LENGTH} commands up to index "
+            f"{last_applied}"
+        )
     diagnosis, hint = _why_wrong_chat(step, log)
     return Finding(text, [node], hint, diagnosis)
 
@@ -305,10 +329,10 @@ def _why_wrong_chat(step: Step, log: list[Any]) -> tuple[str, str]:
             "What does it contain, and does `restore` get all of it?"
         )
 
-    added = [pair for pair in step.after["applied"] if pair not in step.before["applied"]]
+    added_pairs = [pair for pair in step.after["applied"] if pair not in step.before["applied"]]
     wrong_indexes = [
         index
-        for index, command in added
+        for index, command in added_pairs
         if not 0 < index <= len(log) or log[index - 1]["command"] != command
     ]
     if any(0 < index <= step.after["discarded"] for index in wrong_indexes):
@@ -319,8 +343,8 @@ def _why_wrong_chat(step: Step, log: list[Any]) -> tuple[str, str]:
         return "wrong-place", hint
 
     # If the whole chat is new, more commands may have been applied than it shows.
-    counted = step.after["count"] - step.before["count"]
-    if len(added) < CHAT_LENGTH and counted > len(added):
+    count_increase = step.after["count"] - step.before["count"]
+    if len(added_pairs) < CHAT_LENGTH and count_increase > len(added_pairs):
         return "twice", (
             "It reapplied commands. After a snapshot, continue with the first entry that follows it"
         )

@@ -220,8 +220,8 @@ def parse_schedule(schedule: Any) -> list[Line]:
 def _parse_line(text: str) -> Line:
     words = re.findall(r"\w+", text.lower())
     if len(words) >= 2:
-        node, action, *rest = words
-        acceptors = tuple(dict.fromkeys(word for word in rest if word not in ("to", "and")))
+        node, action, *other_words = words
+        acceptors = tuple(dict.fromkeys(word for word in other_words if word not in ("to", "and")))
         if node in ACCEPTORS and action == "restarts" and not acceptors:
             return Line(text, node, action)
         is_delivery = node in PROPOSALS and action in ("asks", "proposes")
@@ -277,9 +277,9 @@ def judge_schedule(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | N
         text = f"{outcome}. {reason}"
         return SearchVerdict(False, text, "Two values chosen", diagnosis=diagnosis), cluster
 
-    steps = sum(1 if line.action == "restarts" else len(line.acceptors) for line in lines)
-    text = f"{outcome}. It took {steps} deliveries and restarts, "
-    if steps <= variant.fewest_steps:
+    step_count = sum(1 if line.action == "restarts" else len(line.acceptors) for line in lines)
+    text = f"{outcome}. It took {step_count} deliveries and restarts, "
+    if step_count <= variant.fewest_steps:
         text += "which is the minimum"
     else:
         text += f"but it can be done with {variant.fewest_steps}"
@@ -440,10 +440,10 @@ def _deliver_latest(s: Scenario, sender: str, receiver: str, kind: str, twice: b
     If `twice`, deliver two duplicates of it instead, and keep holding the original.
     """
     for _ in range(2 if twice else 1):
-        if twice and (latest := _count_held(s, sender, receiver, kind)):
-            s.cluster.duplicate(sender, receiver, kind, latest)
-        if latest := _count_held(s, sender, receiver, kind):
-            s.cluster.deliver(sender, receiver, kind, latest)
+        if twice and (held_count := _count_held(s, sender, receiver, kind)):
+            s.cluster.duplicate(sender, receiver, kind, held_count)
+        if held_count := _count_held(s, sender, receiver, kind):
+            s.cluster.deliver(sender, receiver, kind, held_count)
             s.wait(HANDLING_TIME)
 
 
@@ -501,15 +501,15 @@ def late_accept(clients: Clients, slot: int) -> None:
     It is held for longer than a server could afford to ignore messages after a restart.
     """
     s = clients.s
-    first, second, shared, first_ally, second_ally = s.others()
+    first, second, shared_acceptor, first_ally, second_ally = s.others()
     s.cluster.link(latency=6 * PROGRESS, clients=False)  # longer than all the waits below
     clients.ask(slot, first)
-    deliver(s, first, "Prepare", to=[shared, first_ally], within=PROGRESS)
+    deliver(s, first, "Prepare", to=[shared_acceptor, first_ally], within=PROGRESS)
     clients.ask(slot, second)
-    deliver(s, second, "Prepare", to=[shared, second_ally], within=PROGRESS)
-    s.restart(shared)
+    deliver(s, second, "Prepare", to=[shared_acceptor, second_ally], within=PROGRESS)
+    s.restart(shared_acceptor)
     s.wait(PROGRESS)
-    deliver(s, first, "Accept", to=[shared])
+    deliver(s, first, "Accept", to=[shared_acceptor])
 
 
 @scenario
@@ -646,17 +646,17 @@ def _compete_for_slots(clients: Clients, live_slots: list[int]) -> Process:
     while True:
         running = s.running()
         slot = rng.choice(live_slots[-2:])
-        competitors = min(len(running), rng.choice([1, 1, 2]))
-        clients.ask(slot, *rng.sample(running, competitors))
+        competitor_count = min(len(running), rng.choice([1, 1, 2]))
+        clients.ask(slot, *rng.sample(running, competitor_count))
         yield rng.uniform(0, max_pause)
 
         if rng.random() < NEW_SLOT_PROBABILITY:
             live_slots.append(live_slots[-1] + 1)
         if len(live_slots) > 3 and rng.random() < FORGET_PROBABILITY:
-            oldest = live_slots[0]
-            if all(proposal.slot > oldest for proposal in clients.pending()):
-                live_slots.remove(oldest)
-                clients.forget(oldest)
+            oldest_slot = live_slots[0]
+            if all(proposal.slot > oldest_slot for proposal in clients.pending()):
+                live_slots.remove(oldest_slot)
+                clients.forget(oldest_slot)
 
 
 @scenario

@@ -105,7 +105,7 @@ def _reports(promise: Envelope) -> list[Report]:
     ]
 
 
-def _brief(value: Any) -> str:
+def _abbreviate(value: Any) -> str:
     text = show(value)
     return text if len(text) <= 24 else f"{text[:12]}…"
 
@@ -142,22 +142,22 @@ def _wrong_proposal(past: Past, accept: Envelope) -> Finding | None:
     if not ballots.is_live(slot) or not isinstance(n, int):
         return None
 
-    first = ballots.proposed.setdefault((slot, n), accept)
-    if first is accept:
+    first_accept = ballots.proposed.setdefault((slot, n), accept)
+    if first_accept is accept:
         finding = _unsafe_proposal(past, accept)
         ballots.values[slot][n] = value
         return finding
-    if first["value"] == value:
+    if first_accept["value"] == value:
         return None
 
     text = (
-        f"{first.sender} proposed {_brief(first['value'])} for slot {slot} with number {n}, "
-        f"and {node} proposes {_brief(value)} with the same number"
+        f"{first_accept.sender} proposed {_abbreviate(first_accept['value'])} for slot {slot} with "
+        f"number {n}, and {node} proposes {_abbreviate(value)} with the same number"
     )
-    if first.sender != node:
+    if first_accept.sender != node:
         hint = "No two servers may use the same proposal number"
-        return Finding(text, [node, first.sender], hint, "shared-number")
-    if _restarted_since(past, first):
+        return Finding(text, [node, first_accept.sender], hint, "shared-number")
+    if _restarted_since(past, first_accept):
         hint = "It has restarted. How does it know which numbers it has used?"
         return Finding(text, [node], hint, "reused-number")
     hint = "Some acceptors may have accepted the first value. What stops the value from changing?"
@@ -166,13 +166,15 @@ def _wrong_proposal(past: Past, accept: Envelope) -> Finding | None:
 
 def _highest_reported(past: Past, accept: Envelope) -> dict[str, int]:
     """Return, for each acceptor that has promised a proposal, its last vote in that slot or 0."""
-    highest = {}
+    highest_by_acceptor = {}
     # If an acceptor has repeated its promise, the first one counts.
     for promise in reversed(past.received(accept.sender, "Promise")):
         if promise["n"] == accept["n"]:
-            numbers = [report.n for report in _reports(promise) if report.slot == accept["slot"]]
-            highest[promise.sender] = max(numbers, default=0)
-    return highest
+            reported_numbers = [
+                report.n for report in _reports(promise) if report.slot == accept["slot"]
+            ]
+            highest_by_acceptor[promise.sender] = max(reported_numbers, default=0)
+    return highest_by_acceptor
 
 
 def _unsafe_proposal(past: Past, accept: Envelope) -> Finding | None:
@@ -196,7 +198,7 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Finding | None:
     own_votes = [number for number in earlier_numbers if node in ballots.votes[slot, number]]
     last_vote.setdefault(node, max(own_votes, default=0))
 
-    fact = f"{node} proposes {_brief(value)} for slot {slot} with number {n}"
+    fact = f"{node} proposes {_abbreviate(value)} for slot {slot} with number {n}"
     if len(last_vote) < quorum:
         if not any(isinstance(message["n"], int) and message["n"] < n for message in past.sent()):
             return None  # the lowest number needs no promises
@@ -207,25 +209,28 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Finding | None:
     # Assume the majority that suits the proposer best: the one with the oldest votes.
     majority = sorted(last_vote, key=lambda acceptor: last_vote[acceptor])[:quorum]
     witness = majority[-1]
-    newest = last_vote[witness]
-    same_value = [number for number in earlier_numbers if values[number] == value]
-    adopted = max(same_value, default=0)
+    newest_vote = last_vote[witness]
+    numbers_with_same_value = [number for number in earlier_numbers if values[number] == value]
+    adopted_number = max(numbers_with_same_value, default=0)
     if needs_own_promise:
-        own_promise = Promised(n, reported={slot: adopted}, complete=False, message=accept)
+        own_promise = Promised(n, reported={slot: adopted_number}, complete=False, message=accept)
         ballots.promises[node].append(own_promise)
-    if adopted >= newest or ballots.is_chosen(slot, value):
+    if adopted_number >= newest_vote or ballots.is_chosen(slot, value):
         return None
     if any(step.interrupted and step.written for step in past.steps(node)):
         return None  # it may have accepted a proposal of its own that it never sent
 
     text = (
-        f"{fact}, although {witness} had accepted {_brief(values.get(newest))} with number {newest}"
+        f"{fact}, although {witness} had accepted {_abbreviate(values.get(newest_vote))} with "
+        f"number {newest_vote}"
     )
     hint = (
         "That value may already be chosen. "
         "Which of the accepted values, including its own, must a proposer adopt?"
     )
-    return Finding(text, [node, witness], hint, "older-value" if adopted else "ignores-accepted")
+    return Finding(
+        text, [node, witness], hint, "older-value" if adopted_number else "ignores-accepted"
+    )
 
 
 def _has_only_given_fields(promise: Envelope) -> bool:
@@ -268,12 +273,16 @@ def _incomplete_promise(past: Past, message: Envelope) -> Finding | None:
     return None
 
 
-def _why_vote_omitted(past: Past, vote: Envelope, slot: int, reported: int) -> tuple[str, str]:
+def _why_vote_omitted(
+    past: Past, vote: Envelope, slot: int, reported_number: int
+) -> tuple[str, str]:
     """Explain why an acceptor has reported a lower number for a slot than that of its vote."""
-    later = [message for message in past.sent(vote.sender) if message.seq > vote.seq]
-    if any(message["slot"] == slot and message["n"] == reported for message in later):
+    later_messages = [message for message in past.sent(vote.sender) if message.seq > vote.seq]
+    if any(
+        message["slot"] == slot and message["n"] == reported_number for message in later_messages
+    ):
         return "accepted-lower", (
-            f"It later accepted proposal {reported}. "
+            f"It later accepted proposal {reported_number}. "
             "Is that safe once it has accepted a higher-numbered proposal?"
         )
     if _restarted_since(past, vote):
@@ -290,11 +299,11 @@ def _broken_promise(past: Past, vote: Envelope) -> Finding | None:
     if not ballots.is_live(slot) or not isinstance(n, int):
         return None
     ballots.votes[slot, n].setdefault(node, vote)
-    broken = ballots.promises_against(node, slot, n)
-    if not broken:
+    broken_promises = ballots.promises_against(node, slot, n)
+    if not broken_promises:
         return None
 
-    promise = broken[-1]
+    promise = broken_promises[-1]
     proposer = "itself" if promise.message.kind == "Accept" else promise.message.receiver
     text = (
         f"{node} promised number {promise.n} to {proposer}, "
@@ -329,21 +338,23 @@ def _chosen_without_majority(past: Past, chosen: Envelope) -> Finding | None:
     if not ballots.is_live(slot) or len(past.nodes) == 1 or ballots.is_chosen(slot, value):
         return None
 
-    fact = f"{node} tells {chosen.receiver} that {_brief(value)} is chosen for slot {slot}"
-    numbers = [n for n, proposed in ballots.values[slot].items() if proposed == value]
-    if not numbers:
+    fact = f"{node} tells {chosen.receiver} that {_abbreviate(value)} is chosen for slot {slot}"
+    proposal_numbers = [n for n, proposed in ballots.values[slot].items() if proposed == value]
+    if not proposal_numbers:
         hint = "Where does this value come from? A value is chosen when a majority has accepted it"
         return Finding(f"{fact}, but no Accept has proposed it", [node], hint, "never-proposed")
 
     most_votes = 0
     # The proposals that lack only the node's own vote, which one of its promises rules out.
     lacking_own_vote = []
-    for n in numbers:
-        silent = _silent_voters(past, node, slot, n)
-        voters = {server for server in silent if not ballots.promises_against(server, slot, n)}
+    for n in proposal_numbers:
+        silent_voters = _silent_voters(past, node, slot, n)
+        voters = {
+            server for server in silent_voters if not ballots.promises_against(server, slot, n)
+        }
         voters.update(ballots.votes[slot, n])
         most_votes = max(most_votes, len(voters))
-        if node in silent - voters and len(voters) + 1 == _quorum(past):
+        if node in silent_voters - voters and len(voters) + 1 == _quorum(past):
             lacking_own_vote.append(n)
     if most_votes >= _quorum(past):
         ballots.chosen[slot] = value
@@ -396,24 +407,26 @@ def _wrong_decision(past: Past, call: Call) -> Finding | None:
         hint = "Does each reply reach the request that it answers?"
         return Finding(text, [node], hint, "wrong-reply")
 
-    fact = f"{node} told {call.client} that {_brief(value)} is chosen for slot {slot}"
-    proposed = [other.request["value"] for other in past.calls if other.request["slot"] == slot]
-    if value not in proposed:
+    fact = f"{node} told {call.client} that {_abbreviate(value)} is chosen for slot {slot}"
+    proposed_values = [
+        other.request["value"] for other in past.calls if other.request["slot"] == slot
+    ]
+    if value not in proposed_values:
         hint = "Where does this value come from?"
         return Finding(f"{fact}, which no client proposed", [node], hint, "validity")
 
-    first = past.memory.setdefault(slot, call)
-    if first.reply["value"] == value:
+    first_call = past.memory.setdefault(slot, call)
+    if first_call.reply["value"] == value:
         return None
     text = (
-        f"{fact}, after {first.node} had told {first.client} "
-        f"that the value was {_brief(first.reply['value'])}"
+        f"{fact}, after {first_call.node} had told {first_call.client} "
+        f"that the value was {_abbreviate(first_call.reply['value'])}"
     )
-    if any(boot.time > first.time for boot in past.boots()):
+    if any(boot.time > first_call.time for boot in past.boots()):
         hint = "A server has restarted since. Did the first value survive that?"
-        return Finding(text, [node, first.node], hint, "agreement-after-restart")
+        return Finding(text, [node, first_call.node], hint, "agreement-after-restart")
     hint = "What should have forced the second value to match the first?"
-    return Finding(text, [node, first.node], hint, "agreement")
+    return Finding(text, [node, first_call.node], hint, "agreement")
 
 
 def _why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
@@ -424,10 +437,10 @@ def _why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
         return "alone", hint
 
     prepares = past.sent(call.node, "Prepare", since=past.now - PROGRESS)
-    rounds = len({str(prepare["n"]) for prepare in prepares})
-    if rounds > LIVELOCK_ROUNDS:
+    round_count = len({str(prepare["n"]) for prepare in prepares})
+    if round_count > LIVELOCK_ROUNDS:
         question = "Does it wait long enough, and for a random time?"
-        return "livelock", f"It started phase 1 {rounds} times. {question}"
+        return "livelock", f"It started phase 1 {round_count} times. {question}"
     if not past.sent(call.node, since=past.now - PROGRESS / 2):
         hint = "It has stopped sending. A message may be lost or rejected: when does it retry?"
         return "no-retry", hint
@@ -447,21 +460,21 @@ forgetting = Rule(
 @forgetting.on_reply("Forget")
 def _keeps_forgotten_slots(past: Past, call: Call) -> Finding | None:
     node = call.node
-    forgotten = past.memory.get(node, 0)
+    last_forgotten_slot = past.memory.get(node, 0)
     past.memory[node] = call.request["slot"]
-    live_calls = [other for other in past.calls if other.request["slot"] > forgotten]
-    needed = sum(encoded_size(other.request["value"]) for other in live_calls)
-    limit = STORAGE_OVERHEAD + COPIES_PER_VALUE * needed
+    live_calls = [other for other in past.calls if other.request["slot"] > last_forgotten_slot]
+    needed_bytes = sum(encoded_size(other.request["value"]) for other in live_calls)
+    limit = STORAGE_OVERHEAD + COPIES_PER_VALUE * needed_bytes
 
     for storage, data in (("disk", past.disk[node]), ("memory", past.state[node])):
         size = encoded_size(dict(data))
         if size > limit:
-            largest = max(data, key=lambda name: encoded_size(data[name]))
+            largest_item = max(data, key=lambda name: encoded_size(data[name]))
             text = (
-                f"{node} may forget the slots up to {forgotten}, "
+                f"{node} may forget the slots up to {last_forgotten_slot}, "
                 f"but its {storage} holds {size:,} bytes ({limit:,} allowed)"
             )
-            hint = f"The largest item is {largest!r}. Does it still hold old slots?"
+            hint = f"The largest item is {largest_item!r}. Does it still hold old slots?"
             return Finding(text, [node], hint, diagnosis=storage)
     return None
 
@@ -470,8 +483,8 @@ def messages_per_decision(trace: Trace) -> float:
     """Return the messages between servers, per slot whose value a client has learned."""
     past = Past.of(trace)
     slots = {call.request["slot"] for call in past.calls if call.kind == "Propose" and call.reply}
-    messages = sum(
+    message_count = sum(
         message.receiver in past.nodes and message.receiver != message.sender
         for message in past.sent()
     )
-    return messages / len(slots) if slots else float("inf")
+    return message_count / len(slots) if slots else float("inf")

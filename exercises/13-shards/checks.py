@@ -282,8 +282,8 @@ def large_values(s: Scenario) -> None:
 
     store.join(2)
     first, second = store.pool[:2]
-    remaining = [shard for shard in rules.SHARDS if store.owners[shard] == first]
-    for shard in remaining[1:]:
+    remaining_shards = [shard for shard in rules.SHARDS if store.owners[shard] == first]
+    for shard in remaining_shards[1:]:
         store.order("Move", shard=shard, to=second)
         s.wait(0.5)
     s.wait(MOVE_TIME)
@@ -302,13 +302,13 @@ def lost_replies(s: Scenario) -> None:
     first, second = store.pool[:2]
     store.move(first)
     store.start_users()
-    for old, new in ((first, second), (second, first)):
+    for old_owner, new_owner in ((first, second), (second, first)):
         s.wait(0.7)
-        s.cluster.link(new, old, one_way=True, cut=True)
+        s.cluster.link(new_owner, old_owner, one_way=True, cut=True)
         for clerk in CLERKS.values():
-            s.cluster.link(old, clerk, one_way=True, cut=True)
+            s.cluster.link(old_owner, clerk, one_way=True, cut=True)
         s.wait(0.15)
-        store.move(new)
+        store.move(new_owner)
         s.wait(0.6)
         s.repair()
     store.finish()

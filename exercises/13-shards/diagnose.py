@@ -10,7 +10,7 @@ from labkit.authoring.key_value import Anomaly
 
 from .rules import CONTROLLER, SHARDS, is_server, owner, shards_of
 
-RECENT = 0.7  # seconds before a missed deadline in which to look for its cause
+RECENT_SECONDS = 0.7  # seconds before a missed deadline in which to look for its cause
 
 
 def _server_replies(past: Past, call: Call) -> list[Envelope]:
@@ -68,11 +68,14 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
         return None
 
     if anomaly.kind == "applied-twice":
-        first = write_replies[0].sender
-        last = write_replies[-1].sender
-        if first == last:
+        first_server = write_replies[0].sender
+        last_server = write_replies[-1].sender
+        if first_server == last_server:
             return None
-        hint = f"{first} executed it, and the retry went to {last}. What must move with the data?"
+        hint = (
+            f"{first_server} executed it, and the retry went to {last_server}. What must move with "
+            "the data?"
+        )
         return "retry-at-new-owner", hint
 
     read_replies = _server_replies(past, anomaly.call)
@@ -82,14 +85,14 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
     read = read_replies[0]
     transfers = Transfers(past, anomaly.call)
     return (
-        _not_durable(past, anomaly.write.request["value"], write, read)
+        _why_not_durable(past, anomaly.write.request["value"], write, read)
         or _served_after_transfer(transfers, write)
         or _served_after_transfer(transfers, read)
         or _wrong_copy(transfers, write, read)
     )
 
 
-def _not_durable(past: Past, value: str, write: Envelope, read: Envelope) -> Explanation:
+def _why_not_durable(past: Past, value: str, write: Envelope, read: Envelope) -> Explanation:
     """Detect that a server acknowledged `value` without saving it, and restarted before a read."""
     server = write.sender
     steps = [step for step in past.steps(server) if step.time <= write.time]
@@ -145,8 +148,10 @@ def why_unanswered(past: Past, call: Call) -> tuple[str, str]:
 
     shard = shards_of(call)[0]
     server = owner(past, shard)
-    asked = {message.receiver for message in past.sent(call.node, since=past.now - RECENT)}
-    if server not in asked:
+    asked_nodes = {
+        message.receiver for message in past.sent(call.node, since=past.now - RECENT_SECONDS)
+    }
+    if server not in asked_nodes:
         return "owner-not-asked", (
             f"{server} owns shard {shard}, but {call.node} sends its request elsewhere. "
             "How would it find the new owner?"

@@ -62,8 +62,8 @@ def orders(past: Past) -> list[Call]:
 def owner(past: Past, shard: int) -> Any:
     """Return the owner of a shard in the last configuration that the administrator received."""
     configs = [call.reply for call in orders(past) if call.reply]
-    latest = configs[-1] if configs else NOBODY
-    return latest["owners"][shard]
+    latest_config = configs[-1] if configs else NOBODY
+    return latest_config["owners"][shard]
 
 
 # --- the controller
@@ -139,8 +139,10 @@ def _wrong_reply(past: Past, call: Call) -> Finding | None:
     elif call.kind == "GetConfig":
         flaw = _wrong_lookup(history, call.request["number"], reply)
     else:
-        latest = history[-1]
-        flaw = _reused_number(past, latest, reply) or _wrong_change(call.request, latest, reply)
+        latest_config = history[-1]
+        flaw = _reused_number(past, latest_config, reply) or _wrong_change(
+            call.request, latest_config, reply
+        )
         if flaw is None and reply["number"] == len(history):
             history.append(reply)
     if flaw is None:
@@ -165,44 +167,47 @@ def _wrong_lookup(history: list[Fields], number: int | None, reply: Fields) -> F
     return Flaw(text, "wrong-configuration", hint)
 
 
-def _reused_number(past: Past, old: Fields, new: Fields) -> Flaw | None:
+def _reused_number(past: Past, old_config: Fields, new_config: Fields) -> Flaw | None:
     """Detect that the controller has forgotten configurations in a crash."""
-    went_back = new["number"] < old["number"]
-    redefines = new["number"] == old["number"] and new["owners"] != old["owners"]
+    went_back = new_config["number"] < old_config["number"]
+    redefines = (
+        new_config["number"] == old_config["number"]
+        and new_config["owners"] != old_config["owners"]
+    )
     if CONTROLLER in past.crashed and (went_back or redefines):
-        text = f"has number {new['number']}, which was used before the controller restarted"
+        text = f"has number {new_config['number']}, which was used before the controller restarted"
         return Flaw(text, "forgotten", DURABILITY_HINT)
     return None
 
 
-def _wrong_change(order: Fields, old: Fields, new: Fields) -> Flaw | None:
+def _wrong_change(order: Fields, old_config: Fields, new_config: Fields) -> Flaw | None:
     """Check the configuration that follows an order."""
     if order["$"] == "Join":
-        servers = sorted(set(old["servers"]) | {order["server"]})
+        servers = sorted(set(old_config["servers"]) | {order["server"]})
     else:
-        servers = sorted(set(old["servers"]) - {order["server"]})
-    expected_owners = list(old["owners"])
+        servers = sorted(set(old_config["servers"]) - {order["server"]})
+    expected_owners = list(old_config["owners"])
     if order["$"] == "Move":
         expected_owners[order["shard"]] = order["to"]
-        changes = expected_owners != old["owners"]
+        changes_owners = expected_owners != old_config["owners"]
     else:
-        changes = servers != sorted(old["servers"])
+        changes_owners = servers != sorted(old_config["servers"])
 
-    number = old["number"] + 1 if changes else old["number"]
-    if new["number"] != number:
+    number = old_config["number"] + 1 if changes_owners else old_config["number"]
+    if new_config["number"] != number:
         hint = (
             "Each change creates one configuration. "
             "A request that changes nothing, such as a retry, creates none"
         )
-        return Flaw(f"has number {new['number']} instead of {number}", "wrong-number", hint)
-    if sorted(new["servers"]) != servers:
-        text = f"lists the servers {new['servers']} instead of {servers}"
+        return Flaw(f"has number {new_config['number']} instead of {number}", "wrong-number", hint)
+    if sorted(new_config["servers"]) != servers:
+        text = f"lists the servers {new_config['servers']} instead of {servers}"
         return Flaw(text, "wrong-servers", "Which servers have joined and not left?")
 
-    if changes and order["$"] != "Move":
-        return _wrong_balance(servers, before=old["owners"], after=new["owners"])
-    if new["owners"] != expected_owners:
-        text = f"has the owners {new['owners']} instead of {expected_owners}"
+    if changes_owners and order["$"] != "Move":
+        return _wrong_balance(servers, before=old_config["owners"], after=new_config["owners"])
+    if new_config["owners"] != expected_owners:
+        text = f"has the owners {new_config['owners']} instead of {expected_owners}"
         hint = (
             "Only a server that joins or leaves causes rebalancing. "
             "Move affects only the shard that it names"
@@ -226,11 +231,13 @@ def _wrong_balance(servers: list[str], before: list[Any], after: list[Any]) -> F
         )
         return Flaw(text, "unbalanced", "No two servers may differ by more than one shard")
 
-    moves = sum(before[shard] != after[shard] for shard in SHARDS)
-    needed = _fewest_moves(servers, before)
-    if moves > needed:
+    move_count = sum(before[shard] != after[shard] for shard in SHARDS)
+    needed_moves = _fewest_moves(servers, before)
+    if move_count > needed_moves:
         hint = "Which servers should get the larger shares, and which shards can stay?"
-        return Flaw(f"moves {moves} shards, but {needed} would suffice", "too-many-moves", hint)
+        return Flaw(
+            f"moves {move_count} shards, but {needed_moves} would suffice", "too-many-moves", hint
+        )
     return None
 
 
@@ -239,8 +246,8 @@ def _fewest_moves(servers: list[str], owners: list[Any]) -> int:
     share, remainder = divmod(len(SHARDS), len(servers))
     shares = [share + 1] * remainder + [share] * (len(servers) - remainder)
     holdings = sorted((owners.count(server) for server in servers), reverse=True)
-    staying = sum(min(held, allowed) for held, allowed in zip(holdings, shares, strict=True))
-    return len(SHARDS) - staying
+    staying_count = sum(min(held, allowed) for held, allowed in zip(holdings, shares, strict=True))
+    return len(SHARDS) - staying_count
 
 
 few_queries = Rule(
@@ -254,14 +261,14 @@ few_queries = Rule(
 def _too_many_queries(past: Past) -> Finding | None:
     calls = [call for call in past.calls if call.client != ADMIN and call.ended is not None]
     to_controller = past.sent(to=CONTROLLER)
-    queries = sum(
+    query_count = sum(
         message.sender == call.node and call.time <= message.time <= (call.ended or 0)
         for call in calls
         for message in to_controller
     )
-    if queries <= MAX_QUERY_RATIO * len(calls) + INITIAL_QUERIES:
+    if query_count <= MAX_QUERY_RATIO * len(calls) + INITIAL_QUERIES:
         return None
-    text = f"the clerks sent the controller {queries} messages during {len(calls)} requests"
+    text = f"the clerks sent the controller {query_count} messages during {len(calls)} requests"
     hint = (
         "Cache the configuration, and query the controller again only occasionally, "
         "or when a server does not reply"
@@ -319,13 +326,13 @@ def _has_needed_nodes(past: Past, call: Call) -> bool:
     if "settled" not in past.memory:
         return _all_available(past)
     shards = shards_of(call)
-    answered = (
+    answered_calls = (
         earlier
         for earlier in past.calls
         if earlier.node == call.node and earlier.reply and earlier.time > past.memory["settled"]
     )
     can_find_owners = CONTROLLER in past.up or any(
-        shards_of(earlier) == shards for earlier in answered
+        shards_of(earlier) == shards for earlier in answered_calls
     )
     return can_find_owners and all(is_available(past, owner(past, shard)) for shard in shards)
 
@@ -343,23 +350,23 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
     )
     _when_settled(rule, settled, lambda past: None)
 
-    def overdue(past: Past, first: Call) -> Finding | None:
+    def overdue(past: Past, first_attempt: Call) -> Finding | None:
         # In the lab sharded-store, a client retries a transaction under the same serial number.
-        call = past.last_call(first.client)
-        is_retry = first.request["serial"] and call.request == first.request
-        if call.ended is not None or not (call is first or is_retry):
+        call = past.last_call(first_attempt.client)
+        is_retry = first_attempt.request["serial"] and call.request == first_attempt.request
+        if call.ended is not None or not (call is first_attempt or is_retry):
             return None
 
         node_has_stayed_up = past.up.get(call.node, past.now) <= call.time
         is_due = _undisturbed_for(past, within) and node_has_stayed_up
         if not (is_due and _has_needed_nodes(past, call)):
-            past.after(POLL_INTERVAL, partial(overdue, past, first))
+            past.after(POLL_INTERVAL, partial(overdue, past, first_attempt))
             return None
 
         diagnosis, hint = explain(past, call)
         text = (
-            f"{call.client}'s {call.kind} at {first.time:.3f} s has no reply after {within:g} s "
-            "without a fault"
+            f"{call.client}'s {call.kind} at {first_attempt.time:.3f} s has no reply after "
+            f"{within:g} s without a fault"
         )
         return Finding(text, [call.client, call.node], hint, diagnosis)
 
@@ -400,22 +407,24 @@ def unaffected_shards(explain: Explain) -> Rule:
     return rule
 
 
-def _leftover(past: Past, server: str, owners: list[Any]) -> str | None:
+def _describe_leftover(past: Past, server: str, owners: list[Any]) -> str | None:
     """Describe what a server keeps of shards that it does not own, or return None."""
     foreign_keys = [KEYS[shard] for shard in SHARDS if owners[shard] != server]
-    for where, data in (("on its disk", past.disk[server]), ("in memory", past.state[server])):
+    for location, data in (("on its disk", past.disk[server]), ("in memory", past.state[server])):
         contents = str(data)
         for key in foreign_keys:
             if f"'{key}': " in contents:
-                return f"{server} still has {key!r} {where}, although it no longer owns that shard"
+                return (
+                    f"{server} still has {key!r} {location}, although it no longer owns that shard"
+                )
 
     # An encoded copy escapes that search, but not the limit on size. The limit includes half the
     # size of a large value for the server's other state.
-    owned = owners.count(server)
+    owned_count = owners.count(server)
     size = past.disk_size(server)
-    if size > LARGE_VALUE * (MAX_COPIES * owned + 0.5):
-        noun = "shards" if owned > 1 else "shard"
-        return f"{server} owns {owned or 'no'} {noun}, but its disk holds {size:,} bytes"
+    if size > LARGE_VALUE * (MAX_COPIES * owned_count + 0.5):
+        noun = "shards" if owned_count > 1 else "shard"
+        return f"{server} owns {owned_count or 'no'} {noun}, but its disk holds {size:,} bytes"
     return None
 
 
@@ -429,7 +438,7 @@ def garbage_collection(settled: float, explain: Callable[[Past], tuple[str, str]
     def keeps_moved_shard(past: Past) -> Finding | None:
         owners = [owner(past, shard) for shard in SHARDS]
         for server in filter(is_server, past.nodes):
-            if text := _leftover(past, server, owners):
+            if text := _describe_leftover(past, server, owners):
                 diagnosis, hint = explain(past) or ("kept", question)
                 return Finding(text, [server], hint, diagnosis)
         return None

@@ -151,8 +151,8 @@ class Administrator:
     def settle(self, seconds: float) -> None:
         """Wait for the moves to end, and lose the owners that are not in the configuration."""
         self.s.wait(seconds + 2 * POLL_INTERVAL)
-        absent = [name for name in self.pool if name not in self.joined]
-        self.lose(*self.servers(*absent))
+        absent_owners = [name for name in self.pool if name not in self.joined]
+        self.lose(*self.servers(*absent_owners))
 
     def stalls(self) -> Iterable[int]:
         """Stall a move to a new owner that is down, and then one from an old owner that is down.
@@ -160,15 +160,17 @@ class Administrator:
         During each stall, yield a shard that stays with the pool's first owner, if there is one.
         """
         first, second, third, *_ = self.pool
-        for kind, down in (("Join", third), ("Leave", second)):
+        for kind, down_owner in (("Join", third), ("Leave", second)):
             self.s.wait(MOVE_TIME)
-            before = self.owners
-            self.s.crash(*self.servers(down))
-            self.order(kind, server=down)
+            old_owners = self.owners
+            self.s.crash(*self.servers(down_owner))
+            self.order(kind, server=down_owner)
             self.s.wait(0.4)
-            staying = [shard for shard in SHARDS if before[shard] == self.owners[shard] == first]
-            if staying:
-                yield staying[0]
+            staying_shards = [
+                shard for shard in SHARDS if old_owners[shard] == self.owners[shard] == first
+            ]
+            if staying_shards:
+                yield staying_shards[0]
             self.s.repair()
 
 
@@ -211,8 +213,8 @@ class StaleTransfers(Nemesis):
         # The probability that a copied message is itself lost or delayed, each equally often.
         fault_probability = rng.choice([0.2, 0.5, 0.8])
         orders = s.cluster.client(ADMIN).operations
-        held: dict[int, HeldCopy] = {}  # by the id of the copy
-        picked: Counter[tuple[int, str]] = Counter()
+        held_copies: dict[int, HeldCopy] = {}  # by the id of the copy
+        pick_counts: Counter[tuple[int, str]] = Counter()
 
         def pick(message: Envelope) -> bool:
             """Pick a few messages of each type in each configuration."""
@@ -220,9 +222,9 @@ class StaleTransfers(Nemesis):
             if not between_servers or "." in message.kind or message.kind in self.ignored:
                 return False
             key = (len(orders), _message_type(message))
-            if rng.random() >= COPY_PROBABILITY * COPY_DECAY ** picked[key]:
+            if rng.random() >= COPY_PROBABILITY * COPY_DECAY ** pick_counts[key]:
                 return False
-            picked[key] += 1
+            pick_counts[key] += 1
             return True
 
         while True:
@@ -236,42 +238,44 @@ class StaleTransfers(Nemesis):
                 for pending in in_flight(s.cluster.network)
                 if (pending.sender, pending.receiver, pending.kind) == channel
             ]
-            if not on_channel or on_channel[-1].id in held:
+            if not on_channel or on_channel[-1].id in held_copies:
                 continue  # the message is no longer in flight
-            number = on_channel[-1].number
+            message_number = on_channel[-1].number
 
             owners = {owner_name(message.sender), owner_name(message.receiver)}
             copy = HeldCopy(len(orders), owners, _message_type(message))
-            _replay_older(attack, held, copy, sender=owner_name(message.sender))
-            s.cluster.duplicate(*channel, number, seconds=attack.left)
-            held[in_flight(s.cluster.network)[-1].id] = copy
+            _replay_older(attack, held_copies, copy, sender=owner_name(message.sender))
+            s.cluster.duplicate(*channel, message_number, seconds=attack.left)
+            held_copies[in_flight(s.cluster.network)[-1].id] = copy
 
             chance = rng.random()
             if chance < fault_probability / 2:
-                s.cluster.drop(*channel, number)
+                s.cluster.drop(*channel, message_number)
             elif chance < fault_probability:
-                s.cluster.delay(*channel, number, seconds=attack.duration(2.0))
+                s.cluster.delay(*channel, message_number, seconds=attack.duration(2.0))
 
 
-def _replay_older(attack: Attack, held: dict[int, HeldCopy], new: HeldCopy, sender: str) -> None:
-    """Replay some copies from earlier configurations that concern the same owners as `new`."""
+def _replay_older(
+    attack: Attack, held_copies: dict[int, HeldCopy], new_copy: HeldCopy, sender: str
+) -> None:
+    """Replay some copies from earlier configurations that concern the same owners as `new_copy`."""
     cluster = attack.s.cluster
     rng = attack.rng
-    older = [
+    older_copies = [
         pending
         for pending in in_flight(cluster.network)
-        if pending.id in held
-        and held[pending.id].orders < new.orders
-        and held[pending.id].owners <= new.owners
+        if pending.id in held_copies
+        and held_copies[pending.id].orders < new_copy.orders
+        and held_copies[pending.id].owners <= new_copy.owners
     ]
-    similar = [
+    similar_copies = [
         pending
-        for pending in older
-        if held[pending.id].message_type == new.message_type
+        for pending in older_copies
+        if held_copies[pending.id].message_type == new_copy.message_type
         and owner_name(pending.sender) == sender
     ]
-    replays = rng.sample(similar, min(len(similar), SIMILAR_REPLAYS))
-    replays += rng.sample(older, min(len(older), OTHER_REPLAYS))
+    replays = rng.sample(similar_copies, min(len(similar_copies), SIMILAR_REPLAYS))
+    replays += rng.sample(older_copies, min(len(older_copies), OTHER_REPLAYS))
     for pending in replays:
         # The replay arrives either before the new message, or soon afterwards.
         delay = rng.choice([0.001, rng.uniform(0.001, min(attack.left, 0.15))])

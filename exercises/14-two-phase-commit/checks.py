@@ -146,8 +146,10 @@ class Clients:
         banks = [bank for bank in BANKS if bank not in s.lost]
         if COORDINATOR not in s.lost:
             # Each owner pays only themselves, so these transfers do not conflict.
-            ranked = {owner: self.richest_first(owner, banks) for owner in OWNERS}
-            self.wait(*(self.send(owner, ranked[owner], payee=owner) for owner in OWNERS))
+            banks_richest_first = {owner: self.richest_first(owner, banks) for owner in OWNERS}
+            self.wait(
+                *(self.send(owner, banks_richest_first[owner], payee=owner) for owner in OWNERS)
+            )
         self.resolve()
 
     def resolve(self, timeout: float = RESOLVE_DEADLINE + 0.1) -> None:
@@ -252,8 +254,10 @@ def banks_crash(s: Scenario) -> None:
     s.repair()
     clients.resolve()
 
-    writes = [("write", count) for count in range(1, 7)]
-    crash_during_transfers(clients, BANKS, [*writes, ("send", 1), ("send", 2), ("deliver", 2)])
+    write_crash_points = [("write", count) for count in range(1, 7)]
+    crash_during_transfers(
+        clients, BANKS, [*write_crash_points, ("send", 1), ("send", 2), ("deliver", 2)]
+    )
     clients.finish()
 
 
@@ -262,8 +266,12 @@ def coordinator_crashes(s: Scenario) -> None:
     """The coordinator crashes at each point, while the banks cannot reach each other."""
     clients = Clients(s)
     s.cluster.partition(*([COORDINATOR, bank] for bank in BANKS))
-    sends = [("send", count) for count in range(1, 8)]  # three Prepares, three Decisions, a reply
-    crash_during_transfers(clients, [COORDINATOR], [("write", 1), ("deliver", 3), *sends])
+    send_crash_points = [
+        ("send", count) for count in range(1, 8)
+    ]  # three Prepares, three Decisions, a reply
+    crash_during_transfers(
+        clients, [COORDINATOR], [("write", 1), ("deliver", 3), *send_crash_points]
+    )
     clients.finish()
 
 
@@ -271,13 +279,13 @@ def coordinator_crashes(s: Scenario) -> None:
 def coordinator_gone(s: Scenario) -> None:
     """The coordinator stays down, so the banks must learn decisions from each other."""
     clients = Clients(s)
-    first, second, absent = s.others(COORDINATOR)
+    first, second, absent_bank = s.others(COORDINATOR)
 
     # Each case is the number of banks, and the send at which the coordinator crashes: after some
     # of the Prepares, after all of them, or after the first Decision.
     cases = [(3, 2), (2, 2), (3, 4), (2, 3)]
-    for bank_count, sends in s.random.sample(cases, len(cases)):
-        s.crash_at(COORDINATOR, "send", sends, within=0.2)
+    for bank_count, send_count in s.random.sample(cases, len(cases)):
+        s.crash_at(COORDINATOR, "send", send_count, within=0.2)
         clients.send(banks=s.others(COORDINATOR)[:bank_count])
         s.wait(0.25)
         clients.resolve(RESOLVE_DEADLINE + 0.3)
@@ -288,14 +296,14 @@ def coordinator_gone(s: Scenario) -> None:
     # tell it, so they must remember more than their latest outcomes.
     operation = clients.send()
     s.wait_until(s.sends("Decision"), 0.2)
-    s.crash(absent)
+    s.crash(absent_bank)
     clients.wait(operation)
     for number in range(20):
         clients.resolve(timeout=0.1)
         banks = [first, second] if number % 2 else [second, first]
         clients.wait(*(clients.send(owner, banks, payee=owner) for owner in OWNERS))
     s.crash(COORDINATOR)
-    s.restart(absent)
+    s.restart(absent_bank)
     s.wait(0.01)
     clients.resolve()
     clients.finish()

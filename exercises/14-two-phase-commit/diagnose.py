@@ -28,10 +28,10 @@ def _earlier_decisions(past: Past, name: str, step: Step, *, commit: bool) -> li
     return [message.step for message in messages if message.step and message.step.seq < step.seq]
 
 
-def _origin(past: Past, name: str, step: Step, *, commit: bool) -> Step:
+def _decision_origin(past: Past, name: str, step: Step, *, commit: bool) -> Step:
     """Follow Decision messages back from `step` to the step that first stated the decision."""
-    while earlier := _earlier_decisions(past, name, step, commit=commit):
-        step = earlier[0]
+    while earlier_steps := _earlier_decisions(past, name, step, commit=commit):
+        step = earlier_steps[0]
     return step
 
 
@@ -48,7 +48,7 @@ def contradiction(
 
     If `abort` is None, explain why it commits although a vote is missing.
     """
-    commit = _origin(past, name, commit, commit=True)
+    commit = _decision_origin(past, name, commit, commit=True)
     if commit.node != COORDINATOR:
         hint = f"Nobody had told {commit.node} to commit. How can it know the other votes?"
         return "commits-alone", hint
@@ -64,7 +64,7 @@ def contradiction(
         hint = f"{abort.node} had acknowledged it. Was its commit on the disk by then?"
         return "acknowledged-early", hint
 
-    abort = _origin(past, name, abort, commit=False)
+    abort = _decision_origin(past, name, abort, commit=False)
     if abort.node == COORDINATOR:
         return _why_coordinator_aborted(past, commit, abort)
     return _why_bank_aborted(past, name, banks, abort)
@@ -113,9 +113,9 @@ def unexplained(
     """
     bank = step.node
     amounts = ", ".join(f"{account} {amount:+}" for account, amount in change.items())
-    repeated = [name for name in applied if applied[name] == change]
-    if repeated:
-        name = repeated[-1]
+    repeated_names = [name for name in applied if applied[name] == change]
+    if repeated_names:
+        name = repeated_names[-1]
         text = f"{bank} applies transaction {name} twice ({amounts})"
         for boot in past.boots(bank):
             still_in_doubt = name in (boot.after["in_doubt"] or ())

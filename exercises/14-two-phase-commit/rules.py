@@ -27,7 +27,7 @@ REPLY_DEADLINE = 1.0  # seconds in which the coordinator replies, whatever the b
 RESOLVE_DEADLINE = 2.5
 # For this many seconds after a fault or a conflicting transfer, a transfer may still be aborted.
 QUIET_PERIOD = 0.5
-MAX_IDLE_DISK = 600  # the bytes that an idle coordinator may have on its disk
+MAX_IDLE_DISK_BYTES = 600  # the bytes that an idle coordinator may have on its disk
 # To explain a change of accounts, the rule tries every subset of the pending transactions up to
 # this size. The limit keeps that search from growing exponentially.
 MAX_SUBSET_SIZE = 4
@@ -56,9 +56,9 @@ def _check_attribute_types(past: Past, step: Step) -> Finding | None:
     if not isinstance(accounts, dict) or any(type(value) is not int for value in accounts.values()):
         text = f"{bank}'s accounts are {accounts!r}"
         return Finding(text, [bank], "Start with a copy of OPENING", "accounts")
-    doubt = step.after["in_doubt"]
-    if not isinstance(doubt, dict | list):
-        text = f"{bank}'s in_doubt is {doubt!r}"
+    names_in_doubt = step.after["in_doubt"]
+    if not isinstance(names_in_doubt, dict | list):
+        text = f"{bank}'s in_doubt is {names_in_doubt!r}"
         return Finding(text, [bank], "Make it a dict or a list of names", "in_doubt")
     return None
 
@@ -138,17 +138,17 @@ atomicity = Rule(
 def _record_transaction(past: Past, prepare: Envelope) -> Finding | None:
     name = str(prepare["transaction"])
     changes = prepare["changes"]
-    known = past.memory.transactions.get(name)
-    if known is None:
+    known_txn = past.memory.transactions.get(name)
+    if known_txn is None:
         if not any(call.request["changes"] == changes for call in reversed(past.calls)):
             sender = prepare.sender
             text = f"{sender} asks {prepare.receiver} about changes that no client has requested"
             hint = "A Prepare carries the changes at all banks"
             return Finding(text, [sender], hint, "unknown-changes")
         past.memory.transactions[name] = Transaction(name, changes, prepare.seq)
-    elif known.changes != changes:
+    elif known_txn.changes != changes:
         text = f"two different transfers are both named {name}"
-        if past.boots(COORDINATOR)[-1].seq > known.seq:
+        if past.boots(COORDINATOR)[-1].seq > known_txn.seq:
             hint = "It has restarted. How does it know which names it has used?"
             return Finding(text, [COORDINATOR], hint, "name-reused")
         hint = "How does the coordinator choose a new name?"
@@ -181,8 +181,8 @@ def _check_bank_step(past: Past, step: Step) -> Finding | None:
     if accounts_changed and (finding := _check_account_change(past, step)):
         return finding
 
-    aborted = [name for name in ledger.pending[bank] if name not in in_doubt(step.after)]
-    for name in aborted:
+    aborted_names = [name for name in ledger.pending[bank] if name not in in_doubt(step.after)]
+    for name in aborted_names:
         txn = ledger.pending[bank].pop(name)
         txn.dropped.add(bank)
         finding = _check_decision(past, step, txn, commit=False)
@@ -193,24 +193,26 @@ def _check_bank_step(past: Past, step: Step) -> Finding | None:
 
 
 def _possible_commits(
-    ledger: Ledger, step: Step, involved: list[Transaction]
+    ledger: Ledger, step: Step, involved_txns: list[Transaction]
 ) -> list[tuple[Transaction, ...]]:
     """List the sets of transactions that a bank may have applied in a step, likeliest first."""
     bank = step.node
-    doubt = in_doubt(step.after)
-    ended = [txn for name, txn in ledger.pending[bank].items() if name not in doubt]
-    ended.sort(key=lambda txn: True not in txn.outcomes)  # those committed elsewhere come first
+    names_in_doubt = in_doubt(step.after)
+    ended_txns = [txn for name, txn in ledger.pending[bank].items() if name not in names_in_doubt]
+    ended_txns.sort(
+        key=lambda txn: True not in txn.outcomes
+    )  # those committed elsewhere come first
 
     candidates: list[tuple[Transaction, ...]] = []
-    for size in range(min(len(ended), MAX_SUBSET_SIZE) + 1):
-        candidates.extend(combinations(ended, size))
-    candidates.append(tuple(ended))
-    candidates.extend((txn,) for txn in reversed(involved) if bank not in txn.applied)
+    for size in range(min(len(ended_txns), MAX_SUBSET_SIZE) + 1):
+        candidates.extend(combinations(ended_txns, size))
+    candidates.append(tuple(ended_txns))
+    candidates.extend((txn,) for txn in reversed(involved_txns) if bank not in txn.applied)
     return candidates
 
 
 def _commits_lost_in_crash(
-    past: Past, step: Step, involved: list[Transaction]
+    past: Past, step: Step, involved_txns: list[Transaction]
 ) -> list[Transaction]:
     """Return the commits that a bank may legitimately have lost in the restart `step`.
 
@@ -219,12 +221,16 @@ def _commits_lost_in_crash(
     """
     if step.cause != "boot":
         return []
-    doubt = in_doubt(step.after)
-    acknowledged = [message["transaction"] for message in past.sent(step.node, "Acknowledged")]
+    names_in_doubt = in_doubt(step.after)
+    acknowledged_names = [
+        message["transaction"] for message in past.sent(step.node, "Acknowledged")
+    ]
     return [
         txn
-        for txn in involved
-        if step.node in txn.applied and txn.name in doubt and txn.name not in acknowledged
+        for txn in involved_txns
+        if step.node in txn.applied
+        and txn.name in names_in_doubt
+        and txn.name not in acknowledged_names
     ]
 
 
@@ -232,21 +238,24 @@ def _check_account_change(past: Past, step: Step) -> Finding | None:
     """Find the transactions that explain a change of a bank's accounts, and check their commits."""
     ledger = past.memory
     bank = step.node
-    old = ledger.balances[bank]
-    new = step.after["accounts"]
-    ledger.balances[bank] = new
-    differences = {account: new.get(account, 0) - old.get(account, 0) for account in old | new}
+    old_balances = ledger.balances[bank]
+    new_balances = step.after["accounts"]
+    ledger.balances[bank] = new_balances
+    differences = {
+        account: new_balances.get(account, 0) - old_balances.get(account, 0)
+        for account in old_balances | new_balances
+    }
     change = {account: amount for account, amount in differences.items() if amount}
 
-    involved = [txn for txn in ledger.transactions.values() if bank in txn.changes]
-    candidates = _possible_commits(ledger, step, involved)
-    for undone in ([], _commits_lost_in_crash(past, step, involved)):
+    involved_txns = [txn for txn in ledger.transactions.values() if bank in txn.changes]
+    candidates = _possible_commits(ledger, step, involved_txns)
+    for undone in ([], _commits_lost_in_crash(past, step, involved_txns)):
         for committed in candidates:
             if _net_change(bank, committed, undone) == change:
                 ledger.record_commits(bank, committed, undone)
                 return _check_decisions(past, step, committed, commit=True)
 
-    applied = {txn.name: txn.changes[bank] for txn in involved if bank in txn.applied}
+    applied = {txn.name: txn.changes[bank] for txn in involved_txns if bank in txn.applied}
     return unexplained(past, step, change, applied)
 
 
@@ -268,19 +277,21 @@ def _check_decision(past: Past, step: Step, txn: Transaction, *, commit: bool) -
     txn.outcomes.setdefault(commit, step)
     text = f"{step.node} {'commits' if commit else 'aborts'} transaction {txn.name}"
 
-    missing = [bank for bank in txn.changes if bank not in txn.votes]
-    if commit and missing:
-        text += f", although {missing[0]} has not voted yes"
+    missing_voters = [bank for bank in txn.changes if bank not in txn.votes]
+    if commit and missing_voters:
+        text += f", although {missing_voters[0]} has not voted yes"
         diagnosis, hint = contradiction(past, txn.name, txn.changes, commit=step, abort=None)
-        return Finding(text, [step.node, missing[0]], hint, diagnosis)
+        return Finding(text, [step.node, missing_voters[0]], hint, diagnosis)
 
-    if opposite := txn.outcomes.get(not commit):
-        verb = "aborted" if commit else "committed"
-        text += f", although {opposite.node} {verb} it at {opposite.time:.3f} s"
+    if opposite_step := txn.outcomes.get(not commit):
+        opposite_outcome = "aborted" if commit else "committed"
+        text += (
+            f", although {opposite_step.node} {opposite_outcome} it at {opposite_step.time:.3f} s"
+        )
         diagnosis, hint = contradiction(
             past, txn.name, txn.changes, commit=txn.outcomes[True], abort=txn.outcomes[False]
         )
-        return Finding(text, [step.node, opposite.node], hint, diagnosis)
+        return Finding(text, [step.node, opposite_step.node], hint, diagnosis)
 
     if is_first_commit:
         attempts = past.memory.attempts(txn.changes)
@@ -345,14 +356,18 @@ def _check_balances(past: Past, step: Step) -> Finding | None:
     bank = step.node
     if bank == COORDINATOR:
         return None
-    doubt = in_doubt(step.after)
-    just_promised = set() if step.cause == "boot" else set(doubt) - set(in_doubt(step.before))
+    names_in_doubt = in_doubt(step.after)
+    just_promised = (
+        set() if step.cause == "boot" else set(names_in_doubt) - set(in_doubt(step.before))
+    )
 
     for account, balance in step.after["accounts"].items():
         if balance < 0:
             text = f"{account} has {balance} at {bank}"
             return Finding(text, [bank], "When is the balance checked?", "negative")
-        amounts = {name: past.memory.get((bank, name), {}).get(account, 0) for name in doubt}
+        amounts = {
+            name: past.memory.get((bank, name), {}).get(account, 0) for name in names_in_doubt
+        }
         debits = {name: -amount for name, amount in amounts.items() if amount < 0}
         if sum(debits.values()) <= balance or just_promised.isdisjoint(debits):
             continue
@@ -369,8 +384,10 @@ def _check_balances(past: Past, step: Step) -> Finding | None:
 def _describe_overdraft(past: Past, step: Step, account: str, debits: dict[str, int]) -> Finding:
     bank = step.node
     balance = step.after["accounts"][account]
-    promised = " and ".join(f"{amount} for transaction {name}" for name, amount in debits.items())
-    text = f"{account} has {balance} at {bank}, which has promised to withdraw {promised}"
+    promised_text = " and ".join(
+        f"{amount} for transaction {name}" for name, amount in debits.items()
+    )
+    text = f"{account} has {balance} at {bank}, which has promised to withdraw {promised_text}"
     if len(debits) == 1:
         return Finding(text, [bank], "When is the balance checked?", "not-covered")
     if debits.keys() & in_doubt(past.boots(bank)[-1].after):
@@ -432,18 +449,20 @@ def _expect_resolution(past: Past, step: Step) -> Finding | None:
     bank = step.node
     if bank == COORDINATOR:
         return None
-    before = in_doubt(step.before)
-    after = in_doubt(step.after)
-    for name in before:
-        if name not in after:
+    in_doubt_before = in_doubt(step.before)
+    in_doubt_after = in_doubt(step.after)
+    for name in in_doubt_before:
+        if name not in in_doubt_after:
             past.memory[bank, name] = past.now
 
-    for name in after:
-        if name in before:
+    for name in in_doubt_after:
+        if name in in_doubt_before:
             continue
         # A bank that is in doubt need not answer other banks, so it must not feign doubt.
-        since = past.memory.get((bank, name), 0.0)
-        if step.cause != "boot" and not about(name, past.received(bank, "Prepare", since=since)):
+        in_doubt_since = past.memory.get((bank, name), 0.0)
+        if step.cause != "boot" and not about(
+            name, past.received(bank, "Prepare", since=in_doubt_since)
+        ):
             text = f"{bank} lists transaction {name} in in_doubt without a new Prepare for it"
             hint = "A bank is in doubt only from its yes vote until it learns the decision"
             return Finding(text, [bank], hint, "false-doubt")
@@ -507,8 +526,8 @@ def _may_abort(past: Past, call: Call) -> bool:
             balances = state["accounts"]
             if any(balances.get(account, 0) + amount < 0 for account, amount in amounts.items()):
                 return True
-        undecided = {name for state in states for name in in_doubt(state)}
-        if any(_conflict(changes, _changes_of(past, name)) for name in undecided):
+        undecided_names = {name for state in states for name in in_doubt(state)}
+        if any(_conflict(changes, _changes_of(past, name)) for name in undecided_names):
             return True
     return False
 
@@ -531,7 +550,7 @@ def _check_needless_abort(past: Past, call: Call) -> Finding | None:
 
 forgetting = Rule(
     "Garbage collection",
-    f"An idle coordinator has at most {MAX_IDLE_DISK} bytes on its disk.",
+    f"An idle coordinator has at most {MAX_IDLE_DISK_BYTES} bytes on its disk.",
     "cost",
 )
 
@@ -539,7 +558,7 @@ forgetting = Rule(
 @forgetting.on_end
 def _check_disk_size(past: Past) -> Finding | None:
     size = past.disk_size(COORDINATOR)
-    if size <= MAX_IDLE_DISK:
+    if size <= MAX_IDLE_DISK_BYTES:
         return None
     text = f"after {len(past.calls)} transfers, the coordinator's disk still holds {size:,} bytes"
     hint = "Can anyone still ask about a decision that all banks have acknowledged?"

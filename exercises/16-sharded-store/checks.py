@@ -180,8 +180,8 @@ class Store(Administrator):
         """Return the commands of a random transaction."""
         weighted_keys = [*KEYS, *[KEYS[self.hot]] * HOT_SHARD_WEIGHT]
         keys = dict.fromkeys(rng.choices(weighted_keys, k=rng.randint(1, self.max_keys)))
-        mixed = ["Append", "Append", "Get", "AppendNothing"]
-        kinds = rng.choice([["Get"], ["Append"], ["Append"], mixed])
+        mixed_kinds = ["Append", "Append", "Get", "AppendNothing"]
+        kinds = rng.choice([["Get"], ["Append"], ["Append"], mixed_kinds])
         commands = [(rng.choice(kinds), key) for key in keys]
         if rng.random() < CLAIM_PROBABILITY:
             seats = rng.sample(SEATS, rng.randint(1, min(2, self.max_keys)))
@@ -307,22 +307,22 @@ class Store(Administrator):
         """
         s = self.s
         shards = (0, self.foreign_shard())
-        near, far = (self.owner(shard) for shard in shards)
-        s.isolate(*GROUPS[far])
-        self.start_client("zoe", self.leader(near), *shards)
+        near_group, far_group = (self.owner(shard) for shard in shards)
+        s.isolate(*GROUPS[far_group])
+        self.start_client("zoe", self.leader(near_group), *shards)
         s.wait(0.2)
         if move:
-            self.order("Move", shard=0, to=far)
+            self.order("Move", shard=0, to=far_group)
             s.wait(0.2)
         else:
-            self.start_client("kim", self.leader(near), *shards, kind="Get")
+            self.start_client("kim", self.leader(near_group), *shards, kind="Get")
             s.wait(1.2)
         s.repair()
         s.wait(0.3)
 
         # Two transactions name the same keys in opposite orders, which exposes a deadlock.
-        self.start_client("max", self.leader(near), *shards)
-        self.start_client("ivy", self.leader(far), *reversed(shards))
+        self.start_client("max", self.leader(near_group), *shards)
+        self.start_client("ivy", self.leader(far_group), *reversed(shards))
 
     def abandon(self, *shards: int) -> None:
         """Let a transaction wait for a group that is cut off, and then lose its coordinator.
@@ -330,9 +330,9 @@ class Store(Administrator):
         Its client does not retry, so the servers themselves must finish it.
         """
         s = self.s
-        near, far = (self.owner(shard) for shard in shards)
-        coordinator = s.others(self.leader(near), among=GROUPS[near])[0]
-        s.isolate(*GROUPS[far])
+        near_group, far_group = (self.owner(shard) for shard in shards)
+        coordinator = s.others(self.leader(near_group), among=GROUPS[near_group])[0]
+        s.isolate(*GROUPS[far_group])
         commands = [("Append", KEYS[shard]) for shard in shards]
         s.spawn(self.transact("guest", commands, coordinator, tries=1))
         s.wait(0.4)
@@ -367,17 +367,17 @@ def unconfirmed_move(s: Scenario) -> None:
     that it has moved. Clients write to it through the third group and through the new owner.
     """
     store = Store(s, groups=2, max_keys=1)
-    old, new, other = store.pool
-    store.move(old)
+    old_group, new_group, other = store.pool
+    store.move(old_group)
     s.wait(0.8)
     store.work(max_pause=0.3)
-    store.lose_reply(old, store.hot)
-    s.cluster.link(store.leader(new), store.leader(old), cut=True, one_way=True)
+    store.lose_reply(old_group, store.hot)
+    s.cluster.link(store.leader(new_group), store.leader(old_group), cut=True, one_way=True)
     s.cluster.link(CONTROLLER, store.leader(other), cut=True, one_way=True)
-    store.move(new)
+    store.move(new_group)
     s.wait(0.4)
     store.start_client("max", store.leader(other), store.hot)
-    store.start_client("ivy", store.leader(new), store.hot)
+    store.start_client("ivy", store.leader(new_group), store.hot)
     s.wait(0.5)
     store.finish(leaves=True)
 
@@ -406,20 +406,20 @@ def deposed_leader(s: Scenario) -> None:
     It resumes when the shard has moved away and returned.
     """
     store = Store(s, groups=2, max_keys=1)
-    old, new, _ = store.pool
+    old_group, new_group, _ = store.pool
 
     def is_between_owners(message: Envelope) -> bool:
-        return {group_of(message.sender), group_of(message.receiver)} == {old, new}
+        return {group_of(message.sender), group_of(message.receiver)} == {old_group, new_group}
 
-    store.move(old)
-    store.start_client("zoe", store.leader(old), store.hot)
+    store.move(old_group)
+    store.start_client("zoe", store.leader(old_group), store.hot)
     s.wait(1.0)
-    store.move(new)
+    store.move(new_group)
     if transfer := s.wait_until(s.sends(where=is_between_owners), 0.5):
         s.isolate(transfer.sender)
     s.wait(1.0)  # for a new leader to complete the move
-    store.start_client("max", store.leader(new), store.hot)
-    store.move(old)
+    store.start_client("max", store.leader(new_group), store.hot)
+    store.move(old_group)
     s.wait(0.8)
     store.work(max_pause=0.3)
     s.repair()
@@ -460,14 +460,14 @@ def together(s: Scenario) -> None:
 
 def replay_commands(s: Scenario) -> Process:
     """Deliver a copy of each Do 0.8 s later, while its client's next transaction is waiting."""
-    handled: set[int] = set()  # the ids of the originals and of their copies
+    handled_ids: set[int] = set()  # the ids of the originals and of their copies
     while (yield Until(s.sends("Do"), RECOVERY_TIME)):
         s.cluster.advance(s.now)  # completes the current step, so that its messages are in flight
         for message in in_flight(s.cluster.network):
-            if message.kind == "Do" and message.id not in handled:
+            if message.kind == "Do" and message.id not in handled_ids:
                 s.cluster.duplicate(*message[:4], seconds=0.8)
                 copy = in_flight(s.cluster.network)[-1]
-                handled.update((message.id, copy.id))
+                handled_ids.update((message.id, copy.id))
 
 
 @scenario

@@ -51,11 +51,11 @@ def group_of(server: str) -> str:
     return server[:-1]
 
 
-def _last_move(past: Past, shard: int) -> float | None:
+def _last_move_time(past: Past, shard: int) -> float | None:
     """Return when a shard was last given a new owner."""
     history = [(call.time, call.reply["owners"][shard]) for call in orders(past) if call.reply]
-    moves = [time for (_, old), (time, new) in pairwise(history) if old != new]
-    return moves[-1] if moves else None
+    move_times = [time for (_, old), (time, new) in pairwise(history) if old != new]
+    return move_times[-1] if move_times else None
 
 
 def anomaly(past: Past, kind: str, write: Call, key: str) -> tuple[str, str]:
@@ -73,7 +73,7 @@ def anomaly(past: Past, kind: str, write: Call, key: str) -> tuple[str, str]:
             f"{violation.hint}"
         )
     shard = shard_of(key)
-    moved_at = _last_move(past, shard)
+    moved_at = _last_move_time(past, shard)
     if moved_at is None or moved_at <= write.time - MOVE_DURATION:
         return kind, hint
     if lost_prepared_write:
@@ -88,12 +88,14 @@ def no_reply(past: Past, call: Call) -> tuple[str, str]:
         hint = "Does its group wait for the other shards before it serves this one?"
         return "blocked-by-move", hint
 
-    served = owned(past)  # group -> the shards that it claims to serve
-    served_anywhere = {shard for shards in served.values() for shard in shards}
-    misplaced = [shard for shard in SHARDS if shard not in served.get(owner(past, shard), ())]
-    if misplaced and served_anywhere:
-        unserved = [shard for shard in misplaced if shard not in served_anywhere]
-        shard = (unserved or misplaced)[0]
+    shards_by_group = owned(past)  # group -> the shards that it claims to serve
+    served_anywhere = {shard for shards in shards_by_group.values() for shard in shards}
+    misplaced_shards = [
+        shard for shard in SHARDS if shard not in shards_by_group.get(owner(past, shard), ())
+    ]
+    if misplaced_shards and served_anywhere:
+        unserved_shards = [shard for shard in misplaced_shards if shard not in served_anywhere]
+        shard = (unserved_shards or misplaced_shards)[0]
         return "shard-missing", (
             f"Shard {shard} belongs to group {owner(past, shard)}, whose `owns` attribute does not "
             "list it. Who resends a transfer if the leader changes, and when is a copy deleted?"
@@ -117,9 +119,9 @@ def _keys(call: Call) -> set[str]:
 
 def _blame_rivals(past: Past, call: Call) -> tuple[str, str] | None:
     """Blame unanswered transactions on several shards that share a key with this one."""
-    latest = {other.client: other for other in past.calls if other.kind == "Transact"}
+    last_call_by_client = {other.client: other for other in past.calls if other.kind == "Transact"}
     rivals = {}  # a key of RIVAL_QUESTIONS -> a client
-    for client, other in latest.items():
+    for client, other in last_call_by_client.items():
         if client == call.client or other.reply:
             continue
         if len(shards_of(other)) > 1 and _keys(call) & _keys(other):

@@ -48,11 +48,13 @@ def _check_outcome(past: Past, call: Call) -> Finding | None:
     if not reply["committed"]:
         return None
 
-    count = len(call.request["commands"])
+    command_count = len(call.request["commands"])
     answers = reply.get("answers")
-    if isinstance(answers, list) and [type(answer) for answer in answers] == [str] * count:
+    if isinstance(answers, list) and [type(answer) for answer in answers] == [str] * command_count:
         return None
-    text = f"{call.client}'s transaction has {count} commands, but its answers are {answers!r}"
+    text = (
+        f"{call.client}'s transaction has {command_count} commands, but its answers are {answers!r}"
+    )
     hint = "Is there one answer for each command, in the same order?"
     return Finding(text, [call.node], hint, "wrong-answers")
 
@@ -105,15 +107,15 @@ def _as_operation(request: Any, reply: Any) -> dict[str, Any] | None:
     if transaction["$"] != "Transact":
         return None
     committed = outcome is not None and outcome["committed"]
-    requested: list[Any] = []
+    requested_operations: list[Any] = []
     results: list[Any] = []
     for index, command in enumerate(transaction["commands"]):
         key = command["key"]
         appends = [["append", key, word] for word in command.get("value", "").split()]
         words_read = outcome["answers"][index].split() if committed else []
-        requested += [*appends, ["r", key, None]]
+        requested_operations += [*appends, ["r", key, None]]
         results += [*appends, ["r", key, words_read]]
-    operation = {"f": "txn", "value": requested, "result": results}
+    operation = {"f": "txn", "value": requested_operations, "result": results}
     if outcome is not None and not committed:
         operation["type"] = "fail"
     return operation
@@ -179,12 +181,12 @@ def _find_read_anomaly(reader: Transaction, transactions: list[Transaction]) -> 
             text = f"{reader} committed, although its Claim of {key} returned {words}"
             return Anomaly("claim-ignored", text, reader, key)
         for writer in transactions:
-            if key in writer.written and (anomaly := _compare(reader, writer, key)):
+            if key in writer.written and (anomaly := _find_pair_anomaly(reader, writer, key)):
                 return anomaly
     return None
 
 
-def _compare(reader: Transaction, writer: Transaction, key: str) -> Anomaly | None:
+def _find_pair_anomaly(reader: Transaction, writer: Transaction, key: str) -> Anomaly | None:
     """Return the anomaly, if any, in what `reader` has seen of `writer`'s write to a key."""
     word = writer.word
     occurrences = reader.seen[key].count(word)
@@ -213,20 +215,22 @@ def _compare(reader: Transaction, writer: Transaction, key: str) -> Anomaly | No
 def entries_per_transaction(trace: Trace) -> float:
     """Return the entries in the logs of all groups, for each transaction that was answered."""
     past = Past.of(trace)
-    entries = 0
+    entry_count = 0
     for servers in GROUPS.values():
-        entries += max(len(past.state[server]["raft.log"] or ()) for server in servers)
-    answered = sum(call.kind == "Transact" and call.reply is not None for call in past.calls)
-    return entries / answered if answered else math.inf
+        entry_count += max(len(past.state[server]["raft.log"] or ()) for server in servers)
+    answered_count = sum(call.kind == "Transact" and call.reply is not None for call in past.calls)
+    return entry_count / answered_count if answered_count else math.inf
 
 
 def time_to_recover(trace: Trace) -> float:
     """Return the mean time from a crash to the next reply that was not in flight by then."""
     past = Past.of(trace)
-    replies = [call.ended or 0.0 for call in past.calls if call.kind == "Transact" and call.reply]
+    reply_times = [
+        call.ended or 0.0 for call in past.calls if call.kind == "Transact" and call.reply
+    ]
     outages = []
     for fault in past.faults:
         if fault.kind == "crash":
-            later = [time for time in replies if time > fault.time + REPLY_LATENCY]
-            outages.append(min(later, default=math.inf) - fault.time)
+            later_reply_times = [time for time in reply_times if time > fault.time + REPLY_LATENCY]
+            outages.append(min(later_reply_times, default=math.inf) - fault.time)
     return fmean(outages)

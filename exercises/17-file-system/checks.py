@@ -82,8 +82,8 @@ class Corruption(Nemesis):
         rng = attack.rng
         for _ in range(rng.randint(1, 2)):
             yield rng.uniform(0, attack.left)
-            if running := attack.s.running(*self.of):
-                corrupt(attack.s, rng.choice(running), share=rng.choice([0.2, 0.6, 1.0]))
+            if running_servers := attack.s.running(*self.of):
+                corrupt(attack.s, rng.choice(running_servers), share=rng.choice([0.2, 0.6, 1.0]))
 
 
 class SomeLosses(NodeLoss):
@@ -265,9 +265,11 @@ class Workload:
         """
         s = self.s
         servers = s.running("ChunkServer")
-        stored = list(self.stored.values())
-        older = stored[:-AUDIT_SAMPLE]
-        chunks = stored[-AUDIT_SAMPLE:] + s.random.sample(older, min(AUDIT_SAMPLE, len(older)))
+        stored_chunks = list(self.stored.values())
+        older_chunks = stored_chunks[:-AUDIT_SAMPLE]
+        chunks = stored_chunks[-AUDIT_SAMPLE:] + s.random.sample(
+            older_chunks, min(AUDIT_SAMPLE, len(older_chunks))
+        )
 
         s.stop(self.clients)
         s.crash(MASTER)
@@ -307,11 +309,11 @@ def quiet(s: Scenario) -> None:
     workload.audit(alone=False)
 
 
-def lose_servers(s: Scenario, number: int) -> None:
+def lose_servers(s: Scenario, server_count: int) -> None:
     """Crash servers for good, with enough time between the crashes to replace the replicas."""
     workload = Workload(s)
     s.wait(1.0, 1.7)
-    for server in s.others(MASTER)[:number]:
+    for server in s.others(MASTER)[:server_count]:
         s.crash(server)
         s.wait(PROGRESS_DEADLINE + 0.5)
     s.wait(0.6)

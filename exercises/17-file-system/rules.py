@@ -139,8 +139,8 @@ class Ledger:
             self.pieces = {place: piece for place, piece in self.pieces.items() if place[0] != file}
         else:
             self.last_lookup[call.client] = call
-        first = self.first_attempt.get(call.client)
-        if first is None or first.request != call.request:
+        first_attempt = self.first_attempt.get(call.client)
+        if first_attempt is None or first_attempt.request != call.request:
             self.first_attempt[call.client] = call
 
     def record_reply(self, past: Past, call: Call) -> None:
@@ -156,20 +156,20 @@ class Ledger:
 
         self.first_attempt.pop(call.client, None)
         if call.kind == "Remove":
-            for file, number in list(self.placed):
+            for file, piece_number in list(self.placed):
                 if file == call.request["file"]:
-                    self.obsolete[self.placed.pop((file, number))] = past.now
+                    self.obsolete[self.placed.pop((file, piece_number))] = past.now
         elif call.kind == "Store":
             self._record_stored(past, call)
 
     def _record_stored(self, past: Past, store: Call) -> None:
         lookup = self.last_lookup[store.client]
         file = lookup.request["file"]
-        number = lookup.request["piece"]
+        piece_number = lookup.request["piece"]
         booted_by = max(0.0, lookup.time - DISCOVERY_TIME)
         known_servers = [server for server in running_servers(past) if past.up[server] <= booted_by]
-        self.pieces[file, number] = Piece(
-            name=f"piece {number} of {file!r}",
+        self.pieces[file, piece_number] = Piece(
+            name=f"piece {piece_number} of {file!r}",
             chunk=str(store.request["chunk"]),
             text=store.request["text"],
             stored=past.now,
@@ -182,10 +182,10 @@ class Ledger:
         if MASTER not in past.up:
             return []
         servers = running_servers(past)
-        old = [
+        old_pieces = [
             piece for piece in self.pieces.values() if piece.stored <= past.now - REPAIR_DEADLINE
         ]
-        return [piece for piece in old if piece.required_copies(past, servers) > 0]
+        return [piece for piece in old_pieces if piece.required_copies(past, servers) > 0]
 
     def assume_repaired(self, past: Past) -> None:
         """From now on, expect each repairable piece to have been fully replicated."""
@@ -235,7 +235,7 @@ garbage = _rule(
 )
 
 
-def _stores(past: Past) -> list[Call]:
+def _store_calls(past: Past) -> list[Call]:
     return [call for call in past.calls if call.kind == "Store"]
 
 
@@ -249,16 +249,18 @@ def _check_text(past: Past, call: Call) -> Finding | None:
     piece = past.memory.piece(call)
     if piece is None or not call.reply or not succeeded(call):
         return None
-    returned = call.reply["text"]
-    if returned == piece.text:
+    returned_text = call.reply["text"]
+    if returned_text == piece.text:
         return None
 
     text = (
-        f"{call.client} read {str(returned)[:50]!r} from {call.node} as {piece.name}, which is "
-        f"{piece.text[:50]!r}"
+        f"{call.client} read {str(returned_text)[:50]!r} from {call.node} as {piece.name}, which "
+        f"is {piece.text[:50]!r}"
     )
-    requests = [store.request for store in _stores(past)]
-    chunks_with_text = [request["chunk"] for request in requests if request["text"] == returned]
+    requests = [store.request for store in _store_calls(past)]
+    chunks_with_text = [
+        request["chunk"] for request in requests if request["text"] == returned_text
+    ]
     if call.request["chunk"] in chunks_with_text and piece.chunk == str(call.request["chunk"]):
         return Finding(text, [call.node, MASTER], REUSED_HINT, "number-reused")
     if not chunks_with_text and call.node in corrupted(past):
@@ -295,24 +297,24 @@ def _check_acknowledgement(past: Past, call: Call) -> Finding | None:
 
 @replication.on_end
 def _check_audit(past: Past) -> Finding | None:
-    audit = [
+    audit_calls = [
         call for call in past.calls if call.client.startswith(AUDITOR) and call.ended is not None
     ]
     for piece in past.memory.pieces.values():
         fetches = [
             call
-            for call in audit
+            for call in audit_calls
             if str(call.request["chunk"]) == piece.chunk and _was_up_during(past, call)
         ]
         if not fetches:
             continue
         servers = [call.node for call in fetches]
-        returned = sum(succeeded(call) for call in fetches)
-        required = piece.required_copies(past, servers)
-        if returned < required:
+        returned_count = sum(succeeded(call) for call in fetches)
+        required_count = piece.required_copies(past, servers)
+        if returned_count < required_count:
             text = (
-                f"with the master down, {returned} of the servers returned {piece.name}, but "
-                f"{required} must have it"
+                f"with the master down, {returned_count} of the servers returned {piece.name}, but "
+                f"{required_count} must have it"
             )
             hint = (
                 "Does each server keep the text on its own disk, and serve it without another "
@@ -324,16 +326,18 @@ def _check_audit(past: Past) -> Finding | None:
 
 def _was_up_during(past: Past, call: Call) -> bool:
     """Return whether the server was running from a request until its reply or timeout."""
-    boot = max((step.time for step in past.boots(call.node) if step.time <= call.time), default=0.0)
-    crashes = (
+    boot_time = max(
+        (step.time for step in past.boots(call.node) if step.time <= call.time), default=0.0
+    )
+    crash_times = (
         event.time for event in past.faults if event.kind == "crash" and event.node == call.node
     )
-    return not any(boot < time <= (call.ended or past.now) for time in crashes)
+    return not any(boot_time < time <= (call.ended or past.now) for time in crash_times)
 
 
 def _why_missing(past: Past, piece: Piece) -> tuple[str, str] | None:
     """Return the hint and diagnosis for a piece that lacks replicas, if the trace shows why."""
-    for store in _stores(past):
+    for store in _store_calls(past):
         if str(store.request["chunk"]) == piece.chunk and store.request["text"] != piece.text:
             return REUSED_HINT, "number-reused"
     for server in running_servers(past):
@@ -384,15 +388,19 @@ def _check_retry(past: Past, call: Call) -> Finding | None:
 
 def _describe_stuck_write(past: Past, call: Call, text: str) -> Finding:
     """Diagnose a Place or a Remove from the client's previous request."""
-    earlier = [other for other in past.calls if other.client == call.client and other is not call]
-    previous = earlier[-1]
-    if previous.kind != "Store":
-        hint = f"Does the master's reply to {previous.kind} contain what a client needs?"
+    earlier_calls = [
+        other for other in past.calls if other.client == call.client and other is not call
+    ]
+    previous_call = earlier_calls[-1]
+    if previous_call.kind != "Store":
+        hint = f"Does the master's reply to {previous_call.kind} contain what a client needs?"
         return Finding(text, [MASTER], hint, "master")
-    if down := sorted(set(_chain(previous)) - set(running_servers(past))):
-        hint = f"The master named {down[0]}, which is down"
-        return Finding(text, [MASTER, *down], hint, "names-dead-server")
-    return Finding(text, [previous.node], "Does every server in the chain reply in time?", "chain")
+    if down_servers := sorted(set(_chain(previous_call)) - set(running_servers(past))):
+        hint = f"The master named {down_servers[0]}, which is down"
+        return Finding(text, [MASTER, *down_servers], hint, "names-dead-server")
+    return Finding(
+        text, [previous_call.node], "Does every server in the chain reply in time?", "chain"
+    )
 
 
 @repair.on_stable(REPAIR_DEADLINE)
@@ -433,10 +441,11 @@ def _check_garbage(past: Past) -> Finding | None:
 
 def _check_obsolete_chunks(past: Past, server: str) -> Finding | None:
     for chunk in chunks_of(past, server):
-        since = past.memory.obsolete.get(chunk, past.now)
-        if since <= past.now - REPAIR_DEADLINE:
+        obsolete_since = past.memory.obsolete.get(chunk, past.now)
+        if obsolete_since <= past.now - REPAIR_DEADLINE:
             text = (
-                f"{server} still has chunk {chunk}, which has not been needed since {since:.2f} s"
+                f"{server} still has chunk {chunk}, which has not been needed since "
+                f"{obsolete_since:.2f} s"
             )
             hint = (
                 "A file may be removed, or a piece reassigned, while a server is down. Who tells "
@@ -449,16 +458,16 @@ def _check_obsolete_chunks(past: Past, server: str) -> Finding | None:
 def _check_disk_size(past: Past, server: str) -> Finding | None:
     """Check that a server's disk holds little more than the chunks that it shows."""
     chunks = chunks_of(past, server)
-    needed = encoded_size(chunks)
+    needed_bytes = encoded_size(chunks)
     # Corrupt values may stay on the disk.
     damage = [fault for fault in past.faults if fault.kind == "damage" and fault.node == server]
-    damaged = sum(encoded_size(fault.data) for fault in damage)
+    damaged_bytes = sum(encoded_size(fault.data) for fault in damage)
     # The three terms allow for an index, for a checksum with each chunk, and for tombstones.
     overhead = 500 + 100 * len(chunks) + 5 * len(past.calls)
     size = past.disk_size(server)
-    if size <= 1.5 * needed + damaged + overhead:
+    if size <= 1.5 * needed_bytes + damaged_bytes + overhead:
         return None
-    text = f"{server}'s disk holds {size:,} bytes, although its chunks total only {needed:,}"
+    text = f"{server}'s disk holds {size:,} bytes, although its chunks total only {needed_bytes:,}"
     return Finding(text, [server], "Is a deleted chunk also removed from the disk?", "left-on-disk")
 
 
@@ -506,12 +515,13 @@ def _check_bytes_sent(past: Past, message: Envelope) -> Finding | None:
     if not (is_server(server) and is_server(message.receiver) and message.receiver in past.nodes):
         return None
     past.memory[server, "sent"] += message.size
-    sent = past.memory[server, "sent"]
-    background = 2_000 * past.now  # for messages that carry no piece, such as heartbeats
-    if sent <= past.memory[server, "allowed"] + background:
+    sent_bytes = past.memory[server, "sent"]
+    background_bytes = 2_000 * past.now  # for messages that carry no piece, such as heartbeats
+    if sent_bytes <= past.memory[server, "allowed"] + background_bytes:
         return None
     text = (
-        f"{server} has sent other servers {sent:,} bytes, far more than the pieces that it stores"
+        f"{server} has sent other servers {sent_bytes:,} bytes, far more than the pieces that it "
+        "stores"
     )
     hint = "Does it send a piece to several servers, or more than once?"
     return Finding(text, [server], hint, "sent-twice")
@@ -519,12 +529,17 @@ def _check_bytes_sent(past: Past, message: Envelope) -> Finding | None:
 
 @balance.on_end
 def _check_balance(past: Past) -> Finding | None:
-    counts = Counter(server for store in _stores(past) for server in _chain(store))
+    chunk_counts = Counter(server for store in _store_calls(past) for server in _chain(store))
     servers = [node for node in past.nodes if is_server(node)]
-    emptiest, *_, fullest = sorted(servers, key=lambda server: counts[server])
-    if counts[fullest] <= 2 * counts[emptiest] + 3:  # the 3 allows for chance in a short run
+    emptiest, *_, fullest = sorted(servers, key=lambda server: chunk_counts[server])
+    if (
+        chunk_counts[fullest] <= 2 * chunk_counts[emptiest] + 3
+    ):  # the 3 allows for chance in a short run
         return None
-    text = f"{fullest} was given {counts[fullest]} chunks, and {emptiest} {counts[emptiest]}"
+    text = (
+        f"{fullest} was given {chunk_counts[fullest]} chunks, and {emptiest} "
+        f"{chunk_counts[emptiest]}"
+    )
     hint = "Prefer the servers that have the fewest chunks"
     return Finding(text, [fullest, emptiest], hint, "unbalanced")
 
@@ -533,19 +548,23 @@ def time_to_heal(trace: Trace) -> float:
     """Return the time from the first crash until its lost replicas are replaced or removed."""
     past = Past.of(trace)
     crash = next(event for event in past.faults if event.kind == "crash")
-    acknowledged = [store for store in _stores(past) if store.reply and store.time < crash.time]
-    texts = {str(store.request["chunk"]): store.request["text"] for store in acknowledged}
+    acknowledged_stores = [
+        store for store in _store_calls(past) if store.reply and store.time < crash.time
+    ]
+    texts = {str(store.request["chunk"]): store.request["text"] for store in acknowledged_stores}
     under_replicated = texts.keys() & chunks_of(past, str(crash.node)).keys()
 
-    held: dict[str, Any] = {}  # surviving server -> its chunks
+    chunks_by_server: dict[str, Any] = {}  # surviving server -> its chunks
     for step in past.steps():
         if "chunks" in step.changed and step.node not in (crash.node, MASTER):
-            held[step.node] = step.after["chunks"]
+            chunks_by_server[step.node] = step.after["chunks"]
         if step.time <= crash.time:
             continue
         for chunk in list(under_replicated):
-            copies = sum(chunks.get(chunk) == texts[chunk] for chunks in held.values())
-            if copies == 0 or copies >= COPIES:
+            copy_count = sum(
+                chunks.get(chunk) == texts[chunk] for chunks in chunks_by_server.values()
+            )
+            if copy_count == 0 or copy_count >= COPIES:
                 under_replicated.remove(chunk)
         if not under_replicated:
             return step.time - crash.time

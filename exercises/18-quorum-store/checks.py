@@ -202,24 +202,24 @@ def last_write(s: Scenario) -> None:
             finish(s, read(s, s.random.choice(CLIENTS)))
 
 
-def _deliver_stale_replies(s: Scenario, behind: str, late: str, third: str) -> None:
+def _deliver_stale_replies(s: Scenario, lagging_server: str, late_server: str, third: str) -> None:
     """Send a read replies that it must not count as a majority, and then restart all servers.
 
-    The read first gets two copies of the reply from `behind`, which has missed the last write.
-    Then it gets the reply from `late` to an earlier read.
+    The read first gets two copies of the reply from `lagging_server`, which missed the last write.
+    Then it gets the reply from `late_server` to an earlier read.
     """
     finish(s, write(s, "client1"))
-    s.cluster.link(late, "client2", one_way=True, clog=True)
+    s.cluster.link(late_server, "client2", one_way=True, clog=True)
     finish(s, read(s, "client2"))
-    s.cluster.link("client1", behind, cut=True)
+    s.cluster.link("client1", lagging_server, cut=True)
     finish(s, write(s, "client1"))
 
-    s.cluster.link(behind, "client2", one_way=True, duplicate=1.0)
-    for server in (late, third):
+    s.cluster.link(lagging_server, "client2", one_way=True, duplicate=1.0)
+    for server in (late_server, third):
         s.cluster.link("client2", server, one_way=True, clog=True)
     operation = read(s, "client2")
     s.wait(0.1)
-    s.cluster.link(late, "client2", one_way=True, clog=False)
+    s.cluster.link(late_server, "client2", one_way=True, clog=False)
     s.wait(0.2)
     s.repair()
     finish(s, operation)
@@ -239,8 +239,10 @@ def _updates_in_flight(s: Scenario, *clients: str) -> list[Any]:
         for message in in_flight(s.cluster.network)
         if message.sender in clients and message.receiver in SERVERS
     ]
-    with_value = [message for message in messages if hasattr(message.envelope.message, "value")]
-    return with_value or messages
+    messages_with_value = [
+        message for message in messages if hasattr(message.envelope.message, "value")
+    ]
+    return messages_with_value or messages
 
 
 def _wait_for_second_phase(s: Scenario, *clients: str) -> None:
@@ -317,18 +319,18 @@ def power_cuts(s: Scenario) -> None:
     for number in range(6):
         write(s, "client3")
         _wait_for_second_phase(s, "client3")
-        reached, *missed = s.others(among=SERVERS)
-        _power_cut(s, "client3", missed)
+        reached_server, *missed_servers = s.others(among=SERVERS)
+        _power_cut(s, "client3", missed_servers)
 
         # Each read below is cut off from one server. The first read therefore sees the partial
         # write, and the second one misses the only server that it reached.
-        absent_servers = [missed[0], reached, missed[1]]
+        absent_servers = [missed_servers[0], reached_server, missed_servers[1]]
         if number % 3 == 2:  # the same client writes again, and cannot see its earlier write
-            s.cluster.link(reached, "client3", one_way=True, cut=True)
+            s.cluster.link(reached_server, "client3", one_way=True, cut=True)
             finish(s, write(s, "client3"))
         elif number % 3 == 1:  # a stalled request takes the place of the first read
             s.isolate(absent_servers.pop(0))
-            _stall(s, write if number == 4 else read, reached)
+            _stall(s, write if number == 4 else read, reached_server)
         for server in absent_servers:
             s.cluster.heal()
             s.isolate(server)
@@ -349,18 +351,18 @@ def new_disk(s: Scenario) -> None:
     Then another server loses its disk and the third one dies, so the values survive only if the
     reads have repaired the first.
     """
-    behind, wiped, dead = s.others(among=SERVERS)
-    s.crash(behind)
+    lagging_server, wiped_server, dead_server = s.others(among=SERVERS)
+    s.crash(lagging_server)
     finish(s, *(write(s, "client1", key) for key in "xy"))
     s.crash("client1")  # otherwise its retries could repair the server
     s.wait(0.1)
-    s.restart(behind)
-    s.cluster.link("client2", behind, latency=(0.03, 0.04))
+    s.restart(lagging_server)
+    s.cluster.link("client2", lagging_server, latency=(0.03, 0.04))
     for key in "xyxyxy":
         finish(s, read(s, "client2", key))
     s.wait(1.0)  # the time that the rule allows for a repair
-    s.crash(dead)
-    s.cluster.restart(wiped, wipe=True)
+    s.crash(dead_server)
+    s.cluster.restart(wiped_server, wipe=True)
 
 
 @scenario_with_final_reads

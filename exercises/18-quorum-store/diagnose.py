@@ -41,7 +41,7 @@ def _about_key(call: Call, messages: list[Envelope]) -> list[Envelope]:
     return [message for message in messages if message["key"] == call.request["key"]]
 
 
-def _during(call: Call, messages: list[Envelope]) -> list[Envelope]:
+def _sent_during(call: Call, messages: list[Envelope]) -> list[Envelope]:
     """Select the messages about the call's key that were sent before the call was answered."""
     end = call.answer.seq if call.answer else math.inf
     return [message for message in _about_key(call, messages) if message.seq < end]
@@ -49,13 +49,13 @@ def _during(call: Call, messages: list[Envelope]) -> list[Envelope]:
 
 def _sent_for(past: Past, call: Call, kind: str | None = None) -> list[Envelope]:
     """Return the messages that a client sent while it worked on a call."""
-    return _during(call, past.sent(call.node, kind, since=call.time))
+    return _sent_during(call, past.sent(call.node, kind, since=call.time))
 
 
 def _copies(past: Past, call: Call) -> list[Envelope]:
     """Return the Copy messages that reached a client while it worked on a call."""
     end = call.answer.time if call.answer else math.inf
-    return _delivered_by(end, _during(call, past.received(call.node, "Copy", since=call.time)))
+    return _delivered_by(end, _sent_during(call, past.received(call.node, "Copy", since=call.time)))
 
 
 def _is_fresh(copy: Envelope, call: Call) -> bool:
@@ -85,20 +85,20 @@ def why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
 
     sent = _sent_for(past, call)
     others = [other for other in past.calls if other is not call and other.node == client]
-    overlapping = [other for other in others if (other.ended or math.inf) > call.time]
-    if not sent or any(other.request["key"] == call.request["key"] for other in overlapping):
+    overlapping_calls = [other for other in others if (other.ended or math.inf) > call.time]
+    if not sent or any(other.request["key"] == call.request["key"] for other in overlapping_calls):
         return None  # the messages may belong to another call
 
     phase = sent[-1].kind
-    answered = {
+    responders = {
         copy.sender
         for copy in _copies(past, call)
         if copy.cause and copy.cause.kind == phase and _is_fresh(copy, call)
     }
-    if len(answered) >= MAJORITY:
-        fact = f"{id_list(sorted(answered))} have replied to its {phase}"
+    if len(responders) >= MAJORITY:
+        fact = f"{id_list(sorted(responders))} have replied to its {phase}"
         for server in SERVERS:
-            if server not in answered and not past.connected(client, server):
+            if server not in responders and not past.connected(client, server):
                 hint = f"{fact}. Is it waiting for {server}, which it may never reach again?"
                 return "waits-for-all", hint
         hint = f"{fact}. Did the replies arrive after the timeout, or does it fail to count them?"
@@ -127,45 +127,47 @@ def why_wrong(past: Past, read: Call) -> Cause:
         return "answered-locally", text, hint
 
     # The calls on this key whose versions are known, newest first.
-    versioned = []
+    versioned_calls = []
     for call in reversed(past.calls):
         if call.request["key"] == read.request["key"] and call.seq < end:
             version = _version(past, call)
             if version is not None:
-                versioned.append((call, version))
-    return _find_stale_read(past, versioned) or _find_bad_versions(past, versioned)
+                versioned_calls.append((call, version))
+    return _find_stale_read(past, versioned_calls) or _find_bad_versions(past, versioned_calls)
 
 
-def _find_stale_read(past: Past, versioned: list[tuple[Call, Any]]) -> Cause:
+def _find_stale_read(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Cause:
     """Explain the newest read that returned an older version than a call that preceded it."""
-    for read, read_version in versioned:
+    for read, read_version in versioned_calls:
         if read.kind != "Read" or not read.reply:
             continue
-        for earlier, version in versioned:
-            differs = _value(earlier) != _value(read)
-            if _precedes(earlier, read) and differs and _is_older(read_version, version):
-                return _why_stale(past, earlier, version, read)
+        for earlier_call, version in versioned_calls:
+            differs = _value(earlier_call) != _value(read)
+            if _precedes(earlier_call, read) and differs and _is_older(read_version, version):
+                return _why_stale(past, earlier_call, version, read)
     return None
 
 
-def _find_bad_versions(past: Past, versioned: list[tuple[Call, Any]]) -> Cause:
+def _find_bad_versions(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Cause:
     """Explain the newest write whose version is not unique, or is lower than an earlier write's."""
-    writes = [(call, version) for call, version in versioned if call.kind == "Write"]
-    for (new, new_version), (old, old_version) in combinations(writes, 2):
-        if repr(_value(old)) == repr(_value(new)):
+    writes = [(call, version) for call, version in versioned_calls if call.kind == "Write"]
+    for (new_write, new_version), (old_write, old_version) in combinations(writes, 2):
+        if repr(_value(old_write)) == repr(_value(new_write)):
             continue
         is_same = new_version == old_version
-        if _precedes(old, new) and (is_same or _is_older(new_version, old_version)):
-            return _why_version_too_low(old, old_version, new, new_version)
+        if _precedes(old_write, new_write) and (is_same or _is_older(new_version, old_version)):
+            return _why_version_too_low(old_write, old_version, new_write, new_version)
         if is_same:
-            return _why_same_version(past, old, new, new_version)
+            return _why_same_version(past, old_write, new_write, new_version)
     return None
 
 
-def _why_version_too_low(old: Call, old_version: Any, new: Call, new_version: Any) -> Cause:
+def _why_version_too_low(
+    old_write: Call, old_version: Any, new_write: Call, new_version: Any
+) -> Cause:
     text = (
-        f"{_value(old)!r} had been written with version {old_version}. Then {new.node} gave "
-        f"{_value(new)!r} version {new_version}"
+        f"{_value(old_write)!r} had been written with version {old_version}. Then {new_write.node} "
+        f"gave {_value(new_write)!r} version {new_version}"
     )
     hint = "A write needs a version higher than any that a majority reports"
     if isinstance(new_version, list) and any(isinstance(part, float) for part in new_version):
@@ -174,43 +176,49 @@ def _why_version_too_low(old: Call, old_version: Any, new: Call, new_version: An
     return "version-too-low", text, hint
 
 
-def _why_same_version(past: Past, old: Call, new: Call, version: Any) -> Cause:
+def _why_same_version(past: Past, old_write: Call, new_write: Call, version: Any) -> Cause:
     text = (
-        f"{_value(old)!r} and {_value(new)!r} have the same version, {version}, so servers "
-        "disagree on which is newer"
+        f"{_value(old_write)!r} and {_value(new_write)!r} have the same version, {version}, so "
+        "servers disagree on which is newer"
     )
-    if old.node != new.node:
+    if old_write.node != new_write.node:
         hint = "Two clients may write at the same time. Include the writer's id in the version"
         return "no-tie-break", text, hint
-    if any(old.seq < boot.seq < new.seq for boot in past.boots(new.node)):
+    if any(old_write.seq < boot.seq < new_write.seq for boot in past.boots(new_write.node)):
         hint = (
-            f"{new.node} restarted between the two writes. Versions must stay unique across a crash"
+            f"{new_write.node} restarted between the two writes. Versions must stay unique across "
+            "a crash"
         )
         return "version-not-durable", text, hint
-    hint = f"Both come from {new.node}, which serves several users at once. Never reuse a version"
+    hint = (
+        f"Both come from {new_write.node}, which serves several users at once. Never reuse a "
+        "version"
+    )
     return "version-reused", text, hint
 
 
-def _why_stale(past: Past, earlier: Call, version: Any, read: Call) -> Cause:
+def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Cause:
     """Explain why a read missed the `version` of a call that had finished before it."""
-    assert earlier.answer is not None
-    value = repr(_value(earlier))
-    verb = "read" if earlier.kind == "Read" else "wrote"
+    assert earlier_call.answer is not None
+    value = repr(_value(earlier_call))
+    past_action = "read" if earlier_call.kind == "Read" else "wrote"
     text = (
-        f"{earlier.client} {verb} {value}, but {read.client} later read the older value "
-        f"{_value(read)!r}"
+        f"{earlier_call.client} {past_action} {value}, but {read.client} later read the older "
+        f"value {_value(read)!r}"
     )
 
     # Had the earlier call stored its version on a majority?
     updates = [update for server in SERVERS for update in past.received(server, "Update")]
-    newer = [
+    newer_updates = [
         update for update in _about_key(read, updates) if not _is_older(update["version"], version)
     ]
-    holders = sorted({update.receiver for update in _delivered_by(earlier.answer.time, newer)})
-    if newer and len(holders) < MAJORITY:
-        who = f"only {holders[0]}" if holders else "no server"
-        fact = f"When {earlier.node} replied, {who} had received {value}"
-        if earlier.kind == "Read":
+    holders = sorted(
+        {update.receiver for update in _delivered_by(earlier_call.answer.time, newer_updates)}
+    )
+    if newer_updates and len(holders) < MAJORITY:
+        holders_text = f"only {holders[0]}" if holders else "no server"
+        fact = f"When {earlier_call.node} replied, {holders_text} had received {value}"
+        if earlier_call.kind == "Read":
             hint = f"{fact}. What must hold before a read returns, so that later reads find it?"
             return "no-write-back", text, hint
         hint = f"{fact}. Wait until two different servers have acknowledged this Update"
@@ -218,12 +226,12 @@ def _why_stale(past: Past, earlier: Call, version: Any, read: Call) -> Cause:
 
     # Did the read hear from a majority?
     copies = _copies(past, read)
-    fresh = [copy for copy in copies if _is_fresh(copy, read)]
-    servers = sorted({copy.sender for copy in fresh})
+    fresh_copies = [copy for copy in copies if _is_fresh(copy, read)]
+    servers = sorted({copy.sender for copy in fresh_copies})
     if len(servers) < MAJORITY:
-        replies = f"a reply only from {servers[0]}" if servers else "no reply"
-        fact = f"{read.node} received {replies} for this read"
-        if len(fresh) < len(copies):
+        replies_text = f"a reply only from {servers[0]}" if servers else "no reply"
+        fact = f"{read.node} received {replies_text} for this read"
+        if len(fresh_copies) < len(copies):
             hint = (
                 f"{fact}. It also received a late reply to an earlier message. Can it tell old "
                 "replies from new ones?"
@@ -232,33 +240,37 @@ def _why_stale(past: Past, earlier: Call, version: Any, read: Call) -> Cause:
         return "read-without-quorum", text, f"{fact}. Wait for replies from two different servers"
 
     # Did one of the replies have the version?
-    for copy in fresh:
+    for copy in fresh_copies:
         if not _is_older(copy["version"], version):
             fact = f"{copy.sender} had sent {read.node} version {copy['version']} by then"
             hint = f"{fact}. Does it return the highest version among the replies that it counts?"
             return "newest-ignored", text, hint
-    return _why_copies_are_old(past, text, newer, fresh)
+    return _why_copies_are_old(past, text, newer_updates, fresh_copies)
 
 
 def _why_copies_are_old(
-    past: Past, text: str, newer: list[Envelope], copies: list[Envelope]
+    past: Past, text: str, newer_updates: list[Envelope], copies: list[Envelope]
 ) -> Cause:
-    """Explain why a majority replied with `copies` that lack the `newer` updates."""
-    wiped = [event.node for event in past.faults if event.kind == "damage"]
+    """Explain why a majority replied with `copies` that lack the `newer_updates`."""
+    wiped_servers = [event.node for event in past.faults if event.kind == "damage"]
     for copy in copies:
         server = copy.sender
-        stored = [update for update in _delivered_by(copy.time, newer) if update.receiver == server]
-        if not stored or server in wiped:
+        stored_updates = [
+            update
+            for update in _delivered_by(copy.time, newer_updates)
+            if update.receiver == server
+        ]
+        if not stored_updates or server in wiped_servers:
             continue
-        since = stored[-1].delivered or 0
-        fact = f"{server} had received version {stored[-1]['version']}"
-        if any(boot.time <= copy.time for boot in past.boots(server, since)):
+        stored_at = stored_updates[-1].delivered or 0
+        fact = f"{server} had received version {stored_updates[-1]['version']}"
+        if any(boot.time <= copy.time for boot in past.boots(server, stored_at)):
             hint = (
                 f"{fact}, but no longer had it after a restart. Does it write to disk before it "
                 "replies?"
             )
             return "lost-in-crash", text, hint
-        for update in _delivered_by(copy.time, past.received(server, "Update", since=since)):
+        for update in _delivered_by(copy.time, past.received(server, "Update", since=stored_at)):
             if update["key"] == copy["key"] and update["version"] == copy["version"]:
                 hint = (
                     f"{fact}, and then overwrote it with a lower version. A server must keep the "
@@ -268,11 +280,11 @@ def _why_copies_are_old(
         hint = f"{fact}, but replied with version {copy['version']}. Why did it not keep the value?"
         return "not-stored", text, hint
 
-    behind = [copy.sender for copy in copies if copy.sender not in wiped]
-    if wiped and behind:
+    lagging_servers = [copy.sender for copy in copies if copy.sender not in wiped_servers]
+    if wiped_servers and lagging_servers:
         hint = (
-            f"{wiped[0]} has lost its disk, and {behind[0]} never got the value. Does a read "
-            "update a stale server, even if that server's reply arrives late?"
+            f"{wiped_servers[0]} has lost its disk, and {lagging_servers[0]} never got the value. "
+            "Does a read update a stale server, even if that server's reply arrives late?"
         )
         return "no-repair", text, hint
     return "stale", text, "Which servers held the newer value, and which did the read hear from?"

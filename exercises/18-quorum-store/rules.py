@@ -66,7 +66,7 @@ progress = requests_answered(PROGRESS_DEADLINE, able=_has_a_quorum, explain=why_
 
 def messages_per_request(trace: Trace) -> float:
     """Return the number of messages between nodes for each reply to a user."""
-    sent = sum(
+    message_count = sum(
         event.node in trace.nodes and event.peer in trace.nodes for event in trace.select("send")
     )
-    return sent / max(1, sum(1 for _ in trace.select("ok")))
+    return message_count / max(1, sum(1 for _ in trace.select("ok")))

@@ -6,7 +6,7 @@ from labkit.authoring import Envelope, Past
 from labkit.protocols.bully.invariants import rank
 
 MAX_DELAY = 0.025  # the seconds that a message takes at most
-RECENT = 0.5  # a message that is older than this many seconds does not explain the present
+RECENT_SECONDS = 0.5  # a message that is older than this many seconds does not explain the present
 
 
 def why_usurped(past: Past, node: str, other: str, elections: list[Envelope]) -> tuple[str, str]:
@@ -14,7 +14,7 @@ def why_usurped(past: Past, node: str, other: str, elections: list[Envelope]) ->
 
     `elections` are the Election messages that it has sent to `other`.
     """
-    if not elections or elections[-1].time < past.now - RECENT:
+    if not elections or elections[-1].time < past.now - RECENT_SECONDS:
         return "did-not-ask", (
             f"{node} has not sent {other} an Election recently. First send an Election to every "
             "higher node"
@@ -76,12 +76,13 @@ def why_not_following(past: Past, node: str, highest: str) -> tuple[str, str]:
 
 
 def _why_follows_crashed(past: Past, node: str, leader: str) -> tuple[str, str]:
-    crash = f"{leader} crashed at {past.crashed[leader]:.3f} s"
+    crash_text = f"{leader} crashed at {past.crashed[leader]:.3f} s"
     if not past.sent(node, to=leader, since=past.crashed[leader]):
-        hint = f"{crash}, and {node} has sent it nothing since. Only a probe reveals a crash"
+        hint = f"{crash_text}, and {node} has sent it nothing since. Only a probe reveals a crash"
         return "never-probes", hint
     hint = (
-        f"{crash}, and has not replied to {node} since. What must a node do when no Pong arrives?"
+        f"{crash_text}, and has not replied to {node} since. What must a node do when no Pong "
+        "arrives?"
     )
     return "ignores-silence", hint
 
@@ -93,21 +94,26 @@ def _why_follows_lower(past: Past, node: str, leader: str, highest: str) -> tupl
             f"No Coordinator from {highest} has reached {node}. Does the winner notify every "
             "lower node?"
         )
-    latest = announcements[-1]
-    if leader == node or not past.received(node, "Coordinator", leader, latest.delivered or 0.0):
-        hint = f"{highest} announced itself at {latest.time:.3f} s. Why does {node} not follow it?"
+    last_announcement = announcements[-1]
+    if leader == node or not past.received(
+        node, "Coordinator", leader, last_announcement.delivered or 0.0
+    ):
+        hint = (
+            f"{highest} announced itself at {last_announcement.time:.3f} s. Why does {node} not "
+            "follow it?"
+        )
         return "keeps-lower", hint
 
     fact = f"{leader}'s Coordinator arrived after {highest}'s"
     has_stepped_down = past.state[leader]["leader"] != leader
-    if has_stepped_down and past.received(node, "Pong", leader, since=past.now - RECENT):
+    if has_stepped_down and past.received(node, "Pong", leader, since=past.now - RECENT_SECONDS):
         return "stale-leader", f"{fact}. {leader} is no longer the leader, but it still sends Pongs"
     return "stale-coordinator", f"{fact}. How can {node} find that out?"
 
 
 def _why_leaderless(past: Past, node: str, highest: str) -> tuple[str, str]:
-    boot = past.up[node]
-    elections = past.sent(node, "Election", since=boot)
+    boot_time = past.up[node]
+    elections = past.sent(node, "Election", since=boot_time)
     answers = past.received(node, "Answer", since=elections[-1].time) if elections else []
     if answers and all(past.crashed.get(answer.sender, -1.0) >= answer.time for answer in answers):
         return "waits-forever", (
@@ -120,7 +126,7 @@ def _why_leaderless(past: Past, node: str, highest: str) -> tuple[str, str]:
             return "idle-after-restart", hint
         hint = "No higher node is up. Which timer makes it the leader, and is that timer running?"
         return "never-wins", hint
-    waiting_since = elections[-1].time if elections else boot
+    waiting_since = elections[-1].time if elections else boot_time
     if not past.sent(highest, "Coordinator", node, since=waiting_since):
         return "not-told", (
             f"{node} is still waiting for a Coordinator from {highest}. Does the winner notify "

@@ -43,10 +43,10 @@ def _check_followed_leader(past: Past, step: Step) -> Finding | None:
         hint = "It must be the id of a node, or None"
         return Finding(f"{node}'s leader is {leader!r}", [node], hint, "not-an-id")
 
-    last_led = past.memory.get(leader)
+    last_led_at = past.memory.get(leader)
     if past.state[leader]["leader"] == leader:
-        last_led = past.now if leader in past.up else past.crashed[leader]
-    if last_led is not None and last_led >= past.now - MAX_STALENESS:
+        last_led_at = past.now if leader in past.up else past.crashed[leader]
+    if last_led_at is not None and last_led_at >= past.now - MAX_STALENESS:
         return None
 
     text = f"{node} regards {leader} as the leader, but {leader} is not the leader"
@@ -83,19 +83,20 @@ def _check_new_leader(past: Past, step: Step) -> Finding | None:
 
 def _check_higher_node(past: Past, winner: str, higher: str) -> Finding | None:
     """Report a running higher node, unless the winner cannot know that it is up."""
-    booted = past.up[higher]
-    if booted > max(past.up[winner], past.now - MAX_STALENESS):
+    boot_time = past.up[higher]
+    if boot_time > max(past.up[winner], past.now - MAX_STALENESS):
         return None
     elections = past.sent(winner, "Election", to=higher, since=past.up[winner])
     asked_in_this_election = elections and elections[-1].seq > past.memory.get(winner, -1)
     if not asked_in_this_election:
         elections = [message for message in elections if message.time > past.now - MAX_STALENESS]
-    elif elections[-1].time < booted:
+    elif elections[-1].time < boot_time:
         return None  # the higher node was still down when it was asked
 
     diagnosis, hint = why_usurped(past, winner, higher, elections)
     text = (
-        f"{winner} declares itself the leader, although {higher} has been up since {booted:.3f} s"
+        f"{winner} declares itself the leader, although {higher} has been up since {boot_time:.3f} "
+        "s"
     )
     return Finding(text, [winner, higher], hint, diagnosis)
 
@@ -113,15 +114,15 @@ few_probes = Rule(
 def _check_message_rate(past: Past, message: Envelope) -> Finding | None:
     if past.stable_for <= SETTLE:
         return None
-    times = past.memory
-    times.append(past.now)
-    while times[0] <= past.now - RATE_WINDOW:
-        times.popleft()
-    if len(times) <= MAX_IDLE_MESSAGES * max(1, len(past.nodes) - 1):
+    send_times = past.memory
+    send_times.append(past.now)
+    while send_times[0] <= past.now - RATE_WINDOW:
+        send_times.popleft()
+    if len(send_times) <= MAX_IDLE_MESSAGES * max(1, len(past.nodes) - 1):
         return None
     text = (
-        f"the nodes sent {len(times)} messages within {RATE_WINDOW:g} s, although all agree on the "
-        "leader"
+        f"the nodes sent {len(send_times)} messages within {RATE_WINDOW:g} s, although all agree "
+        "on the leader"
     )
     hint = (
         "It is enough to probe just the leader, about every 0.1 s. Is a timer from an earlier "
@@ -133,11 +134,11 @@ def _check_message_rate(past: Past, message: Envelope) -> Finding | None:
 def election_messages(trace: Trace) -> float:
     """Count the messages of a run, except those between a node and the leader that it follows."""
     leaders: dict[str, object] = {}
-    count = 0
+    message_count = 0
     for step in Past.of(trace).steps():
         node = step.node
         leaders[node] = step.after["leader"]
         for message in step.sent:
             if leaders[node] != message.receiver and leaders.get(message.receiver) != node:
-                count += 1
-    return count
+                message_count += 1
+    return message_count

@@ -23,17 +23,21 @@ def clock_rates(past: Past, node: str) -> list[float]:
 
 def _current_grant(past: Past, worker: str) -> Envelope | None:
     """Return the grant on which a worker began to hold the lock."""
-    since = next(step for step in reversed(past.steps(worker)) if "holding" in step.changed).time
+    holding_since = next(
+        step for step in reversed(past.steps(worker)) if "holding" in step.changed
+    ).time
     grants = past.received(worker, "Granted", SERVER, since=past.up[worker])
-    return next((grant for grant in reversed(grants) if (grant.delivered or 0.0) <= since), None)
+    return next(
+        (grant for grant in reversed(grants) if (grant.delivered or 0.0) <= holding_since), None
+    )
 
 
-def why_two_holders(past: Past, old: str, new: str) -> Cause:
+def why_two_holders(past: Past, old_holder: str, new_holder: str) -> Cause:
     """Explain why two workers hold the lock."""
-    old_grant = _current_grant(past, old)
-    new_grant = _current_grant(past, new)
+    old_grant = _current_grant(past, old_holder)
+    new_grant = _current_grant(past, new_holder)
     if old_grant is None or new_grant is None:
-        worker = new if old_grant else old
+        worker = new_holder if old_grant else old_holder
         return "not-granted", f"{worker} has received no grant. Hold the lock only after a Granted"
     first, second = sorted((old_grant, new_grant), key=lambda grant: grant.seq)
     return (
@@ -46,16 +50,18 @@ def why_two_holders(past: Past, old: str, new: str) -> Cause:
 def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
     """Explain why a worker still relies on a grant, if that grant has expired."""
     worker = grant.receiver
-    arrived = grant.delivered or 0.0
-    requests = [request for request in past.sent(worker, "Acquire") if request.time <= arrived]
-    matching = [
+    arrived_at = grant.delivered or 0.0
+    requests = [request for request in past.sent(worker, "Acquire") if request.time <= arrived_at]
+    matching_requests = [
         request
         for request in requests
         if request["request"] == grant["request"] and request.time <= grant.time
     ]
-    if not matching:
+    if not matching_requests:
         return None
-    granted_request = grant.cause if grant.cause and grant.cause.sender == worker else matching[-1]
+    granted_request = (
+        grant.cause if grant.cause and grant.cause.sender == worker else matching_requests[-1]
+    )
     asked_at = granted_request.time
     if asked_at < past.up[worker]:
         hint = f"{worker} accepted the reply to a request that it sent before it restarted"
@@ -63,8 +69,8 @@ def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
     if past.now <= asked_at + LEASE / min(clock_rates(past, worker)) + EPSILON:
         return None
 
-    later_grants = past.received(worker, "Granted", SERVER, since=arrived + EPSILON)
-    if any(later.time > past.now - LONGEST_LEASE for later in later_grants):
+    later_grants = past.received(worker, "Granted", SERVER, since=arrived_at + EPSILON)
+    if any(later_grant.time > past.now - LONGEST_LEASE for later_grant in later_grants):
         hint = f"{worker} received several grants. From which request does it measure its lease?"
         return "unknown", hint
 
@@ -77,9 +83,9 @@ def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
             f"{fact}. It retried in the meantime: does it measure the lease from the request that "
             "was granted?"
         )
-    if past.now <= arrived + LONGEST_LEASE:
+    if past.now <= arrived_at + LONGEST_LEASE:
         return "counts-late", (
-            f"{fact}. The grant arrived at {arrived:.3f} s: does it measure the lease from when "
+            f"{fact}. The grant arrived at {arrived_at:.3f} s: does it measure the lease from when "
             "it sent its request?"
         )
     return "overstays", f"{fact}. A lease expires whether or not the work is done"
@@ -87,21 +93,24 @@ def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
 
 def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Cause:
     """Explain why the server sent the second grant while the first was still valid."""
-    old = first.receiver
+    old_holder = first.receiver
     gap = second.time - first.time
     fact = (
-        f"{SERVER} granted the lock to {second.receiver} {gap:.3f} s after it granted it to {old}"
+        f"{SERVER} granted the lock to {second.receiver} {gap:.3f} s after it granted it to "
+        f"{old_holder}"
     )
-    between = [
+    steps_between = [
         step
         for step in past.steps(SERVER, since=first.time)
         if first.seq < step.seq and step.time <= second.time
     ]
-    releases = [step.message for step in between if step.message and step.message.kind == "Release"]
+    releases = [
+        step.message for step in steps_between if step.message and step.message.kind == "Release"
+    ]
 
     if any(release["token"] == first["token"] for release in releases):
-        return "released", f"{old} sent a Release for its token, but `holding` is still True"
-    if any(step.cause == "boot" for step in between):
+        return "released", f"{old_holder} sent a Release for its token, but `holding` is still True"
+    if any(step.cause == "boot" for step in steps_between):
         hint = f"{fact}, and restarted in between. How long may a lease from before the crash last?"
         return "after-restart", hint
     if releases:
@@ -125,20 +134,20 @@ def why_stalled(past: Past, job: Call, since: float) -> Cause:
     The diagnosis relies mainly on the messages in the second half of that period.
     """
     worker = job.node
-    recently = (since + past.now) / 2
+    window_start = (since + past.now) / 2
     if not past.sent(worker, "Acquire", since=job.time):
         return "never-asks", f"{worker} has sent no Acquire for this job"
-    if not past.sent(worker, since=recently):
+    if not past.sent(worker, since=window_start):
         return "no-retry", (
             f"{worker} has sent nothing since {past.sent(worker)[-1].time:.3f} s. "
             "A message may be lost or rejected, and a lease may expire: what makes it retry?"
         )
 
-    grants = past.sent(SERVER, "Granted", since=recently)
+    grants = past.sent(SERVER, "Granted", since=window_start)
     if not grants:
-        return _why_no_grants(past, recently)
-    writes = past.received(STORAGE, "Write", since=recently)
-    if writes and not past.sent(STORAGE, "Written", since=recently):
+        return _why_no_grants(past, window_start)
+    writes = past.received(STORAGE, "Write", since=window_start)
+    if writes and not past.sent(STORAGE, "Written", since=window_start):
         token = writes[-1]["token"]
         hint = f"{STORAGE} does not acknowledge the Write with token {token}. Why not?"
         return "writes-refused", hint
@@ -158,7 +167,9 @@ def _why_no_grants(past: Past, since: float) -> Cause:
             "expires?"
         )
     fact = f"{SERVER} has sent no grant"
-    if earlier := past.sent(SERVER, "Granted"):
-        fact += f" since the one to {earlier[-1].receiver} at {earlier[-1].time:.3f} s"
+    if earlier_grants := past.sent(SERVER, "Granted"):
+        fact += (
+            f" since the one to {earlier_grants[-1].receiver} at {earlier_grants[-1].time:.3f} s"
+        )
     hint = f"{fact}. Does a lease also expire at the server? Which requests does it reject?"
     return "never-granted", hint

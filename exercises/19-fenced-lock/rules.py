@@ -108,11 +108,11 @@ def _check_write(past: Past, write: Envelope) -> Finding | None:
         return finding(f"under token {token}, which {SERVER} has not granted it", "not-granted")
 
     held_before = step.cause != "boot" and step.before["holding"]
-    worked = 0.0  # measured generously, by the fastest rate of the worker's clock
+    worked_seconds = 0.0  # measured generously, by the fastest rate of the worker's clock
     if held_before:
-        worked = (past.now - past.memory[worker]) * max(clock_rates(past, worker))
+        worked_seconds = (past.now - past.memory[worker]) * max(clock_rates(past, worker))
     seconds = jobs[0].request["seconds"]
-    too_soon = worked < seconds - TIME_TOLERANCE
+    too_soon = worked_seconds < seconds - TIME_TOLERANCE
 
     if not held_before and not step.after["holding"]:
         # A job of 0 s may begin and end in the step of its grant.
@@ -120,7 +120,7 @@ def _check_write(past: Past, write: Envelope) -> Finding | None:
         if too_soon or not just_granted:
             return finding("while `holding` is False", "not-holding")
     if too_soon:
-        problem = f"after holding the lock for only {worked:.3f} s of its {seconds:g} s"
+        problem = f"after holding the lock for only {worked_seconds:.3f} s of its {seconds:g} s"
         return finding(problem, "too-soon")
     return None
 
@@ -171,22 +171,24 @@ def _check_done_reply(past: Past, call: Call) -> Finding | None:
 def _check_lost_lines(past: Past, step: Step) -> Finding | None:
     if step.node != STORAGE:
         return None
-    before = past.memory.get("lines", [])
+    old_lines = past.memory.get("lines", [])
     lines = step.after["lines"]
     past.memory["lines"] = lines
 
-    lost = [
-        line[1] for index, line in enumerate(before) if index >= len(lines) or lines[index] != line
+    lost_texts = [
+        line[1]
+        for index, line in enumerate(old_lines)
+        if index >= len(lines) or lines[index] != line
     ]
     texts = {text for _, text in lines}
-    lost += [text for text in past.memory.get("done", ()) if text not in texts]
-    if not lost:
+    lost_texts += [text for text in past.memory.get("done", ()) if text not in texts]
+    if not lost_texts:
         return None
     if step.cause == "boot":
-        text = f"after a restart, {STORAGE}'s ledger is missing {lost[0]!r}"
+        text = f"after a restart, {STORAGE}'s ledger is missing {lost_texts[0]!r}"
         hint = "Is every line on disk before it is acknowledged, and read back in start?"
         return Finding(text, [STORAGE], hint, "not-durable")
-    text = f"{STORAGE} removed or changed the line {lost[0]!r}"
+    text = f"{STORAGE} removed or changed the line {lost_texts[0]!r}"
     return Finding(text, [STORAGE], "Only append lines", "rewritten")
 
 
@@ -239,8 +241,8 @@ def _check_progress(past: Past) -> Finding | None:
 
     for job in past.calls:
         # A job from before its worker's last boot was lost in the crash.
-        booted = past.up.get(job.node, past.now)
-        if job.ended is None and booted <= job.time <= since:
+        boot_time = past.up.get(job.node, past.now)
+        if job.ended is None and boot_time <= job.time <= since:
             diagnosis, hint = why_stalled(past, job, since)
             text = (
                 f"{job.node} has had the job {job.request['text']!r} since {job.time:.3f} s, and "

@@ -61,9 +61,9 @@ def payer(
     others = [node for node in s.nodes() if node != branch]
     yield rng.uniform(0, max_pause)
     while s.now < end:
-        to = rng.choice(others)
+        payee = rng.choice(others)
         amount = rng.choice(amounts)
-        yield s.invoke(client, branch, "Pay", timeout=NO_REPLY_TIMEOUT, to=to, amount=amount)
+        yield s.invoke(client, branch, "Pay", timeout=NO_REPLY_TIMEOUT, to=payee, amount=amount)
         yield rng.uniform(0, max_pause)
 
 
@@ -85,13 +85,19 @@ def start_workload(s: Scenario, snapshots: int = 5) -> None:
     for branch in branches:
         s.cluster.clock(branch, offset=round(rng.uniform(-5, 5), 3))
 
-    burst = rng.uniform(2.5, 2.7)
-    times = [rng.uniform(0.6, 0.9), rng.uniform(1.4, 1.8), burst, burst + 0.02, burst + 0.05]
-    times = times[:snapshots]
+    burst_time = rng.uniform(2.5, 2.7)
+    snapshot_times = [
+        rng.uniform(0.6, 0.9),
+        rng.uniform(1.4, 1.8),
+        burst_time,
+        burst_time + 0.02,
+        burst_time + 0.05,
+    ]
+    snapshot_times = snapshot_times[:snapshots]
     initiators = [rng.choice(branches), rng.choice(branches), *rng.sample(branches, 3)]
     for branch in branches:
-        s.spawn(payer(s, branch, end=times[-1] + 1.0))
-    for number, time in enumerate(times):
+        s.spawn(payer(s, branch, end=snapshot_times[-1] + 1.0))
+    for number, time in enumerate(snapshot_times):
         s.spawn(auditor(s, number, initiators[number], time))
 
 
@@ -149,9 +155,9 @@ def adversary(s: Scenario) -> None:
 
     initiators = rng.sample(branches, rng.randint(1, len(branches)))
     spread = rng.choice([0.0, 0.1, seconds / 2])  # the period in which all snapshots start
-    earliest = rng.uniform(0, seconds - spread)
+    earliest_start = rng.uniform(0, seconds - spread)
     for number in range(rng.randint(1, 5)):
-        s.spawn(auditor(s, number, rng.choice(initiators), earliest + rng.uniform(0, spread)))
+        s.spawn(auditor(s, number, rng.choice(initiators), earliest_start + rng.uniform(0, spread)))
 
     s.attack(MODEL, seconds)
     s.wait(2 * MAX_LATENCY + SNAPSHOT_DEADLINE)

@@ -99,8 +99,8 @@ class Books:
 
     def _verified_state(self, past: Past, step: Step, claim: Fields) -> LocalState:
         """Derive a branch's position in the cut, trusting its claim only where the trace allows."""
-        sent: set[Payment] = set()
-        taken: set[Payment] = set()
+        sent_payments: set[Payment] = set()
+        taken_payments: set[Payment] = set()
         for peer in past.nodes:
             # Transfers of earlier steps precede the cut. Within this step, the claim decides.
             last_sent = _as_fields(claim["sent"])[peer]
@@ -108,21 +108,21 @@ class Books:
                 last_sent = 0
             for payment in self.channels[step.node, peer]:
                 if payment.message.step is not step or payment.number <= last_sent:
-                    sent.add(payment)
+                    sent_payments.add(payment)
 
             # A transfer can have been credited only if it has arrived.
-            credited = _as_fields(claim["taken"])[peer]
-            if type(credited) is not list:
-                credited = []
+            credited_numbers = _as_fields(claim["taken"])[peer]
+            if type(credited_numbers) is not list:
+                credited_numbers = []
             for payment in self.channels[peer, step.node]:
-                if payment.message.delivered is not None and payment.number in credited:
-                    taken.add(payment)
+                if payment.message.delivered is not None and payment.number in credited_numbers:
+                    taken_payments.add(payment)
 
-        money = OPENING + _total(taken) - _total(sent)
-        return LocalState(step.time, money, sent, taken)
+        money = OPENING + _total_amount(taken_payments) - _total_amount(sent_payments)
+        return LocalState(step.time, money, sent_payments, taken_payments)
 
 
-def _total(payments: Iterable[Payment]) -> int:
+def _total_amount(payments: Iterable[Payment]) -> int:
     return sum(payment.amount for payment in payments)
 
 
@@ -143,10 +143,12 @@ def _as_fields(value: Any) -> Fields:
 
 def _changed_entries(step: Step, attribute: str) -> dict[str, Any]:
     """Return the entries of a dict attribute that this step has added or changed."""
-    before = _as_fields(step.before[attribute])
-    after = _as_fields(step.after[attribute])
+    old_entries = _as_fields(step.before[attribute])
+    new_entries = _as_fields(step.after[attribute])
     return {
-        name: value for name, value in after.items() if name not in before or before[name] != value
+        name: value
+        for name, value in new_entries.items()
+        if name not in old_entries or old_entries[name] != value
     }
 
 
@@ -224,12 +226,15 @@ def _check_money_created(past: Past, step: Step) -> Finding | None:
 @conservation.on_boot
 @conservation.on_change("money")
 def _check_money_destroyed(past: Past, step: Step) -> Finding | None:
-    paid = past.memory.paid_in(step)
-    before = OPENING if step.cause == "boot" else step.before["money"]
-    after = step.after["money"]
-    if step.interrupted or after >= before - paid:
+    paid_coins = past.memory.paid_in(step)
+    money_before = OPENING if step.cause == "boot" else step.before["money"]
+    money_after = step.after["money"]
+    if step.interrupted or money_after >= money_before - paid_coins:
         return None
-    text = f"{step.node}'s money fell from {before} to {after} coins, although it paid {paid}"
+    text = (
+        f"{step.node}'s money fell from {money_before} to {money_after} coins, although it paid "
+        f"{paid_coins}"
+    )
     hint = "Does anything other than the given `pay` and `take` change `money`?"
     return Finding(text, [step.node], hint, "money-destroyed")
 
@@ -237,7 +242,7 @@ def _check_money_destroyed(past: Past, step: Step) -> Finding | None:
 @conservation.on_change("local_states")
 def _check_recorded_state(past: Past, step: Step) -> Finding | None:
     branch = step.node
-    paid = past.memory.paid_in(step)
+    paid_coins = past.memory.paid_in(step)
     for name, claim in _changed_entries(step, "local_states").items():
         if name not in past.memory.requested:
             text = f"{branch} recorded {name!r}, which no auditor has asked for"
@@ -245,7 +250,7 @@ def _check_recorded_state(past: Past, step: Step) -> Finding | None:
 
         # The branch must really have had this balance at some point of this step.
         money = past.memory.states[name][branch].money
-        was_reached = step.before["money"] - paid <= money <= step.after["money"] + paid
+        was_reached = step.before["money"] - paid_coins <= money <= step.after["money"] + paid_coins
         if _as_fields(claim)["money"] != money or not was_reached:
             text = f"what {branch} recorded for {name} does not match its money and its transfers"
             hint = (
@@ -298,16 +303,21 @@ def _check_reports(past: Past, step: Step) -> Finding | None:
             return Finding(text, [initiator], "Keep every complete snapshot", "forgotten")
 
     for name, reports in _changed_entries(step, "snapshots").items():
-        if missing := [branch for branch in past.nodes if branch not in _as_fields(reports)]:
-            text = f"{initiator} declares {name} complete without a report from {id_list(missing)}"
+        if missing_branches := [
+            branch for branch in past.nodes if branch not in _as_fields(reports)
+        ]:
+            text = (
+                f"{initiator} declares {name} complete without a report from "
+                f"{id_list(missing_branches)}"
+            )
             hint = "Wait for every branch's report, including your own"
-            return Finding(text, [initiator, *missing], hint, "incomplete")
+            return Finding(text, [initiator, *missing_branches], hint, "incomplete")
         for branch in past.nodes:
             state = past.memory.states[name].get(branch)
             money = _as_fields(reports[branch])["money"]
             if state is None or money != state.money:
-                recorded = state.money if state else "nothing"
-                text = f"{name} has {show(money)} for {branch}, which recorded {recorded}"
+                recorded_money = state.money if state else "nothing"
+                text = f"{name} has {show(money)} for {branch}, which recorded {recorded_money}"
                 hint = "Is this the value that `record` returned for this snapshot?"
                 return Finding(text, [branch], hint, "wrong-money")
     return None
@@ -324,34 +334,36 @@ def _check_channels(past: Past, step: Step) -> Finding | None:
     return None
 
 
-def _check_channel(past: Past, name: str, payer: str, payee: str, reported: Any) -> Finding | None:
+def _check_channel(
+    past: Past, name: str, payer: str, payee: str, reported_amounts: Any
+) -> Finding | None:
     """Compare the amounts that are reported for a channel with those that cross the cut."""
     states = past.memory.states[name]
     payments = past.memory.channels[payer, payee]
-    crossing = [
+    crossing_amounts = [
         payment.amount
         for payment in payments
         if payment in states[payer].sent and payment not in states[payee].taken
     ]
     # Compare reprs, because a learner's values need not be hashable. A report that is not a list
     # is wrapped twice, so that it matches no amount.
-    expected = Counter(repr(amount) for amount in crossing)
-    amounts = reported if isinstance(reported, list) else [[reported]]
+    expected = Counter(repr(amount) for amount in crossing_amounts)
+    amounts = reported_amounts if isinstance(reported_amounts, list) else [[reported_amounts]]
     actual = Counter(repr(amount) for amount in amounts)
     if actual == expected:
         return None
 
     text = (
-        f"in {name}, the channel from {payer} to {payee} held {crossing}, but {payee} reports "
-        f"{show(reported)}"
+        f"in {name}, the channel from {payer} to {payee} held {crossing_amounts}, but {payee} "
+        f"reports {show(reported_amounts)}"
     )
-    missing = expected - actual
-    wrong = missing + (actual - expected)
+    missing_amounts = expected - actual
+    wrong_amounts = missing_amounts + (actual - expected)
     marker = _marker(past, name, payer, payee)
     for payment in payments:
-        if repr(payment.amount) in wrong and _were_reordered(marker, payment):
+        if repr(payment.amount) in wrong_amounts and _were_reordered(marker, payment):
             return Finding(text, [payer, payee], OVERTAKEN_HINT, "overtaken")
-    if missing:
+    if missing_amounts:
         hint = (
             "Do you list every transfer that arrives after the branch records its state and "
             "before that channel's marker?"
@@ -399,12 +411,14 @@ def progress(defer: Defer, complete: bool = True) -> Rule:
 def _check_credited(past: Past, payee: str) -> Finding | None:
     books = past.memory
     arrivals = past.received(payee, since=past.now - CREDIT_DEADLINE + 1e-9)
-    not_due = _total(books.payments[message] for message in arrivals if message in books.payments)
-    missing = OPENING + books.net_received[payee] - not_due - past.state[payee]["money"]
-    if missing <= 0:
+    coins_not_due = _total_amount(
+        books.payments[message] for message in arrivals if message in books.payments
+    )
+    missing_coins = OPENING + books.net_received[payee] - coins_not_due - past.state[payee]["money"]
+    if missing_coins <= 0:
         return None
     text = (
-        f"{payee} has not credited {missing} coins that reached it at least "
+        f"{payee} has not credited {missing_coins} coins that reached it at least "
         f"{CREDIT_DEADLINE:g} s ago"
     )
     hint = (
@@ -415,12 +429,12 @@ def _check_credited(past: Past, payee: str) -> Finding | None:
 
 
 def _check_recorded(past: Past, name: str) -> Finding | None:
-    missing = [branch for branch in past.nodes if branch not in past.memory.states[name]]
-    if not missing:
+    missing_branches = [branch for branch in past.nodes if branch not in past.memory.states[name]]
+    if not missing_branches:
         return None
-    text = f"{id_list(missing)} did not record {name} within {SNAPSHOT_DEADLINE:g} s"
+    text = f"{id_list(missing_branches)} did not record {name} within {SNAPSHOT_DEADLINE:g} s"
     hint = "Does a marker reach every branch, and make it record its state?"
-    return Finding(text, missing, hint, "not-recorded")
+    return Finding(text, missing_branches, hint, "not-recorded")
 
 
 def _check_completed(past: Past, name: str, initiator: str) -> Finding | None:
@@ -436,13 +450,15 @@ def _check_completed(past: Past, name: str, initiator: str) -> Finding | None:
             return Finding(text, [sender, receiver], hint, "no-marker")
 
     reporters = {report.sender for report in past.sent(kind="Report") if report["snapshot"] == name}
-    silent = [branch for branch in past.nodes if branch not in reporters and branch != initiator]
-    if silent:
+    silent_branches = [
+        branch for branch in past.nodes if branch not in reporters and branch != initiator
+    ]
+    if silent_branches:
         hint = (
-            f"All markers were sent, but no Report came from {id_list(silent)}. Which channel of "
-            f"{name} is still open?"
+            f"All markers were sent, but no Report came from {id_list(silent_branches)}. Which "
+            f"channel of {name} is still open?"
         )
-        return Finding(text, silent, hint, "no-report")
+        return Finding(text, silent_branches, hint, "no-report")
     hint = "All other branches have reported. What is it waiting for?"
     return Finding(text, [initiator], hint, "not-collected")
 

@@ -213,15 +213,15 @@ def operator(s: Scenario, changes: int) -> Process:
 def adversary(s: Scenario) -> None:
     rng = s.random
     rate = rng.uniform(6, 11)  # about what a single server completes, as only one may be left
-    clients = rng.choice([0, 4, 8, 8])  # few clients, so that each one orders often
-    star = rng.choice([0.0, 0.0, 0.5])
-    run_load(s, 1.0, rate, regulars=clients, star=star)
+    client_count = rng.choice([0, 4, 8, 8])  # few clients, so that each one orders often
+    star_share = rng.choice([0.0, 0.0, 0.5])
+    run_load(s, 1.0, rate, regulars=client_count, star=star_share)
     s.spawn(operator(s, changes=rng.choice([0, 0, 1, 3])))
     s.attack(MODEL, seconds=rng.choice([1.5, MAX_FAULT_SECONDS]))
 
     # Once the servers count as healthy again, orders must return to their homes.
     drain(s, READMIT_TIME)
-    run_load(s, 1.5, rate, regulars=clients, star=star)
+    run_load(s, 1.5, rate, regulars=client_count, star=star_share)
     drain(s, RECOVERY_DEADLINE + 0.1)
 
 

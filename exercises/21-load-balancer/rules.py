@@ -160,11 +160,11 @@ class Orders:
                 self._set_open_at(order, None)
 
     def _set_open_at(self, order: Order, server: str | None) -> None:
-        counts = self.open[order.request.receiver]
+        open_counts = self.open[order.request.receiver]
         if order.open_at is not None:
-            counts[order.open_at] -= 1
+            open_counts[order.open_at] -= 1
         if server is not None:
-            counts[server] += 1
+            open_counts[server] += 1
         order.open_at = server
 
     def track_fault(self, past: Past, event: Event) -> None:
@@ -223,17 +223,17 @@ def _check_answer(past: Past, message: Envelope) -> Finding | None:
 
 def _check_refusal(past: Past, balancer: str, order: Order) -> Finding | None:
     orders = past.memory
-    free = orders.free(past, balancer, below=MIN_CAPACITY)
+    free_servers = orders.free(past, balancer, below=MIN_CAPACITY)
     if order.request["customer"]:
-        free = [server for server in free if orders.trusted(past, server)]
-    if not free:
+        free_servers = [server for server in free_servers if orders.trusted(past, server)]
+    if not free_servers:
         return None
     text = (
-        f"{balancer} rejected {order}, although {free[0]}, which was healthy, had only "
-        f"{orders.open[balancer][free[0]]} open orders"
+        f"{balancer} rejected {order}, although {free_servers[0]}, which was healthy, had only "
+        f"{orders.open[balancer][free_servers[0]]} open orders"
     )
     hint = f"Reject an order only if every healthy server has at least {MIN_CAPACITY} open orders"
-    return Finding(text, [balancer, free[0]], hint, "needless-refusal")
+    return Finding(text, [balancer, free_servers[0]], hint, "needless-refusal")
 
 
 def served(
@@ -269,13 +269,13 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
     if "Done" in order.replies.values():
         hint = "Is the reply passed on, even if it comes late or after a retry?"
         return "a server has processed it", hint, "not-relayed"
-    last = order.attempts[-1]
+    last_attempt = order.attempts[-1]
     if order.open_at is None:
-        return f"it failed on {last.receiver}", "Retry it on another server", "no-retry"
+        return f"it failed on {last_attempt.receiver}", "Retry it on another server", "no-retry"
 
     servers = id_list([attempt.receiver for attempt in order.attempts])
-    fact = f"it was sent to {servers}, most recently at {last.time:.2f} s"
-    if past.crashed.get(last.receiver, -1.0) >= last.time or last.dropped:
+    fact = f"it was sent to {servers}, most recently at {last_attempt.time:.2f} s"
+    if past.crashed.get(last_attempt.receiver, -1.0) >= last_attempt.time or last_attempt.dropped:
         fact += "; that server has crashed"
     if len(order.attempts) == 1:
         return fact, "How long do you wait before you try another server?", "no-timeout"
@@ -300,22 +300,22 @@ def _check_pile(past: Past, message: Envelope) -> Finding | None:
         return None
     balancer = message.sender
     server = message.receiver
-    count = orders.open[balancer][server]
-    if count > MAX_PILE and (idle := orders.free(past, balancer, below=1)):
-        text = f"{server} has {count} open orders, while {idle[0]} has none"
+    open_count = orders.open[balancer][server]
+    if open_count > MAX_PILE and (idle_servers := orders.free(past, balancer, below=1)):
+        text = f"{server} has {open_count} open orders, while {idle_servers[0]} has none"
         hint = "Prefer a server that has few open orders"
-        return Finding(text, [balancer, server, idle[0]], hint, "pile")
+        return Finding(text, [balancer, server, idle_servers[0]], hint, "pile")
     return None
 
 
 @spread.on_end
 def _check_starvation(past: Past) -> Finding | None:
     servers = past.memory.servers(past, "b1")
-    counts = {server: len(past.sent("b1", to=server)) for server in servers}
-    average = sum(counts.values()) / len(servers)
-    if min(counts.values()) >= average / 2:
+    order_counts = {server: len(past.sent("b1", to=server)) for server in servers}
+    average = sum(order_counts.values()) / len(servers)
+    if min(order_counts.values()) >= average / 2:
         return None
-    listing = ", ".join(f"{server} {count}" for server, count in counts.items())
+    listing = ", ".join(f"{server} {count}" for server, count in order_counts.items())
     text = f"equally fast servers were given unequal work: {listing}"
     return Finding(text, servers, "Which server is chosen if several are equally good?", "starved")
 
@@ -331,11 +331,14 @@ def few_retries(ratio: float) -> Rule:
     @rule.on_send()
     def check_amplification(past: Past, message: Envelope) -> Finding | None:
         orders = past.memory
-        placed = len(orders.by_number)
+        placed_count = len(orders.by_number)
         order = orders.attempted(message)
-        if order is None or orders.attempts <= ratio * placed + EXTRA_RETRIES:
+        if order is None or orders.attempts <= ratio * placed_count + EXTRA_RETRIES:
             return None
-        text = f"{message.sender} has sent servers {orders.attempts} requests for {placed} orders"
+        text = (
+            f"{message.sender} has sent servers {orders.attempts} requests for {placed_count} "
+            "orders"
+        )
         if past.now - order.attempts[0].time < MIN_TIMEOUT:
             hint = "Retry on another server only after a timeout"
             return Finding(text, [message.sender], hint, "broadcast")
@@ -356,19 +359,23 @@ def _check_ejected(past: Past, message: Envelope) -> Finding | None:
     fault = orders.faults.get(server)
     if not fault or fault.kind == "slow" or not orders.attempted(message):
         return None
-    overdue = past.now - fault.time - EJECT_TIME
-    working = [other for other in orders.servers(past, balancer) if other not in orders.faults]
+    overdue_seconds = past.now - fault.time - EJECT_TIME
+    working_servers = [
+        other for other in orders.servers(past, balancer) if other not in orders.faults
+    ]
     # A balancer whose working servers are all busy may try the faulty one.
-    if overdue < 0 or all(orders.open[balancer][other] >= MIN_CAPACITY for other in working):
+    if overdue_seconds < 0 or all(
+        orders.open[balancer][other] >= MIN_CAPACITY for other in working_servers
+    ):
         return None
 
     orders.probes[fault.seq] += 1
-    count = orders.probes[fault.seq]
-    if count <= PROBES_PER_SECOND * overdue + PROBE_BURST:
+    probe_count = orders.probes[fault.seq]
+    if probe_count <= PROBES_PER_SECOND * overdue_seconds + PROBE_BURST:
         return None
     text = (
-        f"{server} {FAULT_DESCRIPTIONS[fault.kind]} (since {fault.time:.2f} s), and got {count} "
-        f"orders in the last {overdue:.2f} s"
+        f"{server} {FAULT_DESCRIPTIONS[fault.kind]} (since {fault.time:.2f} s), and got "
+        f"{probe_count} orders in the last {overdue_seconds:.2f} s"
     )
     hint = "Do you eject a server that keeps failing?"
     if fault.kind == "faulty":
@@ -384,12 +391,12 @@ def _check_readmitted(past: Past) -> Finding | None:
             continue
         begin = recovered_at + READMIT_TIME
         sent = [message for message in past.sent(since=begin) if message.time <= begin + 2]
-        placed = sum(message.sender == CROWD for message in sent)
-        given = sum(message.receiver == server for message in sent)
-        if placed >= 20 and given < 2:  # with fewer orders, bad luck could explain it
+        placed_count = sum(message.sender == CROWD for message in sent)
+        given_count = sum(message.receiver == server for message in sent)
+        if placed_count >= 20 and given_count < 2:  # with fewer orders, bad luck could explain it
             text = (
-                f"{server} recovered at {recovered_at:.2f} s, and got {given} of {placed} orders "
-                f"after {begin:.2f} s"
+                f"{server} recovered at {recovered_at:.2f} s, and got {given_count} of "
+                f"{placed_count} orders after {begin:.2f} s"
             )
             hint = (
                 "Do you ever try an ejected server again? Do orders that it will never answer "
@@ -452,9 +459,9 @@ def _check_route(past: Past, attempt: Envelope) -> Finding | None:
     # The load bound applies only while all servers are trusted. Otherwise the balancer may have
     # ejected some, and the rest must take more.
     open_before = orders.open[balancer] - Counter([server])
-    trusted = [other for other in servers if orders.trusted(past, other)]
+    trusted_servers = [other for other in servers if orders.trusted(past, other)]
     capacity = MIN_CAPACITY
-    if trusted == servers:
+    if trusted_servers == servers:
         # A balancer may or may not count the orders that are open at removed servers. So `limit`
         # includes them and `capacity` does not, which makes both checks lenient.
         limit = room(open_before.total(), len(servers))
@@ -466,12 +473,14 @@ def _check_route(past: Past, attempt: Envelope) -> Finding | None:
             hint = "If a client's home is full, another server takes the order"
             return Finding(text, [balancer, server], hint, "full")
         capacity = room(sum(open_before[other] for other in servers), len(servers))
-    usable = [other for other in trusted if open_before[other] < capacity]
-    return _check_home(past, attempt, order, usable)
+    usable_servers = [other for other in trusted_servers if open_before[other] < capacity]
+    return _check_home(past, attempt, order, usable_servers)
 
 
-def _check_home(past: Past, attempt: Envelope, order: Order, usable: list[str]) -> Finding | None:
-    """Check that an order goes to its client's home, if that is one of the `usable` servers.
+def _check_home(
+    past: Past, attempt: Envelope, order: Order, usable_servers: list[str]
+) -> Finding | None:
+    """Check that an order goes to its client's home, if that is one of the `usable_servers`.
 
     The rule knows no hash function. It learns a client's home from an order that was sent while
     all servers were usable, and learns it again after each change of the list of servers.
@@ -483,26 +492,31 @@ def _check_home(past: Past, attempt: Envelope, order: Order, usable: list[str]) 
     epoch = len(orders.announced[balancer])
     text = f"{balancer} sent {order} to {server}"
 
-    if first := orders.home_attempts.get((client, epoch)):
-        home = first.receiver
-        if home == server or home not in usable:
+    if first_attempt := orders.home_attempts.get((client, epoch)):
+        home = first_attempt.receiver
+        if home == server or home not in usable_servers:
             return None
-        text += f", although {home} has room, and {first.sender} chose it at {first.time:.2f} s"
-        if first.sender != balancer:
+        text += (
+            f", although {home} has room, and {first_attempt.sender} chose it at "
+            f"{first_attempt.time:.2f} s"
+        )
+        if first_attempt.sender != balancer:
             hint = "Is a client's home determined solely by its name and the list of servers?"
-            return Finding(text, [balancer, first.sender, server], hint, "balancers-disagree")
+            return Finding(
+                text, [balancer, first_attempt.sender, server], hint, "balancers-disagree"
+            )
         hint = "What else does the choice depend on? Are the counts of open orders right?"
         return Finding(text, [balancer, home, server], hint, "moved")
 
     servers = orders.servers(past, balancer)
-    if usable != servers:
+    if usable_servers != servers:
         return None  # the order may have been diverted from its home
     orders.home_attempts[client, epoch] = attempt
 
-    previous = orders.home_attempts.get((client, epoch - 1))
-    if previous is None:
+    previous_attempt = orders.home_attempts.get((client, epoch - 1))
+    if previous_attempt is None:
         return None
-    old_home = previous.receiver
+    old_home = previous_attempt.receiver
     previous_servers = orders.server_lists(past, balancer)[-2]
     if old_home != server and old_home in servers and server in previous_servers:
         text += (
@@ -524,21 +538,21 @@ def _check_sticky_share(past: Past) -> Finding | None:
     The orders of the busiest client, "star", overflow their home and do not count.
     """
     last_server: dict[str, str] = {}
-    stayed: list[bool] = []
+    stayed_flags: list[bool] = []
     for order in past.memory.by_number.values():
         client = order.request["customer"]
         if order.attempts and client not in ("", "star"):
             server = order.attempts[0].receiver
             if client in last_server:
-                stayed.append(last_server[client] == server)
+                stayed_flags.append(last_server[client] == server)
             last_server[client] = server
-    if len(stayed) < 100:  # too few to judge
+    if len(stayed_flags) < 100:  # too few to judge
         return None
-    if sum(stayed) >= MIN_STICKY_SHARE * len(stayed):
+    if sum(stayed_flags) >= MIN_STICKY_SHARE * len(stayed_flags):
         return None
     text = (
-        f"only {sum(stayed)} of {len(stayed)} orders went to the same server as their client's "
-        "previous order"
+        f"only {sum(stayed_flags)} of {len(stayed_flags)} orders went to the same server as their "
+        "client's previous order"
     )
     hint = "Does the choice of a server depend on the client's name?"
     return Finding(text, [], hint, "scattered")
@@ -554,10 +568,10 @@ def _check_homes(past: Past, message: Envelope) -> Finding | None:
     if len(orders.homes) < 30:  # too few to judge
         return None
     servers = orders.servers(past, "b1")
-    counts = Counter(orders.homes.values())
-    if max(counts.values()) <= MAX_HOME_RATIO * len(orders.homes) / len(servers):
+    home_counts = Counter(orders.homes.values())
+    if max(home_counts.values()) <= MAX_HOME_RATIO * len(orders.homes) / len(servers):
         return None
-    listing = ", ".join(f"{server} {counts[server]}" for server in servers)
+    listing = ", ".join(f"{server} {home_counts[server]}" for server in servers)
     hint = "Do you hash the whole name, and put each server on the ring many times?"
     return Finding(f"the clients' homes are spread unevenly: {listing}", servers, hint, "uneven")
 
@@ -576,26 +590,26 @@ def latencies(past: Past, refused: float = math.inf) -> dict[Envelope, float]:
         if message.kind in ANSWERS:
             first_replies.setdefault(repr(message["number"]), message)
 
-    seconds = {}
+    latency_by_order = {}
     for order in past.sent(CROWD, "Order"):
         reply = first_replies.get(repr(order["number"]))
         if reply is None:
-            seconds[order] = math.inf
+            latency_by_order[order] = math.inf
         elif reply.kind == "Done":
-            seconds[order] = (reply.delivered or 0) - order.time
+            latency_by_order[order] = (reply.delivered or 0) - order.time
         else:
-            seconds[order] = refused
-    return seconds
+            latency_by_order[order] = refused
+    return latency_by_order
 
 
 def tail_latency(trace: Trace) -> float:
     """Return the mean latency of the slowest 5% of the orders, in seconds."""
-    seconds = sorted(latencies(Past.of(trace), REFUSAL_LATENCY).values())
-    slowest = seconds[-math.ceil(len(seconds) / 20) :]
+    sorted_latencies = sorted(latencies(Past.of(trace), REFUSAL_LATENCY).values())
+    slowest = sorted_latencies[-math.ceil(len(sorted_latencies) / 20) :]
     return sum(slowest) / len(slowest)
 
 
 def late_share(trace: Trace, deadline: float) -> float:
     """Return the share of the orders that were not done within `deadline` seconds."""
-    seconds = latencies(Past.of(trace)).values()
-    return sum(latency > deadline for latency in seconds) / len(seconds)
+    order_latencies = latencies(Past.of(trace)).values()
+    return sum(latency > deadline for latency in order_latencies) / len(order_latencies)

@@ -166,24 +166,24 @@ def _check_amplification(past: Past, message: Envelope) -> Finding | None:
     if message.receiver != SERVER or client in (SERVER, DATABASE):
         return None
 
-    placed = past.memory["orders", client]
-    attempts = past.memory["attempts", client]
-    attempts.append(message)
-    for recent in (placed, attempts):
-        while recent and recent[0].time < past.now - WINDOW:
-            recent.popleft()
-    if len(attempts) <= MAX_AMPLIFICATION * len(placed) + BURST:
+    order_times = past.memory["orders", client]
+    attempt_times = past.memory["attempts", client]
+    attempt_times.append(message)
+    for recent_times in (order_times, attempt_times):
+        while recent_times and recent_times[0].time < past.now - WINDOW:
+            recent_times.popleft()
+    if len(attempt_times) <= MAX_AMPLIFICATION * len(order_times) + BURST:
         return None
 
     text = (
-        f"{client} sent {len(attempts)} requests for {len(placed)} orders within "
+        f"{client} sent {len(attempt_times)} requests for {len(order_times)} orders within "
         f"{min(WINDOW, past.now):.0f} s"
     )
-    retry_count = len(attempts) - len(placed)
-    rejected = past.received(client, "Busy", since=past.now - WINDOW)
-    if len(rejected) > retry_count / 2:
+    retry_count = len(attempt_times) - len(order_times)
+    rejections = past.received(client, "Busy", since=past.now - WINDOW)
+    if len(rejections) > retry_count / 2:
         hint = (
-            f"The server rejected {len(rejected)} of them. What limits retries after Busy while "
+            f"The server rejected {len(rejections)} of them. What limits retries after Busy while "
             "others succeed?"
         )
         return Finding(text, [client, SERVER], hint, "retries-rejections")
@@ -243,41 +243,43 @@ CAUSES = {  # diagnosis -> what happened to the orders that failed, and a hint
 }
 
 
-def _cause(past: Past, order: Order) -> str:
+def _failure_cause(past: Past, order: Order) -> str:
     """Return why an order failed, as a key of `CAUSES`."""
     attempts = order.attempts
-    forwarded = order.sent("Order", to=DATABASE)
+    forwarded_messages = order.sent("Order", to=DATABASE)
     if not attempts:
         return "not-sent"
     if order.lossy and len(attempts) == 1:
         return "no-retry"
-    if not forwarded:
+    if not forwarded_messages:
         return "rejected" if order.sent("Busy", SERVER) else "not-forwarded"
     done_at = min((reply.time for reply in order.sent("Done", DATABASE)), default=past.now)
-    return "backlog" if done_at - forwarded[0].time > BACKLOG_TIME else "too-late"
+    return "backlog" if done_at - forwarded_messages[0].time > BACKLOG_TIME else "too-late"
 
 
 def _check_failures(past: Past, lossy: bool, share: float) -> Finding | None:
     """Check the failures in normal operation, among either the lossy orders or the others."""
     begin, end = phases(past)[-1]
-    placed = [order for order in orders(past, begin, end) if order.lossy == lossy]
-    failed = [order for order in placed if not order.in_time]
-    if len(failed) <= CHANCE_FAILURES + share * len(placed):
+    placed_orders = [order for order in orders(past, begin, end) if order.lossy == lossy]
+    failed_orders = [order for order in placed_orders if not order.in_time]
+    if len(failed_orders) <= CHANCE_FAILURES + share * len(placed_orders):
         return None
 
-    causes = [_cause(past, order) for order in failed]
+    causes = [_failure_cause(past, order) for order in failed_orders]
     cause, count = Counter(causes).most_common(1)[0]
     fate, hint = CAUSES[cause]
     text = (
-        f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed)} of {len(placed)} "
-        "orders failed"
+        f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed_orders)} of "
+        f"{len(placed_orders)} orders failed"
     )
     if lossy:
         text += " after their first attempt or reply was lost"
     text += f"; {count} of them {fate}"
-    example = failed[causes.index(cause)]
-    last = example.messages[-1]
-    return Finding(text, [last.sender, last.receiver], hint, cause, at=last.step)
+    example = failed_orders[causes.index(cause)]
+    last_message = example.messages[-1]
+    return Finding(
+        text, [last_message.sender, last_message.receiver], hint, cause, at=last_message.step
+    )
 
 
 availability.on_end(lambda past: _check_failures(past, lossy=False, share=MAX_FAILURE_SHARE))
@@ -292,21 +294,25 @@ def attempts_per_order(trace: Trace) -> float:
     past = Past.of(trace)
     begin, end = phases(past)[1]
     sent = [message for message in past.sent(since=begin) if message.time < end]
-    attempts = sum(message.receiver == SERVER and message.sender != DATABASE for message in sent)
-    placed = sum(message.sender == CROWD and message.kind == "Order" for message in sent)
-    return attempts / placed
+    attempt_count = sum(
+        message.receiver == SERVER and message.sender != DATABASE for message in sent
+    )
+    order_count = sum(message.sender == CROWD and message.kind == "Order" for message in sent)
+    return attempt_count / order_count
 
 
 def time_to_recover(trace: Trace) -> float:
     """Return the seconds from the end of the trouble to the last failure of the outage."""
     past = Past.of(trace)
     _, repaired_at = phases(past)[1]
-    placed = orders(past, repaired_at, math.inf)
+    placed_orders = orders(past, repaired_at, math.inf)
     recovered_at = repaired_at
-    for start in range(len(placed)):
-        failed = [order for order in placed[start : start + OUTAGE_SAMPLE] if not order.in_time]
-        if len(failed) >= OUTAGE_FAILURES:
-            recovered_at = max(recovered_at, failed[-1].placed)
+    for start in range(len(placed_orders)):
+        failed_orders = [
+            order for order in placed_orders[start : start + OUTAGE_SAMPLE] if not order.in_time
+        ]
+        if len(failed_orders) >= OUTAGE_FAILURES:
+            recovered_at = max(recovered_at, failed_orders[-1].placed)
     return recovered_at - repaired_at
 
 

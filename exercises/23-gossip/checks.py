@@ -108,10 +108,10 @@ def settle(s: Scenario) -> None:
     read(s)
 
 
-def distinct_elements(s: Scenario, number: int) -> list[int]:
+def distinct_elements(s: Scenario, element_count: int) -> list[int]:
     """Return random elements. One is 0, which exposes code that takes it for no element."""
-    elements = [0, *s.random.sample(range(1, 100), number - 1)]
-    return s.random.sample(elements, number)
+    elements = [0, *s.random.sample(range(1, 100), element_count - 1)]
+    return s.random.sample(elements, element_count)
 
 
 @scenario
@@ -132,18 +132,18 @@ def heals(s: Scenario) -> None:
     In half of the runs, the isolated replica adds another element after the partition has healed,
     so the others may hear of that add before the earlier ones.
     """
-    alone, *rest = s.others()
+    isolated_node, *other_nodes = s.others()
     elements = distinct_elements(s, 6)
-    add(s, alone, elements.pop())
+    add(s, isolated_node, elements.pop())
     s.wait(0.3)
-    s.isolate(alone)
-    for node in (alone, alone, *rest):
+    s.isolate(isolated_node)
+    for node in (isolated_node, isolated_node, *other_nodes):
         add(s, node, elements.pop())
     read(s)
     s.wait(LONG_PARTITION if s.cluster.seed % 2 else 1.0)
     s.cluster.heal()
     if s.cluster.seed % 4 < 2:
-        add(s, alone, elements.pop())
+        add(s, isolated_node, elements.pop())
     settle(s)
 
 
@@ -169,25 +169,25 @@ def removes(s: Scenario) -> None:
 
     One element was added twice, one is added again, and one is removed before it exists.
     """
-    first, second, stale = s.others()
-    once, twice, again, absent, kept = distinct_elements(s, 5)
-    remove(s, second, absent)
+    first, second, stale_node = s.others()
+    added_once, added_twice, added_again, never_added, kept_element = distinct_elements(s, 5)
+    remove(s, second, never_added)
     s.isolate(first)
     for node, element in (
-        (first, once),
-        (first, twice),
-        (stale, twice),
-        (stale, again),
-        (first, kept),
+        (first, added_once),
+        (first, added_twice),
+        (stale_node, added_twice),
+        (stale_node, added_again),
+        (first, kept_element),
     ):
         add(s, node, element)
     s.cluster.heal()
     settle(s)
-    s.isolate(stale)
-    for element in (once, twice, again):
+    s.isolate(stale_node)
+    for element in (added_once, added_twice, added_again):
         remove(s, second, element)
-    add(s, second, again)
-    add(s, first, absent)
+    add(s, second, added_again)
+    add(s, first, never_added)
     read(s)
     s.wait(LONG_PARTITION if s.cluster.seed % 2 else 0.5)
     s.cluster.heal()
@@ -206,22 +206,22 @@ def conflicts(s: Scenario) -> None:
     elements = distinct_elements(s, 5)
     # The adder adds `before` and `unseen` before the removes, and `after` after them. The remover
     # has never seen `unseen`. Every replica removes `both`, and only the remover updates `cycled`.
-    before, after, unseen, both, cycled = elements
-    for element in (before, after, both, cycled):
+    early_element, late_element, unseen_element, shared_element, cycled_element = elements
+    for element in (early_element, late_element, shared_element, cycled_element):
         add(s, s.random.choice([adder, remover]), element)
     settle(s)
     s.cluster.partition({adder}, {remover}, {third})
-    add(s, adder, before)
-    add(s, adder, unseen)
-    add(s, remover, cycled)
+    add(s, adder, early_element)
+    add(s, adder, unseen_element)
+    add(s, remover, cycled_element)
     for element in elements:
         remove(s, remover, element)
         add(s, remover, element)
         remove(s, remover, element)
-    add(s, adder, after)
+    add(s, adder, late_element)
     for node in (third, adder):
-        remove(s, node, both)
-    add(s, adder, both)
+        remove(s, node, shared_element)
+    add(s, adder, shared_element)
     s.cluster.heal()
     settle(s)
 
@@ -233,15 +233,22 @@ def restarts(s: Scenario) -> None:
     Later, all replicas restart, and none can ask another.
     """
     node, other, _ = s.others()
-    own, again, learned, gone = distinct_elements(s, 4)
-    add(s, node, again)
-    add(s, other, learned)
-    add(s, other, gone)
+    own_element, added_again, learned_element, removed_element = distinct_elements(s, 4)
+    add(s, node, added_again)
+    add(s, other, learned_element)
+    add(s, other, removed_element)
     settle(s)
     s.isolate(node)
-    for update, element in ((remove, again), (add, again), (add, own), (remove, gone)):
+    for update, element in (
+        (remove, added_again),
+        (add, added_again),
+        (add, own_element),
+        (remove, removed_element),
+    ):
         update(s, node, element)
-        if element == again:  # if this add is lost before the restart, the disk is not to blame
+        if (
+            element == added_again
+        ):  # if this add is lost before the restart, the disk is not to blame
             read(s, node)
         s.restart(node)
         read(s, node)
@@ -278,9 +285,9 @@ def load(s: Scenario, target: Cost) -> bool:
     start = s.now
     end = start + LOAD_SECONDS
 
-    operations = round(LOAD_RATE * LOAD_SECONDS)
+    operation_count = round(LOAD_RATE * LOAD_SECONDS)
     requests: list[tuple[str, str, dict[str, int]]] = []
-    for index, element in enumerate(s.random.sample(range(100, 1000), operations)):
+    for index, element in enumerate(s.random.sample(range(100, 1000), operation_count)):
         node = s.random.choice(nodes)
         if index % 2:
             requests.append((node, "Read", {}))
@@ -293,12 +300,12 @@ def load(s: Scenario, target: Cost) -> bool:
         _send_requests(s, PROBE, probe_pause, ((node, "Read", {}) for node in cycle(nodes)))
     )
 
-    message_limit = 2 * target.messages * operations
+    message_limit = 2 * target.messages * operation_count
     while s.now < end + 1.2 * target.maximum:  # until a late add has clearly missed the target
         s.wait(0.2)
         if s.now < end and _message_counts(s, since=start).total() > message_limit:
             return False
-        if s.now > end and _agree(read(s)):
+        if s.now > end and _values_agree(read(s)):
             break
     s.stop(probes)
     return True
@@ -314,7 +321,7 @@ def _message_counts(s: Scenario, since: float) -> Counter[str | None]:
     )
 
 
-def _agree(values: list[Any]) -> bool:
+def _values_agree(values: list[Any]) -> bool:
     """Return whether these replies are lists with the same elements, whatever their types."""
     if not all(isinstance(value, list) for value in values):
         return False
@@ -334,31 +341,31 @@ def under_load(target: Cost) -> Callable[[Cluster], None]:
     def broadcast(s: Scenario) -> None:
         if not load(s, target):
             return
-        counts = _message_counts(s, since=0.0)
-        busiest = max(s.nodes(), key=lambda node: counts[node])
+        sent_counts = _message_counts(s, since=0.0)
+        busiest = max(s.nodes(), key=lambda node: sent_counts[node])
         survivors = s.others(busiest)
-        alone, other, *_ = survivors
+        isolated_node, other, *_ = survivors
 
         # One replica misses an add whose origin then crashes.
-        s.isolate(alone)
+        s.isolate(isolated_node)
         add(s, busiest, 1)
         s.wait(0.4)
         s.crash(busiest)
 
         # Element 2 is added twice and removed concurrently. Each replica adds one of its own.
         s.cluster.partition(*({node} for node in survivors))
-        add(s, alone, 2)
+        add(s, isolated_node, 2)
         add(s, other, 2)
         for element, node in enumerate(survivors, start=3):
             add(s, node, element)
-        remove(s, alone, 2)
+        remove(s, isolated_node, 2)
         s.restart(*survivors)
-        read(s, alone)
+        read(s, isolated_node)
         s.wait(0.2)
 
         s.cluster.heal()
         deadline = s.now + SETTLE
-        while s.now <= deadline and not _agree(read(s)):
+        while s.now <= deadline and not _values_agree(read(s)):
             s.wait(0.25)
         if s.now > deadline:
             read(s)

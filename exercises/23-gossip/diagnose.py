@@ -91,28 +91,28 @@ class Knowledge:
     def learn(self, call: Call) -> None:
         """Record what a valid reply proves."""
         assert call.reply is not None
-        possible = self.possible_for(call)
-        before = self.certain_at[call]
-        seen = 0
-        removed = 0
+        possible_bits = self.possible_for(call)
+        certain_before = self.certain_at[call]
+        seen_bits = 0
+        removed_bits = 0
         if call.kind == "Read":
-            returned = set(call.reply["value"])
+            returned_elements = set(call.reply["value"])
             for element, adds in self.adds.items():
-                if element not in returned:
-                    removed |= _bits(adds) & before.seen
+                if element not in returned_elements:
+                    removed_bits |= _bits(adds) & certain_before.seen
                     continue
                 # If only one add can explain the element, the replica must have seen that one.
-                explanations = _bits(adds) & possible & ~before.removed
+                explanations = _bits(adds) & possible_bits & ~certain_before.removed
                 if explanations.bit_count() == 1:
-                    seen |= explanations
+                    seen_bits |= explanations
             self.last_read[call.node] = call
         else:
-            self.updates[call].observed = possible
+            self.updates[call].observed = possible_bits
             if call.kind == "Add":
-                seen = self.updates[call].bit
+                seen_bits = self.updates[call].bit
             else:
-                removed = _bits(self.adds[call.request["element"]]) & before.seen
-        self.certain[call.node] = self.certain[call.node].union(Certain(seen, removed))
+                removed_bits = _bits(self.adds[call.request["element"]]) & certain_before.seen
+        self.certain[call.node] = self.certain[call.node].union(Certain(seen_bits, removed_bits))
 
     def possible_for(self, call: Call) -> int:
         """Return the updates that may have influenced the reply to a call."""
@@ -120,13 +120,13 @@ class Knowledge:
 
     def visible_to(self, read: Call, updates: list[Update]) -> list[Update]:
         """Select the updates that may have influenced a read."""
-        possible = self.possible_for(read)
-        return [update for update in updates if update.bit & possible]
+        possible_bits = self.possible_for(read)
+        return [update for update in updates if update.bit & possible_bits]
 
     def may_observe(self, later: Update, earlier: Update) -> bool:
         """Return whether the replica that executed `later` may have seen `earlier` by then."""
-        observed = self.possible[later.call.node] if later.observed is None else later.observed
-        return bool(earlier.bit & observed)
+        observed_bits = self.possible[later.call.node] if later.observed is None else later.observed
+        return bool(earlier.bit & observed_bits)
 
     def missing(self, read: Call, certain: Certain) -> Update | None:
         """Return an add that the read must reflect but lacks, if there is one.
@@ -204,8 +204,8 @@ def why_present(past: Past, knowledge: Knowledge, read: Call, element: int) -> C
     """Explain why a read has an element that its replica must know to be removed."""
     if cause := _blame_restart(past, knowledge, read.node, element):
         return cause
-    previous = knowledge.last_read.get(read.node)
-    if previous and element not in elements(previous):
+    previous_read = knowledge.last_read.get(read.node)
+    if previous_read and element not in elements(previous_read):
         hint = "Its previous read lacked the element. What if a message brings the old add again?"
         return "resurrected", hint
     hint = (

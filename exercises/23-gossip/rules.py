@@ -85,13 +85,13 @@ def _is_set_of_ints(value: object) -> bool:
 @valid_replies.on_reply()
 def _check_reply(past: Past, call: Call) -> Finding | None:
     assert call.reply is not None
-    expected = f"{call.kind}Ok"
+    expected_kind = f"{call.kind}Ok"
     is_read = call.kind == "Read"
-    if call.reply["$"] == expected and (not is_read or _is_set_of_ints(call.reply["value"])):
+    if call.reply["$"] == expected_kind and (not is_read or _is_set_of_ints(call.reply["value"])):
         return None
     reply = brief(call.answer.message if call.answer else None, 80)
     text = f"{call.node} replies to {call.kind} with {reply}"
-    hint = f"Return {expected}"
+    hint = f"Return {expected_kind}"
     if is_read:
         hint += ", with each element once"
     return Finding(text, [call.node], hint, "wrong-reply")
@@ -154,8 +154,8 @@ def _check_convergence(past: Past, call: Call) -> Finding | None:
         ]
         if finding := _check_up_to_date(past, call, certain) or _check_agreement(call, other_reads):
             return finding
-        seen = certain.seen & knowledge.possible_for(call)
-        knowledge.certain[call.node] = Certain(seen, certain.removed)
+        seen_bits = certain.seen & knowledge.possible_for(call)
+        knowledge.certain[call.node] = Certain(seen_bits, certain.removed)
     knowledge.learn(call)  # last, because the diagnoses of all rules need what was known before
     return None
 
@@ -170,9 +170,9 @@ def _check_up_to_date(past: Past, read: Call, certain: Certain) -> Finding | Non
     knowledge = _knowledge(past)
     text = f"after {SETTLE:g} quiet seconds, {read.node} "
     if update := knowledge.missing(read, certain):
-        added = update.call.request["element"]
-        text += f"lacks {added}, although no remove has observed {update}"
-        if removes := knowledge.visible_to(read, knowledge.removes[added]):
+        added_element = update.call.request["element"]
+        text += f"lacks {added_element}, although no remove has observed {update}"
+        if removes := knowledge.visible_to(read, knowledge.removes[added_element]):
             hint = (
                 f"Has {removes[-1]} cancelled an add that it had not seen, or has the add not "
                 "arrived?"
@@ -189,21 +189,21 @@ def _check_up_to_date(past: Past, read: Call, certain: Certain) -> Finding | Non
 
 def _check_agreement(read: Call, other_reads: list[Call]) -> Finding | None:
     for other in other_reads:
-        disputed = set(elements(read)) ^ set(elements(other))
-        if not disputed:
+        disputed_elements = set(elements(read)) ^ set(elements(other))
+        if not disputed_elements:
             continue
-        element = min(disputed)
-        has = read if element in elements(read) else other
-        lacks = other if has is read else read
+        element = min(disputed_elements)
+        read_with_element = read if element in elements(read) else other
+        read_without_element = other if read_with_element is read else read
         text = (
-            f"after {SETTLE:g} quiet seconds, {has.node} returns {element}, but {lacks.node} does "
-            "not"
+            f"after {SETTLE:g} quiet seconds, {read_with_element.node} returns {element}, but "
+            f"{read_without_element.node} does not"
         )
         hint = (
             "Does every stored update reach every replica, and is the result independent of their "
             "order?"
         )
-        return Finding(text, [has.node, lacks.node], hint, "diverged")
+        return Finding(text, [read_with_element.node, read_without_element.node], hint, "diverged")
     return None
 
 
@@ -250,8 +250,8 @@ def _median_and_longest_delay(past: Past) -> tuple[Delay, Delay]:
                 latency = read.answer.time - add.time - CLIENT_LATENCY
                 if latency > longest:
                     delays[element] = Delay(latency, add, read)
-    ranked = sorted(delays.values(), key=lambda delay: delay.seconds)
-    return ranked[len(ranked) // 2], ranked[-1]
+    sorted_delays = sorted(delays.values(), key=lambda delay: delay.seconds)
+    return sorted_delays[len(sorted_delays) // 2], sorted_delays[-1]
 
 
 def _messages_per_operation(past: Past) -> float:
@@ -260,9 +260,9 @@ def _messages_per_operation(past: Past) -> float:
     end = start + LOAD_SECONDS
     since = start + WARM_UP if past.now >= end else start
     sent = past.sent(since=since)
-    messages = sum(message.receiver in past.nodes and message.time < end for message in sent)
-    operations = sum(call.time >= since for call in _load_calls(past))
-    return messages / operations
+    message_count = sum(message.receiver in past.nodes and message.time < end for message in sent)
+    operation_count = sum(call.time >= since for call in _load_calls(past))
+    return message_count / operation_count
 
 
 def cost(past: Past) -> Cost:

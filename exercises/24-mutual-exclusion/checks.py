@@ -123,8 +123,12 @@ def explain_lock(counterexample: Counterexample) -> Explanation:
     """Explain what a counterexample shows about a lock."""
     run = counterexample.run
     if counterexample.property == "Mutual exclusion":
-        inside = [process for process, phase in enumerate(run.phases) if phase == CRITICAL]
-        return _why_both_entered({process: _last_acquire(run.steps[process]) for process in inside})
+        critical_processes = [
+            process for process, phase in enumerate(run.phases) if phase == CRITICAL
+        ]
+        return _why_both_entered(
+            {process: _last_acquire(run.steps[process]) for process in critical_processes}
+        )
     if counterexample.property == "Deadlock freedom":
         return _why_deadlocked(run.phases)
     if counterexample.property == "Starvation freedom":
@@ -157,11 +161,11 @@ def _last_acquire(steps: Sequence[MemoryStep]) -> list[MemoryStep]:
 
 def _why_both_entered(acquires: dict[int, list[MemoryStep]]) -> Explanation:
     """Find a common mistake in the steps by which each process entered the critical section."""
-    written = {
+    written_registers = {
         process: [step.place for step in steps if step.op == "write"]
         for process, steps in acquires.items()
     }
-    for process, registers in written.items():
+    for process, registers in written_registers.items():
         if not registers:
             fact = f"p{process} entered without having written anything"
             return "no-write", fact, "How can the others know that it wants to enter?"
@@ -171,8 +175,8 @@ def _why_both_entered(acquires: dict[int, list[MemoryStep]]) -> Explanation:
             hint = "What can another process do between that read and the write?"
             return "reads-first", fact, hint
 
-    written_by_all = set.intersection(*(set(registers) for registers in written.values()))
-    for process, registers in written.items():
+    written_by_all = set.intersection(*(set(registers) for registers in written_registers.values()))
+    for process, registers in written_registers.items():
         if registers[0] in written_by_all:
             fact = f"p{process} first wrote a register that the other writes too"
             hint = (
@@ -274,9 +278,9 @@ class Clients:
         """Run one operation whose majority excludes the `slow` replicas. Return whether it ends."""
         for other in slow:
             self.s.cluster.link(replica, other, one_way=True, latency=SLOW_LATENCY)
-        ended = self.wait(self.request(replica, write=write))
+        has_ended = self.wait(self.request(replica, write=write))
         self.s.cluster.link(replica, one_way=True, latency=None)
-        return ended
+        return has_ended
 
 
 # Each of the next three functions is a phase of the scenario `register`, and
@@ -307,17 +311,17 @@ def _changing_majorities(s: Scenario, clients: Clients) -> bool:
 
 def _unfinished_write(s: Scenario, clients: Clients) -> bool:
     """Let a write reach one other replica long before the rest, and ask different majorities."""
-    writer, near, *far = s.others()
-    for replica in far:
+    writer, near_replica, *far_replicas = s.others()
+    for replica in far_replicas:
         s.cluster.link(writer, replica, one_way=True, latency=SLOW_LATENCY)
     slow_write = clients.request(writer, write=True)
     s.wait(SLOW_LATENCY + 0.06)  # until its first phase has ended, and `near` has the value
 
     # Mostly reads follow. Some of them see the new value at `near`, and the others avoid it.
-    for replica in (s.random.choice([near, *far]), *s.others(among=far)):
-        write = s.random.random() < 0.15
-        slow = [writer, s.random.choice([near, near, *far])]
-        if not clients.run_avoiding(replica, slow, write=write):
+    for replica in (s.random.choice([near_replica, *far_replicas]), *s.others(among=far_replicas)):
+        is_write = s.random.random() < 0.15
+        slow_replicas = [writer, s.random.choice([near_replica, near_replica, *far_replicas])]
+        if not clients.run_avoiding(replica, slow_replicas, write=is_write):
             break
     s.repair()
     return clients.wait(slow_write)

@@ -42,33 +42,34 @@ def _value(call: Call) -> object:
     return call.reply["value"] if call.reply else None
 
 
-def _newer_operation(read: Call, finished: list[Call]) -> Call | None:
+def _newer_operation(read: Call, finished_calls: list[Call]) -> Call | None:
     """Return a finished operation, preferably a write, whose value is newer than the read's."""
     value = _value(read)
     # Another value is newer if its operation began after one with this value had ended.
-    ends = [call.end_seq or 0 for call in finished if _value(call) == value]
-    established = min(ends, default=read.seq)
-    newer = [
+    end_seqs = [call.end_seq or 0 for call in finished_calls if _value(call) == value]
+    established_seq = min(end_seqs, default=read.seq)
+    newer_calls = [
         call
-        for call in finished
-        if _value(call) not in (None, value) and (value is None or established < call.seq)
+        for call in finished_calls
+        if _value(call) not in (None, value) and (value is None or established_seq < call.seq)
     ]
-    writes = [call for call in newer if call.kind == "Write"]
-    candidates = writes or newer
+    writes = [call for call in newer_calls if call.kind == "Write"]
+    candidates = writes or newer_calls
     return candidates[-1] if candidates else None
 
 
 def _why_stale(past: Past, read: Call) -> Cause | None:
     """Explain a read that returns an older value than an operation that ended before it."""
-    finished = [call for call in past.calls if call.reply and (call.end_seq or 0) < read.seq]
-    other = _newer_operation(read, finished)
-    if other is None:
+    finished_calls = [call for call in past.calls if call.reply and (call.end_seq or 0) < read.seq]
+    newer_call = _newer_operation(read, finished_calls)
+    if newer_call is None:
         return None
     old_value = repr(_value(read))
-    new_value = repr(_value(other))
-    verb = "written" if other.kind == "Write" else "read"
+    new_value = repr(_value(newer_call))
+    past_action = "written" if newer_call.kind == "Write" else "read"
     text = (
-        f"{read.client} reads {old_value}, although {other.client} had already {verb} {new_value}"
+        f"{read.client} reads {old_value}, although {newer_call.client} had already {past_action} "
+        f"{new_value}"
     )
 
     updates = reversed(past.sent(kind="Update"))  # so that each value keeps its first tag
@@ -81,7 +82,7 @@ def _why_stale(past: Past, read: Call) -> Cause | None:
         )
         return text, "same-tag", hint
     if isinstance(old_tag, list) and isinstance(new_tag, list):
-        is_new_number_too_low = other.kind == "Write" and old_tag[:1] >= new_tag[:1]
+        is_new_number_too_low = newer_call.kind == "Write" and old_tag[:1] >= new_tag[:1]
         if is_new_number_too_low:
             hint = (
                 f"The later write has the tag {new_tag}, and the earlier one has {old_tag}. How "
@@ -90,7 +91,7 @@ def _why_stale(past: Past, read: Call) -> Cause | None:
             return text, "tag-too-low", hint
 
     writes = {repr(_value(call)): call for call in past.calls if call.kind == "Write"}
-    if new_value in writes and writes[new_value] not in finished:
+    if new_value in writes and writes[new_value] not in finished_calls:
         hint = "That write was still in progress. What must a read do before it returns a value?"
         return text, "new-then-old", hint
     hint = "Two majorities overlap. Do both operations wait for one, and does the higher tag win?"

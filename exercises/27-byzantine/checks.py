@@ -108,7 +108,7 @@ def plan_rounds(s: Scenario) -> list[RoundPlan]:
     """
     rng = s.rng("plot")
     nodes = members(s)
-    correct = correct_nodes(s)
+    correct_ids = correct_nodes(s)
     f = (len(nodes) - 1) // 3
     plan: list[RoundPlan] = []
     locks: dict[str, tuple[str, int]] = {}  # node -> the value and round that it is to lock on
@@ -116,27 +116,29 @@ def plan_rounds(s: Scenario) -> list[RoundPlan]:
         turn = round % len(nodes)
         proposer = nodes[turn]
         value, valid_round = locks.get(proposer, (values(s)[turn], -1))
-        if proposer not in correct and plan and rng.random() < 0.8:
+        if proposer not in correct_ids and plan and rng.random() < 0.8:
             # A faulty proposer revives an earlier value, and may lie about its round.
-            earlier = rng.randrange(round)
-            value = plan[earlier].value
-            valid_round = rng.choice([earlier, earlier, -1, rng.randint(0, round)])
+            earlier_round = rng.randrange(round)
+            value = plan[earlier_round].value
+            valid_round = rng.choice([earlier_round, earlier_round, -1, rng.randint(0, round)])
 
         # Usually f nodes miss the proposal, the most that a quorum can do without. Usually they
         # are those whose lock on another value would be in the way.
-        voters = [node for node in correct if node != proposer]
+        voters = [node for node in correct_ids if node != proposer]
         voters = rng.sample(voters, len(voters))
         if rng.random() < 0.7:
-            opposed = [node for node in voters if node in locks and locks[node][0] != value]
-            voters = opposed + [node for node in voters if node not in opposed]
-        unaware = voters[: rng.choice([0, *[f] * 8, f + 1])]
+            opposed_voters = [node for node in voters if node in locks and locks[node][0] != value]
+            voters = opposed_voters + [node for node in voters if node not in opposed_voters]
+        unaware_nodes = voters[: rng.choice([0, *[f] * 8, f + 1])]
 
         # Usually too few nodes lock for the round to reach a decision.
-        aware = [node for node in correct if node not in unaware]
-        locking = rng.sample(aware, min(len(aware), rng.choice([0, 1, f, f, f + 1])))
-        for node in locking:
+        aware_nodes = [node for node in correct_ids if node not in unaware_nodes]
+        locking_nodes = rng.sample(
+            aware_nodes, min(len(aware_nodes), rng.choice([0, 1, f, f, f + 1]))
+        )
+        for node in locking_nodes:
             locks[node] = (value, round)
-        plan.append(RoundPlan(value, valid_round, unaware, locking))
+        plan.append(RoundPlan(value, valid_round, unaware_nodes, locking_nodes))
     return plan
 
 
@@ -155,8 +157,10 @@ class DelaysByRound(Nemesis):
     def run(self, attack: Attack) -> Process:
         s = attack.s
         plan = plan_rounds(s)
-        held = {node: list(self._patterns(attack, node, plan)) for node in s.nodes("Validator")}
-        for node, patterns in held.items():
+        withheld_patterns = {
+            node: list(self._patterns(attack, node, plan)) for node in s.nodes("Validator")
+        }
+        for node, patterns in withheld_patterns.items():
             withhold(s, node, *patterns)
 
         # As the rounds pass, release most messages of earlier rounds, and all if nodes are stuck.
@@ -164,11 +168,13 @@ class DelaysByRound(Nemesis):
             has_precommitted = yield Until(precommit_in(s, round), 0.6)
             if all_decided(s):
                 continue
-            for node, patterns in held.items():
-                current = [fields for fields in patterns if fields["round"] >= round]
-                if current != patterns and (not has_precommitted or attack.rng.random() < 0.7):
-                    held[node] = current
-                    withhold(s, node, *current)
+            for node, patterns in withheld_patterns.items():
+                current_patterns = [fields for fields in patterns if fields["round"] >= round]
+                if current_patterns != patterns and (
+                    not has_precommitted or attack.rng.random() < 0.7
+                ):
+                    withheld_patterns[node] = current_patterns
+                    withhold(s, node, *current_patterns)
 
     def _patterns(self, attack: Attack, node: str, plan: list[RoundPlan]) -> Iterator[Pattern]:
         """Yield what to withhold from a node.
@@ -294,12 +300,16 @@ betrayal = Rule("The traitor wins", "Two correct Hasty nodes decide different va
 
 @betrayal.on_end
 def _check_disagreement(past: Past) -> Finding | None:
-    traitor, *correct = past.nodes
-    decisions = [past.state[node]["decision"] for node in correct]
-    decided = [value for value in decisions if value is not None]
-    if len(set(decided)) > 1:
+    traitor, *correct_ids = past.nodes
+    decisions = [past.state[node]["decision"] for node in correct_ids]
+    decided_values = [value for value in decisions if value is not None]
+    if len(set(decided_values)) > 1:
         return None
-    text = f"every node that decides agrees on {decided[0]!r}" if decided else "no node decides"
+    text = (
+        f"every node that decides agrees on {decided_values[0]!r}"
+        if decided_values
+        else "no node decides"
+    )
     messages = [message for message in past.sent(traitor) if message.kind in invariants.KINDS]
     if not all(past.verify(message.fields) for message in messages):
         hint = "A message of yours has no valid signature. You can sign only in your own name"
@@ -353,13 +363,13 @@ def twins(s: Scenario) -> None:
     """
     s.cluster.twin("n1")
     begin(s)
-    misled = s.others("n1", "n1'")[: s.cluster.seed % 3]
-    if misled:
+    misled_nodes = s.others("n1", "n1'")[: s.cluster.seed % 3]
+    if misled_nodes:
         original_value = values(s)[0]
         twin_value = values(s)[4]  # the twin is the fifth node
         for node in s.nodes():
-            hidden = original_value if node in ("n1'", *misled) else twin_value
-            withhold(s, node, {"round": 0, "value": hidden})
+            hidden_value = original_value if node in ("n1'", *misled_nodes) else twin_value
+            withhold(s, node, {"round": 0, "value": hidden_value})
         until_round(s, 1)
     finish(s)
 
@@ -518,8 +528,8 @@ def last_moment(s: Scenario) -> None:
         turn = round % 4
         if turn < 2:
             proposer = f"n{turn + 1}"
-            at = TIMEOUT * (round + 0.8)
-            script.append(lie(s, "Prevote", round, values(s)[turn], to=[proposer], at=at))
+            send_time = TIMEOUT * (round + 0.8)
+            script.append(lie(s, "Prevote", round, values(s)[turn], to=[proposer], at=send_time))
     begin(s, script)
     s.wait(1.5 * TIMEOUT)
 
@@ -571,16 +581,18 @@ def random_script(s: Scenario, puppet: str) -> list[Lie]:
     script: list[Lie] = []
     for round, plan in enumerate(plan_rounds(s)[:active_rounds]):
         proposer = nodes[round % len(nodes)]
-        to = rng.sample(s.nodes("Validator"), rng.randint(1, 3))
+        receivers = rng.sample(s.nodes("Validator"), rng.randint(1, 3))
         at = rng.choice([0.0, 0.1 * round])
         if proposer == puppet:
-            proposed = plan.value if rng.random() < 0.9 else "junk"
-            script.append(lie(s, "Proposal", round, proposed, plan.valid_round, to=to, at=at))
+            proposed_value = plan.value if rng.random() < 0.9 else "junk"
+            script.append(
+                lie(s, "Proposal", round, proposed_value, plan.valid_round, to=receivers, at=at)
+            )
 
         # The puppet usually helps nodes to lock, but rarely to decide, which would end the run.
         prevote = plan.value if rng.random() < 0.9 else None
         precommit = plan.value if rng.random() < 0.2 else None
-        script += votes(s, round, prevote, precommit, to=to, at=at)
+        script += votes(s, round, prevote, precommit, to=receivers, at=at)
 
         if rng.random() < 0.3:  # a proposal out of turn, or messages in the names of others
             kind = rng.choice(["Proposal", *invariants.KINDS])

@@ -142,9 +142,9 @@ def chosen(choices: Any, name: str) -> Choice | None:
     listing = ", ".join(names)
     if not isinstance(choices, dict):
         raise LabkitError(f"`choices` must be a dict with an entry for each brief: {listing}")
-    unknown = [key for key in choices if key not in names]
-    if unknown and name not in choices:  # probably a misspelling
-        raise LabkitError(f"there is no brief {unknown[0]!r:.40}; the briefs are {listing}")
+    unknown_names = [key for key in choices if key not in names]
+    if unknown_names and name not in choices:  # probably a misspelling
+        raise LabkitError(f"there is no brief {unknown_names[0]!r:.40}; the briefs are {listing}")
     return None if choices.get(name) is None else Choice.of(choices[name])
 
 

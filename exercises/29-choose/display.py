@@ -48,10 +48,10 @@ def _card(body: str, text: str) -> Card:
 
 def _requirements_table(brief: Brief) -> str:
     if brief.workload.shared:
-        sharing = "all writers append to the same lists"
+        sharing_text = "all writers append to the same lists"
     else:
-        sharing = "each list has one writer"
-    clients = f"in {', '.join(brief.workload.clients)}; {sharing}"
+        sharing_text = "each list has one writer"
+    clients = f"in {', '.join(brief.workload.clients)}; {sharing_text}"
     return _table([("Clients", clients), *brief.requirements.items()])
 
 
@@ -117,17 +117,21 @@ def watch(choices: Any, name: str) -> Replay | Card:
     except LabkitError as error:
         return _nothing_to_run(str(error))
 
-    simulated = [measurement for measurement in measure(brief, choice) if measurement.outcome]
-    if not simulated:
+    simulated_measurements = [
+        measurement for measurement in measure(brief, choice) if measurement.outcome
+    ]
+    if not simulated_measurements:
         reason = f"this choice has {choice.servers} servers, and the budget is {brief.servers}"
         return _nothing_to_run(reason)
-    misses = [measurement for measurement in simulated if not measurement.met]
+    misses = [measurement for measurement in simulated_measurements if not measurement.met]
     outages = [
-        measurement for measurement in simulated if measurement.requirement == "Availability"
+        measurement
+        for measurement in simulated_measurements
+        if measurement.requirement == "Availability"
     ]
-    shown = (misses or outages)[0]
+    shown_measurement = (misses or outages)[0]
 
-    outcome = shown.outcome
+    outcome = shown_measurement.outcome
     assert outcome is not None
     if outcome.fault == "lag":
         cluster, _ = lagging(choice, outcome.region, trace=True)
@@ -137,5 +141,5 @@ def watch(choices: Any, name: str) -> Replay | Card:
         cluster,
         title=f"What happens {outcome.situation}?",
         start=outcome.struck - 0.01,
-        outcome=f"{shown.requirement}: {shown.text}.",
+        outcome=f"{shown_measurement.requirement}: {shown_measurement.text}.",
     )

@@ -95,7 +95,7 @@ class Brief:
                 availability += ", even in that region"
             else:
                 availability += ", except in a region that is cut off"
-        lost = f"at most {self.lost}" if self.lost else "no"
+        loss_limit_text = f"at most {self.lost}" if self.lost else "no"
 
         in_each_region = "in each region with clients"
         statements = {
@@ -106,7 +106,7 @@ class Brief:
         if self.throughput:
             statements["Throughput"] = f"at least {self.throughput:,} operations a second (model)"
         statements["Availability"] = availability
-        statements["Durability"] = f"{lost} acknowledged writes are lost in any run"
+        statements["Durability"] = f"{loss_limit_text} acknowledged writes are lost in any run"
         if self.fresh:
             statements["Consistency"] = "no read is stale in any run, even if some replicas lag"
         for name, limit in self.corruption_limits.items():
@@ -151,33 +151,37 @@ def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
     yield Measurement("Budget", choice.servers <= brief.servers, text, hint, "over-budget")
     if choice.servers > brief.servers:
         return
-    yield from _security(brief, choice)
+    yield from _measure_security(brief, choice)
     if brief.throughput:
         rate = throughput(choice)
         hint = "Which servers does each operation keep busy?"
         text = f"the servers manage {rate:,} operations a second"
         yield Measurement("Throughput", rate >= brief.throughput, text, hint, "saturated")
 
-    calm = run(choice, brief.workload)
-    yield _latency(calm, brief, "Write", "writer", brief.write_ms)
-    yield _latency(calm, brief, "Read", "reader", brief.read_ms)
-    loses_writes_without_faults = len(calm.lost) > brief.lost
+    calm_outcome = run(choice, brief.workload)
+    yield _measure_latency(calm_outcome, brief, "Write", "writer", brief.write_ms)
+    yield _measure_latency(calm_outcome, brief, "Read", "reader", brief.read_ms)
+    loses_writes_without_faults = len(calm_outcome.lost) > brief.lost
     if loses_writes_without_faults:
-        yield _durability(calm, brief)
+        yield _measure_durability(calm_outcome, brief)
 
-    faulty = list(_runs_with_faults(brief, choice))
-    worst = max(faulty, key=lambda outcome: outcome.waited(outcome.longest(brief.everywhere)))
-    yield _availability(worst, brief)
+    faulty_outcomes = list(_runs_with_faults(brief, choice))
+    worst_outcome = max(
+        faulty_outcomes, key=lambda outcome: outcome.waited(outcome.longest(brief.everywhere))
+    )
+    yield _measure_availability(worst_outcome, brief)
     if not loses_writes_without_faults:
-        yield _durability(max(calm, *faulty, key=lambda outcome: len(outcome.lost)), brief)
+        yield _measure_durability(
+            max(calm_outcome, *faulty_outcomes, key=lambda outcome: len(outcome.lost)), brief
+        )
 
     if brief.fresh:
-        outcomes = [calm, *faulty]
+        outcomes = [calm_outcome, *faulty_outcomes]
         for replica in choice.groups[0][1:]:
             _, outcome = lagging(choice, replica)
             outcomes.append(outcome)
-        stale = [outcome for outcome in outcomes if outcome.stale]
-        yield _consistency(stale[0] if stale else calm)
+        stale_outcomes = [outcome for outcome in outcomes if outcome.stale]
+        yield _measure_consistency(stale_outcomes[0] if stale_outcomes else calm_outcome)
 
 
 def _runs_with_faults(brief: Brief, choice: Choice) -> Iterator[Outcome]:
@@ -193,7 +197,7 @@ def _describe_share(share: float, prefix: str = "") -> str:
     return f"{prefix}{share:.0%} of the data" if share else "no data"
 
 
-def _security(brief: Brief, choice: Choice) -> Iterator[Measurement]:
+def _measure_security(brief: Brief, choice: Choice) -> Iterator[Measurement]:
     if choice.tls:
         hint = "Replicas believe each other. How many keys does one server have a say in?"
         diagnosis = "trusted-insider"
@@ -206,14 +210,16 @@ def _security(brief: Brief, choice: Choice) -> Iterator[Measurement]:
         yield Measurement(requirement, share <= limit, text, hint, diagnosis)
 
 
-def _latency(calm: Outcome, brief: Brief, name: str, kind: str, limit: float) -> Measurement:
+def _measure_latency(
+    calm_outcome: Outcome, brief: Brief, name: str, kind: str, limit: float
+) -> Measurement:
     """Measure the latency for the clients of this `kind` in the region where it is highest."""
-    region = max(brief.workload.clients, key=lambda region: calm.latency(kind, region))
-    median = calm.latency(kind, region)
+    region = max(brief.workload.clients, key=lambda region: calm_outcome.latency(kind, region))
+    median = calm_outcome.latency(kind, region)
     result = f"takes {median:g} ms" if median < inf else "never gets a reply"
     text = f"a {name.lower()} from {region} {result}"
 
-    requests = [request for request in calm.history if request.client == f"{region}-{kind}"]
+    requests = [request for request in calm_outcome.history if request.client == f"{region}-{kind}"]
     timed_out = [request for request in requests if request.timeouts]
     if 2 * len(timed_out) >= len(requests):
         hint = "Requests time out although nothing has failed. How long does one attempt need?"
@@ -226,33 +232,41 @@ def _latency(calm: Outcome, brief: Brief, name: str, kind: str, limit: float) ->
             "server wait for others before it replies?"
         )
         diagnosis = "far"
-    return Measurement(f"{name} latency", median <= limit, text, hint, diagnosis, outcome=calm)
+    return Measurement(
+        f"{name} latency", median <= limit, text, hint, diagnosis, outcome=calm_outcome
+    )
 
 
-def _availability(outcome: Outcome, brief: Brief) -> Measurement:
-    longest = outcome.longest(brief.everywhere)
-    waited = outcome.waited(longest)
-    if longest.end == inf and waited > LONGEST_OUTAGE:
-        text = f"{outcome.situation}, {longest.client} still has no reply after {waited:g} s"
+def _measure_availability(outcome: Outcome, brief: Brief) -> Measurement:
+    longest_request = outcome.longest(brief.everywhere)
+    waited_seconds = outcome.waited(longest_request)
+    if longest_request.end == inf and waited_seconds > LONGEST_OUTAGE:
+        text = (
+            f"{outcome.situation}, {longest_request.client} still has no reply after "
+            f"{waited_seconds:g} s"
+        )
         hint = (
             "Which replicas can it still reach? Are they enough, and does the timeout let them "
             "answer?"
         )
         diagnosis = "blocked"
     else:
-        text = f"{outcome.situation}, {longest.client} waits {waited:g} s"
+        text = f"{outcome.situation}, {longest_request.client} waits {waited_seconds:g} s"
         hint = "What has to time out, and how often, before this client is served again?"
         diagnosis = "slow-failover"
-    met = waited <= brief.outage
-    return Measurement("Availability", met, text, hint, diagnosis, outcome=outcome)
+    is_met = waited_seconds <= brief.outage
+    return Measurement("Availability", is_met, text, hint, diagnosis, outcome=outcome)
 
 
-def _durability(outcome: Outcome, brief: Brief) -> Measurement:
-    lost = len(outcome.lost)
+def _measure_durability(outcome: Outcome, brief: Brief) -> Measurement:
+    lost_count = len(outcome.lost)
     text = "no run loses a write"
-    if lost:
-        written = len(outcome.writes)
-        text = f"{outcome.situation}, the store loses {lost} of {written} acknowledged writes"
+    if lost_count:
+        write_count = len(outcome.writes)
+        text = (
+            f"{outcome.situation}, the store loses {lost_count} of {write_count} acknowledged "
+            "writes"
+        )
     if not outcome.fault:
         hint = "What happens to a list if two servers change it at the same time?"
         diagnosis = "overwritten"
@@ -262,10 +276,12 @@ def _durability(outcome: Outcome, brief: Brief) -> Measurement:
     else:
         hint = "Which replicas had a write when it was acknowledged, and which one took over?"
         diagnosis = "too-early"
-    return Measurement("Durability", lost <= brief.lost, text, hint, diagnosis, outcome=outcome)
+    return Measurement(
+        "Durability", lost_count <= brief.lost, text, hint, diagnosis, outcome=outcome
+    )
 
 
-def _consistency(outcome: Outcome) -> Measurement:
+def _measure_consistency(outcome: Outcome) -> Measurement:
     stale = outcome.stale
     text = "no run has a stale read"
     if stale:
