@@ -167,14 +167,14 @@ def test_time_stands_still_when_it_is_halted():
         wire = Wire()
         host = wire.add(Ticker, "n1")
         host.boot()
-        await until(lambda: host.process.node.ticks == 3)
+        await until(lambda: host.process.node.ticks >= 3)
         wire.time.halt()
         then = wire.time.now
         ticks = host.process.node.ticks
         await asyncio.sleep(0.05)
         assert (wire.time.now, host.process.node.ticks) == (then, ticks)
         wire.time.go()
-        await until(lambda: host.process.node.ticks == ticks + 2)
+        await until(lambda: host.process.node.ticks >= ticks + 2)
         assert wire.time.now < then + 5
         wire.time.halt()
 
