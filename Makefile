@@ -1,6 +1,6 @@
 # labkit's commands: `make` lists them. Everything is installed into .venv, nothing outside this folder.
 .DEFAULT_GOAL := help
-.PHONY: help lab install dev test test-all lint types frontend tests audit bench bench-view notebooks check-notebooks clean
+.PHONY: help lab install dev test test-all lint frontend types tests audit bench bench-view notebooks check-notebooks clean
 
 VENV := .venv
 RUN := $(VENV)/bin/python -m

@@ -64,6 +64,16 @@ class ClusterState(Displayable):
         links: Maps (sender, receiver) to the link's changed settings. None matches any node.
         added: The ids of the nodes that have joined during the run.
         removed: The ids of the nodes that have been removed.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> cluster = Cluster(Node, size=3)
+        >>> cluster.run(1.0)
+        >>> cluster.crash("n2")
+        >>> list(cluster.trace.at(0.5).state)
+        ['n1', 'n2', 'n3']
+        >>> list(cluster.trace.at(1.0).state)
+        ['n1', 'n3']
     """
 
     event: Event | None = None
