@@ -46,14 +46,17 @@ def film() -> Cluster:
 
 
 def write_sources(
-    handout: Course, entries: Sequence[Unit | Lab], executed: Mapping[Path, Any], sources: Path
+    handout: Course,
+    entries: Sequence[Unit | Lab],
+    executed_notebooks: Mapping[Path, Any],
+    sources: Path,
 ) -> dict[Path, Figures]:
     """Write the book's sources.
 
     Args:
         handout: The students' copy of the course.
         entries: The units and labs to include.
-        executed: The notebooks that have outputs, by path.
+        executed_notebooks: The notebooks that have outputs, by path.
         sources: A new folder to write to.
 
     Returns:
@@ -71,14 +74,16 @@ def write_sources(
     media.mkdir(parents=True)
     pages = []
     for entry in sorted(entries, key=_reading_order):
-        notebook = executed.get(entry.notebook) or nbformat.read(entry.notebook, as_version=4)
+        notebook = executed_notebooks.get(entry.notebook) or nbformat.read(
+            entry.notebook, as_version=4
+        )
         pages.append(Page(entry, notebook, media))
     _write_film(media)
 
-    generated = {page.path.removesuffix("ipynb") + "md": page.markdown for page in pages}
-    generated |= api.pages()
-    generated |= _front_pages(handout, pages, guides)
-    for name, text in generated.items():
+    generated_pages = {page.path.removesuffix("ipynb") + "md": page.markdown for page in pages}
+    generated_pages |= api.pages()
+    generated_pages |= _front_pages(handout, pages, guides)
+    for name, text in generated_pages.items():
         path = sources / name
         if path.exists():
             raise CourseError(
@@ -101,18 +106,18 @@ def sections(index: str, pages: Sequence[str]) -> dict[str, list[str]]:
 
     Pages that it does not list go under "More".
     """
-    unlisted = [page for page in pages if page != GUIDES]
-    by_heading: dict[str, list[str]] = {}
+    unlisted_pages = [page for page in pages if page != GUIDES]
+    pages_by_heading: dict[str, list[str]] = {}
     for section in re.split(r"^## +", index, flags=re.MULTILINE)[1:]:
         heading = section.partition("\n")[0].strip()
         for link in re.findall(r"^[-*] +\[.*?\]\(([^)#]+)\)", section, re.MULTILINE):
             page = posixpath.normpath(f"docs/{link}")
-            if page in unlisted:
-                unlisted.remove(page)
-                by_heading.setdefault(heading, []).append(page)
-    if unlisted:
-        by_heading.setdefault("More", []).extend(unlisted)
-    return by_heading
+            if page in unlisted_pages:
+                unlisted_pages.remove(page)
+                pages_by_heading.setdefault(heading, []).append(page)
+    if unlisted_pages:
+        pages_by_heading.setdefault("More", []).extend(unlisted_pages)
+    return pages_by_heading
 
 
 def _write_film(media: Path) -> None:

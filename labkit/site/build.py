@@ -45,64 +45,68 @@ def build(
             warning or a dead link. `target` is then left as it was.
     """
     _check_target(course, target)
-    chosen = _selection(course, only, week)
+    chosen_packages = _selected_packages(course, only, week)
     with tempfile.TemporaryDirectory(prefix="labkit-site-") as folder:
-        work = Path(folder).resolve()
-        site = work / "site"
-        sources = work / "book"
+        work_folder = Path(folder).resolve()
+        site = work_folder / "site"
+        sources = work_folder / "book"
 
         report("Collecting Python and its packages for the browser")
-        pyodide.assemble(work / "pyodide", cache, distribution)
+        pyodide.assemble(work_folder / "pyodide", cache, distribution)
 
-        handout.write(course, work / "handout", week=week, self_study=self_study, hide_answers=True)
-        public = read_course(work / "handout")
-        entries = [entry for entry in public.entries if entry.package in chosen]
-        executed = execution.executed_units(public, entries, cache / "notebooks", report)
-        for entry in public.entries:
+        handout.write(
+            course, work_folder / "handout", week=week, self_study=self_study, hide_answers=True
+        )
+        public_course = read_course(work_folder / "handout")
+        entries = [entry for entry in public_course.entries if entry.package in chosen_packages]
+        executed_notebooks = execution.executed_units(
+            public_course, entries, cache / "notebooks", report
+        )
+        for entry in public_course.entries:
             if entry not in entries:
                 entry.notebook.unlink(missing_ok=True)
 
         report("Building the book")
-        figures = book.write_sources(public, entries, executed, sources)
+        figures = book.write_sources(public_course, entries, executed_notebooks, sources)
         book.render(sources, site, course.title)
 
         report("Building JupyterLite")
-        lite.build(public, figures, site / "lite", work, cache)
+        lite.build(public_course, figures, site / "lite", work_folder, cache)
 
         links.resolve(site, sources, course.root)
         _install(site, target)
 
 
-def _selection(course: Course, only: Collection[str], week: int | None) -> set[str]:
+def _selected_packages(course: Course, only: Collection[str], week: int | None) -> set[str]:
     """Return the packages of the units and labs that the site includes."""
-    available: dict[str, Unit | Lab] = {}
+    choices: dict[str, Unit | Lab] = {}
     for entry in course.entries:
         if week is None or entry.week <= week:
             name = str(entry.number) if isinstance(entry, Unit) else entry.name
-            available[name] = entry
+            choices[name] = entry
 
     names = [str(int(name)) if name.isdecimal() else name for name in only]  # "03" is unit 3
     for name in names:
-        if name not in available:
-            until = f" up to week {week}" if week else ""
+        if name not in choices:
+            week_limit = f" up to week {week}" if week else ""
             raise CourseError(
-                f"there is no unit or lab {name!r}{until}. Choose among: {', '.join(available)}."
+                f"there is no unit or lab {name!r}{week_limit}. Choose among: {', '.join(choices)}."
             )
-    return {available[name].package for name in names or available}
+    return {choices[name].package for name in names or choices}
 
 
 def _check_target(course: Course, target: Path) -> None:
     """Refuse a folder whose contents the build must not replace."""
-    published = [course.root / name for name in (*handout.FOLDERS, *course.include)]
+    published_paths = [course.root / name for name in (*handout.FOLDERS, *course.include)]
     contains_course = course.root.is_relative_to(target.resolve())
-    is_inside_course = any(target.resolve().is_relative_to(path) for path in published)
+    is_inside_course = any(target.resolve().is_relative_to(path) for path in published_paths)
     if contains_course or is_inside_course:
         raise CourseError(
             f"{target} overlaps with the course's own files. Choose a separate folder for the site."
         )
 
     is_earlier_site = (target / MARKER).exists()
-    is_empty_folder = target.is_dir() and not _replaceable(target)
+    is_empty_folder = target.is_dir() and not _replaceable_paths(target)
     if target.exists() and not (is_earlier_site or is_empty_folder):
         raise CourseError(
             f"{target} exists and is not a site that labkit has built. Choose a new or empty "
@@ -110,14 +114,14 @@ def _check_target(course: Course, target: Path) -> None:
         )
 
 
-def _replaceable(target: Path) -> list[Path]:
+def _replaceable_paths(target: Path) -> list[Path]:
     """Return a folder's contents, except the repository and the domain file of its host."""
     return [path for path in target.iterdir() if path.name not in (".git", "CNAME")]
 
 
 def _install(site: Path, target: Path) -> None:
     target.mkdir(parents=True, exist_ok=True)
-    for path in _replaceable(target):
+    for path in _replaceable_paths(target):
         if path.is_dir() and not path.is_symlink():
             shutil.rmtree(path)
         else:

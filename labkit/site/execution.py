@@ -38,19 +38,21 @@ def executed_units(
         CourseError: A cell fails.
     """
     shared_digest = _digest(_shared_inputs(handout))
-    executed = {}
+    executed_notebooks = {}
     for unit in entries:
         if not isinstance(unit, Unit):
             continue
-        file = cache / f"{unit.notebook.stem}-{shared_digest}-{_digest([unit.notebook])}.ipynb"
-        if not file.is_file():
+        cached_file = (
+            cache / f"{unit.notebook.stem}-{shared_digest}-{_digest([unit.notebook])}.ipynb"
+        )
+        if not cached_file.is_file():
             report(f"Executing {unit.notebook.name}")
             cache.mkdir(parents=True, exist_ok=True)
-            draft = file.with_suffix(f".{os.getpid()}")
-            nbformat.write(_execute(unit), draft)
-            draft.replace(file)
-        executed[unit.notebook] = nbformat.read(file, as_version=4)
-    return executed
+            draft_file = cached_file.with_suffix(f".{os.getpid()}")
+            nbformat.write(_execute(unit), draft_file)
+            draft_file.replace(cached_file)
+        executed_notebooks[unit.notebook] = nbformat.read(cached_file, as_version=4)
+    return executed_notebooks
 
 
 def _shared_inputs(handout: Course) -> list[Path]:
@@ -61,17 +63,20 @@ def _shared_inputs(handout: Course) -> list[Path]:
         if name.split("/")[1] not in (*NOT_IN_BROWSER, "site")
     ]
     notebooks = {entry.notebook for entry in handout.entries}
-    support = [
+    support_files = [
         path
         for path in source_files(handout.root)
         if path not in notebooks and path.suffix != ".md"
     ]
     released_answers = [lab.solved for lab in handout.labs if lab.solved.exists()]
-    return [Path(__file__), *library, *support, *released_answers]
+    return [Path(__file__), *library, *support_files, *released_answers]
 
 
 def _digest(files: Iterable[Path]) -> str:
-    parts = (file.name.encode() + hashlib.sha256(file.read_bytes()).digest() for file in files)
+    parts = (
+        cached_file.name.encode() + hashlib.sha256(cached_file.read_bytes()).digest()
+        for cached_file in files
+    )
     return hashlib.sha256(b"".join(parts)).hexdigest()[:16]
 
 

@@ -72,7 +72,9 @@ class _Resolver:
     def rewrite(self, page: str, link: re.Match[str]) -> str:
         """Return the replacement for the beginning of a tag that holds a link."""
         try:
-            target = self._target(page, unescape(link["address"]), is_embedded=link["tag"] != "a")
+            target = self._resolve_address(
+                page, unescape(link["address"]), is_embedded=link["tag"] != "a"
+            )
         except ValueError as error:  # a `_BadLink`, or an address that `urlsplit` rejects
             problem = f"{page.removesuffix('.html')}: {link['address']} {error}"
             if problem not in self.problems:
@@ -82,7 +84,7 @@ class _Resolver:
             return f'{link["start"]}title="Not on this site"'
         return f'{link["start"]}{link["attribute"]}="{escape(target)}"'
 
-    def _target(self, page: str, address: str, is_embedded: bool) -> str | None:
+    def _resolve_address(self, page: str, address: str, is_embedded: bool) -> str | None:
         """Return a link's address in the site, or None if its file is not published."""
         url = urlsplit(address)
         if url.scheme or url.netloc:
@@ -95,7 +97,7 @@ class _Resolver:
         folder = posixpath.dirname(page)
         path = posixpath.normpath(posixpath.join(folder, unquote(url.path))) if url.path else page
         if target_page := self._page_of(path):
-            anchor = self._anchor(target_page, unquote(url.fragment))
+            anchor = self._resolve_anchor(target_page, unquote(url.fragment))
             relative_path = quote(posixpath.relpath(target_page, folder or ".")) if url.path else ""
             return url._replace(path=relative_path, fragment=anchor).geturl()
 
@@ -118,7 +120,7 @@ class _Resolver:
                 return page
         return None
 
-    def _anchor(self, page: str, anchor: str) -> str:
+    def _resolve_anchor(self, page: str, anchor: str) -> str:
         """Return an anchor as the page spells it. Jupyter keeps capitals, and Sphinx does not."""
         if not anchor or anchor in self._anchors[page]:
             return anchor

@@ -21,26 +21,29 @@ from labkit.site.pages import Figures
 # environment would try to load it, and report errors.
 KERNEL = ("jupyterlite-pyodide-kernel", "0.8.8")
 WIDGETS = ("anywidget", "@jupyter-widgets/jupyterlab-manager")
-STARTUP = f"/lib/python{pyodide.PYTHON}/site-packages/labkit/site/browser/startup.py"
+STARTUP_SCRIPT = f"/lib/python{pyodide.PYTHON}/site-packages/labkit/site/browser/startup.py"
 SETTINGS = {
     "exposeAppInBrowser": True,  # workbench.js uses JupyterLab's application object
     "litePluginSettings": {
         "@jupyterlite/pyodide-kernel-extension:kernel": {
             "pyodideUrl": "./pyodide/pyodide.mjs",
             "disablePyPIFallback": True,
-            "loadPyodideOptions": {"packages": ["labkit"], "env": {"PYTHONSTARTUP": STARTUP}},
+            "loadPyodideOptions": {
+                "packages": ["labkit"],
+                "env": {"PYTHONSTARTUP": STARTUP_SCRIPT},
+            },
         }
     },
     "settingsOverrides": {"@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5}},
 }
-WORKBENCH = (
+WORKBENCH_TAGS = (
     '<link rel="stylesheet" href="../workbench/workbench.css">'
     '<script type="module" src="../workbench/workbench.js"></script></head>'
 )
 
 
 def build(
-    handout: Course, figures: Mapping[Path, Figures], target: Path, work: Path, cache: Path
+    handout: Course, figures: Mapping[Path, Figures], target: Path, work_folder: Path, cache: Path
 ) -> None:
     """Build JupyterLite.
 
@@ -48,27 +51,30 @@ def build(
         handout: The students' copy of the course. Its folder is changed.
         figures: The figures in the book, by notebook.
         target: The folder to build in.
-        work: A temporary folder. Pyodide is moved to `target` from its subfolder "pyodide".
+        work_folder: A temporary folder. Pyodide is moved to `target` from its subfolder "pyodide".
         cache: The folder for downloads.
 
     Raises:
         CourseError: A download or the build fails.
     """
     (handout.root / MANIFEST).unlink()
-    for file, by_cell in figures.items():
-        _note_figures(file, by_cell)
+    for file, figures_by_cell in figures.items():
+        _note_figures(file, figures_by_cell)
 
-    project = work / "lite"
+    project = work_folder / "lite"
     project.mkdir()
-    extensions = [_kernel_extension(cache, work / "kernel"), *map(_installed_extension, WIDGETS)]
+    extensions = [
+        _kernel_extension(cache, work_folder / "kernel"),
+        *map(_installed_extension, WIDGETS),
+    ]
     _write_configuration(project, handout, extensions, target)
     command = [sys.executable, "-m", "jupyterlite_core", "build"]
     tools.run("build JupyterLite", command, folder=project)
 
-    shutil.move(work / "pyodide", target / "pyodide")
+    shutil.move(work_folder / "pyodide", target / "pyodide")
     shutil.copytree(Path(__file__).with_name("workbench"), target / "workbench")
     page = target / "lab" / "index.html"
-    page.write_text(page.read_text("utf-8").replace("</head>", WORKBENCH), "utf-8")
+    page.write_text(page.read_text("utf-8").replace("</head>", WORKBENCH_TAGS), "utf-8")
 
 
 def _write_configuration(
@@ -84,14 +90,14 @@ def _write_configuration(
         "no_sourcemaps": True,
         "ignore_contents": [r"\.pyc$"],
     }
-    for_build = {"LiteBuildConfig": options, "ContentsManager": {"allow_hidden": True}}
-    (project / "jupyter_lite_config.json").write_text(json.dumps(for_build), "utf-8")
+    build_config = {"LiteBuildConfig": options, "ContentsManager": {"allow_hidden": True}}
+    (project / "jupyter_lite_config.json").write_text(json.dumps(build_config), "utf-8")
 
-    for_page = {
+    page_config = {
         "jupyter-lite-schema-version": 0,
         "jupyter-config-data": SETTINGS | {"appName": handout.title},
     }
-    (project / "jupyter-lite.json").write_text(json.dumps(for_page), "utf-8")
+    (project / "jupyter-lite.json").write_text(json.dumps(page_config), "utf-8")
 
 
 def _note_figures(file: Path, figures: Figures) -> None:

@@ -95,8 +95,8 @@ class Page:
         self.path = entry.notebook.relative_to(entry.root).as_posix()
         self.figures: Figures = {}
         self._media = media
-        self._root = posixpath.relpath(".", posixpath.dirname(self.path))
-        self._workbench = f"{self._root}/{workbench_url(self.path)}"
+        self._root_url = posixpath.relpath(".", posixpath.dirname(self.path))
+        self._workbench_url = f"{self._root_url}/{workbench_url(self.path)}"
 
         body = "\n\n".join(block for cell in notebook.cells for block in self._blocks(cell))
         self.title = entry.name
@@ -107,7 +107,7 @@ class Page:
 
     def _banner(self) -> str:
         contents = "the outputs of one run" if isinstance(self.entry, Unit) else "the lab's text"
-        button = f'<a class="button" href="{self._workbench}">Open in your browser</a>'
+        button = f'<a class="button" href="{self._workbench_url}">Open in your browser</a>'
         note = f"This page shows {contents}. Open the notebook to run its cells and write code."
         return _raw_block(f'<p class="workbench">{button} <span>{note}</span></p>')
 
@@ -116,9 +116,9 @@ class Page:
             yield _with_attachments(cell)
         if cell.cell_type != "code" or not cell.source.strip():
             return
-        if _calls("step", cell):
+        if _cell_calls("step", cell):
             # The output of a task holds its hints and its solution, so the page only links to it.
-            link = f'<a href="{self._workbench}">Solve this task in your browser</a>'
+            link = f'<a href="{self._workbench_url}">Solve this task in your browser</a>'
             yield _raw_block(f'<p class="task">{link}</p>')
             return
 
@@ -133,7 +133,7 @@ class Page:
             if markdown:
                 return str(markdown)  # left as Markdown, so that Sphinx highlights its code
 
-        if isinstance(self.entry, Lab) and _calls("system_model", cell):
+        if isinstance(self.entry, Lab) and _cell_calls("system_model", cell):
             html = str(system_model(self.entry.name).html)  # a lab has no saved outputs
         else:
             html = "".join(map(_output_html, cell.outputs))
@@ -148,7 +148,7 @@ class Page:
         # The new frame is not sandboxed. A browser does not share its cache with sandboxed frames,
         # so each would download the player again.
         name = write_replay(self._media, unescape(frame["page"]))
-        return f'<iframe{frame["attributes"]} src="{self._root}/{MEDIA}/{name}"'
+        return f'<iframe{frame["attributes"]} src="{self._root_url}/{MEDIA}/{name}"'
 
     def _extract_figure(self, cell_id: str, image: re.Match[str]) -> str:
         figures = self.figures.setdefault(cell_id, [])
@@ -156,11 +156,11 @@ class Page:
         name = f"{self.entry.notebook.stem}-{cell_id}-{len(figures) + 1}.{suffix}"
         (self._media / name).write_bytes(base64.b64decode(image["data"]))
         figures.append(f"{MEDIA}/{name}")
-        address = f"{self._root}/{MEDIA}/{name}"
+        address = f"{self._root_url}/{MEDIA}/{name}"
         return f'<img class="figure" alt="A figure that this cell draws" src="{address}">'
 
 
-def _calls(function: str, cell: Any) -> bool:
+def _cell_calls(function: str, cell: Any) -> bool:
     return re.search(rf"^{function}\(", cell.source, re.MULTILINE) is not None
 
 

@@ -22,12 +22,12 @@ from labkit.site import tools
 VERSION = "314.0.8"  # the version for which `lite.KERNEL` was released
 PYTHON = "3.14"
 LOCK = "pyodide-lock.json"
-RUNTIME = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip")
+RUNTIME_FILES = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip")
 # These come from PyPI, with the versions and the dependencies that Pyodide's lock file names.
-LOCKED = ("ipython", "micropip", "cloudpickle", "typing-extensions")
+LOCKED_PACKAGES = ("ipython", "micropip", "cloudpickle", "typing-extensions")
 # These come from PyPI without their dependencies. None stands for the locally installed version,
 # because a widget's package must match its JupyterLab extension, which is copied from that install.
-PINNED = {
+PINNED_VERSIONS = {
     "anywidget": None,
     "ipywidgets": None,
     "comm": "0.2.3",
@@ -54,8 +54,8 @@ def assemble(target: Path, cache: Path, distribution: Path | None = None) -> Non
     Raises:
         CourseError: A download fails, or the distribution is incomplete or has another version.
     """
-    source = distribution or _from_npm(cache)
-    lock = json.loads(_file(source, LOCK).read_bytes())
+    source = distribution or _runtime_from_npm(cache)
+    lock = json.loads(_required_file(source, LOCK).read_bytes())
     if not lock["info"]["python"].startswith(f"{PYTHON}."):
         raise CourseError(
             f"{source} has Python {lock['info']['python']}, not {PYTHON}. Use Pyodide {VERSION}."
@@ -63,29 +63,33 @@ def assemble(target: Path, cache: Path, distribution: Path | None = None) -> Non
     locked: Packages = {canonicalize_name(name): entry for name, entry in lock["packages"].items()}
 
     target.mkdir()
-    for name in RUNTIME:
-        shutil.copy(_file(source, name), target)
+    for name in RUNTIME_FILES:
+        shutil.copy(_required_file(source, name), target)
 
-    packages = _from_pypi(target, cache, locked, lock["info"]["abi_version"])
+    packages = _wheels_from_pypi(target, cache, locked, lock["info"]["abi_version"])
     packages["markupsafe"] = _new_wheel(target, "markupsafe", "0", _pure_markupsafe())
     # The kernel insists on installing jedi, which costs 1.7 MB and several seconds. It gets an
     # empty package, since IPython can complete names without it.
     packages["jedi"] = _new_wheel(target, "jedi", "0", {})
-    packages["labkit"] = _new_wheel(target, "labkit", "0", _library()) | {"depends": list(packages)}
+    packages["labkit"] = _new_wheel(target, "labkit", "0", _browser_library_files()) | {
+        "depends": list(packages)
+    }
 
     # matplotlib is not among labkit's dependencies above, so it is loaded only when a cell draws.
     if distribution:
         for name in _with_dependencies(["matplotlib"], locked):
             if name not in packages:
-                shutil.copy(_file(source, locked[name]["file_name"]), target)
+                shutil.copy(_required_file(source, locked[name]["file_name"]), target)
                 packages[name] = locked[name]
     (target / LOCK).write_text(json.dumps(lock | {"packages": packages}), "utf-8")
 
 
-def _from_pypi(target: Path, cache: Path, locked: Packages, abi_version: str) -> Packages:
-    """Write the wheels of `LOCKED` and `PINNED` to `target`, without their tests."""
-    versions = {name: locked[name]["version"] for name in _with_dependencies(LOCKED, locked)}
-    for name, version in PINNED.items():
+def _wheels_from_pypi(target: Path, cache: Path, locked: Packages, abi_version: str) -> Packages:
+    """Write the wheels of `LOCKED_PACKAGES` and `PINNED_VERSIONS` to `target`, without tests."""
+    versions = {
+        name: locked[name]["version"] for name in _with_dependencies(LOCKED_PACKAGES, locked)
+    }
+    for name, version in PINNED_VERSIONS.items():
         versions[name] = version or importlib.metadata.version(name)
 
     platform = [f"--platform=pyemscripten_{abi_version}_wasm32", f"--python-version={PYTHON}"]
@@ -104,12 +108,14 @@ def _pure_markupsafe() -> dict[str, bytes]:
 
     PyPI has no wheel of it for browsers, and it falls back to pure Python by itself.
     """
-    installed = importlib.metadata.files("markupsafe") or []
-    needed = [file for file in installed if file.suffix == ".py" or "LICENSE" in file.name]
-    return {f"markupsafe/{file.name}": file.read_binary() for file in needed}
+    installed_files = importlib.metadata.files("markupsafe") or []
+    needed_files = [
+        file for file in installed_files if file.suffix == ".py" or "LICENSE" in file.name
+    ]
+    return {f"markupsafe/{file.name}": file.read_binary() for file in needed_files}
 
 
-def _from_npm(cache: Path) -> Path:
+def _runtime_from_npm(cache: Path) -> Path:
     """Return the folder of Pyodide's runtime, which npm downloads unless it is in the cache."""
     folder = cache / f"pyodide-{VERSION}"
     if folder.is_dir():
@@ -122,16 +128,16 @@ def _from_npm(cache: Path) -> Path:
             "--pyodide."
         )
     cache.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=cache) as draft:
+    with tempfile.TemporaryDirectory(dir=cache) as draft_folder:
         command = [npm, "pack", f"pyodide@{VERSION}"]
-        tools.run("download Pyodide with npm", command, folder=Path(draft))
-        with tarfile.open(Path(draft, f"pyodide-{VERSION}.tgz")) as archive:
-            archive.extractall(draft, filter="data")
-        Path(draft, "package").rename(folder)
+        tools.run("download Pyodide with npm", command, folder=Path(draft_folder))
+        with tarfile.open(Path(draft_folder, f"pyodide-{VERSION}.tgz")) as archive:
+            archive.extractall(draft_folder, filter="data")
+        Path(draft_folder, "package").rename(folder)
     return folder
 
 
-def _file(distribution: Path, name: str) -> Path:
+def _required_file(distribution: Path, name: str) -> Path:
     if not (distribution / name).is_file():
         raise CourseError(
             f"{distribution} has no {name}. Unpack pyodide-{VERSION}.tar.bz2, and name that folder."
@@ -141,15 +147,15 @@ def _file(distribution: Path, name: str) -> Path:
 
 def _with_dependencies(names: Iterable[str], locked: Packages) -> list[str]:
     """Return some packages and everything that they depend on, breadth first."""
-    needed = list(names)
-    for name in needed:  # the loop also visits the names that it appends
+    needed_names = list(names)
+    for name in needed_names:  # the loop also visits the names that it appends
         for dependency in map(canonicalize_name, locked[name]["depends"]):
-            if dependency not in needed:
-                needed.append(dependency)
-    return needed
+            if dependency not in needed_names:
+                needed_names.append(dependency)
+    return needed_names
 
 
-def _library() -> dict[str, bytes]:
+def _browser_library_files() -> dict[str, bytes]:
     """Return the files of labkit that a browser needs, by path."""
     return {
         name: path.read_bytes()

@@ -36,8 +36,8 @@ def wheel(cache: Path, name: str, version: str, *options: str) -> Path:
         pip = [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps"]
         command = [*pip, "--only-binary=:all:", *options, f"{name}=={version}"]
         # The download goes to a temporary folder, so that an interrupted one is never cached.
-        with tempfile.TemporaryDirectory(dir=folder) as draft:
-            run(f"download {name} {version} with pip", command, folder=Path(draft))
-            for file in Path(draft).glob("*.whl"):
+        with tempfile.TemporaryDirectory(dir=folder) as draft_folder:
+            run(f"download {name} {version} with pip", command, folder=Path(draft_folder))
+            for file in Path(draft_folder).glob("*.whl"):
                 file.replace(folder / file.name)
     return next(folder.glob("*.whl"))

@@ -103,7 +103,9 @@ def test_without_matplotlib_a_grid_of_axes_unpacks_as_the_real_one_does() -> Non
 def test_the_full_distribution_adds_matplotlib_with_its_dependencies_but_not_to_the_first_download(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    depends = dict.fromkeys([*pyodide.LOCKED, "numpy", "scipy"], ()) | {"matplotlib": ("NumPy",)}
+    depends = dict.fromkeys([*pyodide.LOCKED_PACKAGES, "numpy", "scipy"], ()) | {
+        "matplotlib": ("NumPy",)
+    }
     packages = {
         name: {"version": "1", "file_name": f"{name}.whl", "depends": depends[name]}
         for name in depends
@@ -111,7 +113,7 @@ def test_the_full_distribution_adds_matplotlib_with_its_dependencies_but_not_to_
     lock = json.dumps(
         {"info": {"python": f"{pyodide.PYTHON}.0", "abi_version": "0"}, "packages": packages}
     )
-    files = dict.fromkeys([*pyodide.RUNTIME, *(f"{name}.whl" for name in depends)], "") | {
+    files = dict.fromkeys([*pyodide.RUNTIME_FILES, *(f"{name}.whl" for name in depends)], "") | {
         pyodide.LOCK: lock
     }
 

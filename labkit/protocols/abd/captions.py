@@ -37,9 +37,9 @@ class RegisterNarrator(Narrator):
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "invoke":
-            return self._client_request(step)
+            return self._tell_client_request(step)
         if step.kind == "ok":
-            return self._client_reply(step)
+            return self._tell_client_reply(step)
         if step.kind in ("start", "crash"):
             return None
 
@@ -48,17 +48,17 @@ class RegisterNarrator(Narrator):
         if len(to_replicas) < 2:
             return self._label_answers(step)
         if "tag" in to_replicas[0].message:
-            return [self._update_phase(step.node, to_replicas)]
-        return [self._query_phase(step.node, to_replicas)]
+            return [self._update_phase_caption(step.node, to_replicas)]
+        return [self._query_phase_caption(step.node, to_replicas)]
 
-    def _query_phase(self, node: str, queries: list[SendRecord]) -> Caption:
+    def _query_phase_caption(self, node: str, queries: list[SendRecord]) -> Caption:
         labels = {flight.id: "your value?" for flight in queries}
         words = ("{} queries the other replicas.", node)
-        size = len(self.members)
-        why = ("{} of {} form a quorum: any two majorities overlap.", self.majority, size)
+        replica_count = len(self.members)
+        why = ("{} of {} form a quorum: any two majorities overlap.", self.majority, replica_count)
         return Caption(words, why, nodes=[node], labels=labels)
 
-    def _update_phase(self, node: str, updates: list[SendRecord]) -> Caption:
+    def _update_phase_caption(self, node: str, updates: list[SendRecord]) -> Caption:
         assignment = _describe_write(updates[0].message)
         labels = {flight.id: f"{assignment}!" for flight in updates}
         words = ("{} sends {} to the other replicas.", node, assignment)
@@ -69,7 +69,7 @@ class RegisterNarrator(Narrator):
             why = ("Once a majority stores it, no later read can miss it.",)
         return Caption(words, why, nodes=[node], labels=labels, key=f"tell {is_reading}")
 
-    def _client_request(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_client_request(self, step: Step) -> Iterable[Caption] | None:
         if not step.sent:
             return None
         server = step.data[0]
@@ -86,7 +86,7 @@ class RegisterNarrator(Narrator):
         labels = {flight.id: label for flight in step.sent}
         return [Caption(words, nodes=[step.node, server], labels=labels, chapter=words)]
 
-    def _client_reply(self, step: Step) -> Iterable[Caption]:
+    def _tell_client_reply(self, step: Step) -> Iterable[Caption]:
         assert step.flight is not None
         client = step.node
         if "value" in step.message:

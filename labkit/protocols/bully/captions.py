@@ -36,7 +36,7 @@ class BullyNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._election_started: dict[str, float] = {}  # candidate -> when its election began
+        self._election_started_at: dict[str, float] = {}  # candidate -> when its election began
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         is_other_protocol = bool(_ATTRIBUTES_OF_OTHER_PROTOCOLS & attributes.keys())
@@ -51,8 +51,8 @@ class BullyNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind == "crash":
-            self._election_started.pop(node, None)
-            return self._crash(step)
+            self._election_started_at.pop(node, None)
+            return self._tell_crash(step)
 
         labels = {
             flight.id: _LABELS[flight.name.lower()]
@@ -61,18 +61,18 @@ class BullyNarrator(Narrator):
         }
         _, new_role = self.change(step, "role") or (None, None)
         if new_role == "candidate":
-            self._election_started[node] = step.time
-            return [self._election(step, labels)]
+            self._election_started_at[node] = step.time
+            return [self._election_caption(step, labels)]
         if new_role == "leader":
-            return [self._victory(step, labels)]
+            return [self._victory_caption(step, labels)]
 
         _, new_leader = self.change(step, "leader") or (None, None)
         if new_leader:
-            self._election_started.pop(node, None)
+            self._election_started_at.pop(node, None)
             return labels_only(labels)
         return labels_only(labels) if labels else None
 
-    def _crash(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_crash(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if self.get(node, "role", step.before) != "leader":
             return None
@@ -89,44 +89,44 @@ class BullyNarrator(Narrator):
             )
         ]
 
-    def _election(self, step: Step, labels: dict[int, str]) -> Caption:
+    def _election_caption(self, step: Step, labels: dict[int, str]) -> Caption:
         node = step.node
-        asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
+        asked_nodes = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
         return Caption(
             ("{} holds an election.", node),
-            self._reason_for_election(step, asked),
-            nodes=[node, *asked],
+            self._reason_for_election(step, asked_nodes),
+            nodes=[node, *asked_nodes],
             labels=labels,
             chapter=("{} holds an election", node),
             many="{} hold elections.",
         )
 
-    def _reason_for_election(self, step: Step, asked: list[str]) -> Phrase:
-        if not asked:
+    def _reason_for_election(self, step: Step, asked_nodes: list[str]) -> Phrase:
+        if not asked_nodes:
             return ()
         old_leader, _ = self.change(step, "leader") or (None, None)
         if old_leader and old_leader != step.node and not step.flight:
-            last_heard = self.run.heard.get((step.node, old_leader))
-            if last_heard is not None:
+            last_heard_at = self.run.heard.get((step.node, old_leader))
+            if last_heard_at is not None:
                 template = (
                     "It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}."
                 )
-                return (template, old_leader, duration(step.time - last_heard), asked)
-        return ("It asks the nodes with higher ids whether they are up: {}.", asked)
+                return (template, old_leader, duration(step.time - last_heard_at), asked_nodes)
+        return ("It asks the nodes with higher ids whether they are up: {}.", asked_nodes)
 
-    def _victory(self, step: Step, labels: dict[int, str]) -> Caption:
+    def _victory_caption(self, step: Step, labels: dict[int, str]) -> Caption:
         node = step.node
-        started = self._election_started.pop(node, step.time)
-        higher = [other for other in self.run.nodes if rank(other) > rank(node)]
-        heard_from = [
-            other for other in higher if self.run.heard.get((node, other), -1.0) > started
+        started_at = self._election_started_at.pop(node, step.time)
+        higher_nodes = [other for other in self.run.nodes if rank(other) > rank(node)]
+        responders = [
+            other for other in higher_nodes if self.run.heard.get((node, other), -1.0) > started_at
         ]
-        if not higher:
+        if not higher_nodes:
             why: Phrase = ("It has the highest id.",)
-        elif not heard_from:
+        elif not responders:
             why = ("No node with a higher id has replied.",)
         else:
-            why = ("But it has heard from a node with a higher id: {}.", heard_from)
+            why = ("But it has heard from a node with a higher id: {}.", responders)
         words = ("{} leads.", node)
         title = ("{} leads", node)
         return Caption(

@@ -33,7 +33,7 @@ def highest_leads(
     rule = Rule("Highest node leads", statement, "liveness")
 
     @rule.on_stable(within)
-    def _disagrees(past: Past) -> Finding | None:
+    def _check_followers(past: Past) -> Finding | None:
         nodes = sorted(past.up, key=rank, reverse=True)
         if not nodes or not past.connected(*nodes):
             return None
@@ -52,7 +52,7 @@ def highest_leads(
         return None
 
     @rule.on_change("leader")
-    def _changes_again(past: Past, step: Step) -> Finding | None:
-        return _disagrees(past) if past.stable_for > within else None
+    def _check_after_change(past: Past, step: Step) -> Finding | None:
+        return _check_followers(past) if past.stable_for > within else None
 
     return rule

@@ -43,27 +43,31 @@ class ChainMasterNarrator(Narrator):
             return None
         old_chain = change[0] or []
         new_chain = change[1]
-        removals = [self._removal(step, server) for server in old_chain if server not in new_chain]
-        additions = [self._addition(server) for server in new_chain if server not in old_chain]
+        removals = [
+            self._removal_caption(step, server) for server in old_chain if server not in new_chain
+        ]
+        additions = [
+            self._addition_caption(server) for server in new_chain if server not in old_chain
+        ]
         return removals + additions
 
-    def _removal(self, step: Step, server: str) -> Caption:
+    def _removal_caption(self, step: Step, server: str) -> Caption:
         master = step.node
         words = ("{} removes {} from the chain.", master, server)
         why: Phrase = ()
-        last_heard = self.run.heard.get((master, server))
-        if last_heard is not None:
+        last_heard_at = self.run.heard.get((master, server))
+        if last_heard_at is not None:
             why = (
                 "{} hasn't heard from {} for {}.",
                 master,
                 server,
-                duration(step.time - last_heard),
+                duration(step.time - last_heard_at),
             )
         return Caption(
             words, why, nodes=[server], weight=HEADLINE, chapter=("{} leaves the chain", server)
         )
 
-    def _addition(self, server: str) -> Caption:
+    def _addition_caption(self, server: str) -> Caption:
         words = ("{} joins the end of the chain.", server)
         return Caption(
             words, nodes=[server], weight=HEADLINE, chapter=("{} joins the chain", server)
@@ -103,26 +107,28 @@ class ChainServerNarrator(Narrator):
         labels |= {flight.id: _describe_update(flight.message) for flight in updates}
 
         if copies:
-            return [self._state_transfer(node, copies[0], labels)]
-        if caption := self._new_position(step, updates):
+            return [self._state_transfer_caption(node, copies[0], labels)]
+        if caption := self._new_position_caption(step, updates):
             caption.labels = labels
             return [caption]
         if updates:
-            return [self._forwarding(node, updates[0], labels)]
+            return [self._forwarding_caption(node, updates[0], labels)]
         is_tail = self.get(node, "successor") is None
         if is_tail and self.change(step, "number") and step.flight is not None:
             words = ("{} has reached the tail, {}.", _describe_update(step.message), node)
             return [Caption(words, ("Queries can now see it.",), nodes=[node], labels=labels)]
         return labels_only(labels) if labels else ()
 
-    def _state_transfer(self, node: str, copy: SendRecord, labels: dict[int, str]) -> Caption:
+    def _state_transfer_caption(
+        self, node: str, copy: SendRecord, labels: dict[int, str]
+    ) -> Caption:
         words = ("{} transfers its state to {}.", node, copy.receiver)
         why = ("A new server needs this state to answer queries.",)
         return Caption(
             words, why, nodes=[node, copy.receiver], labels={copy.id: "everything"} | labels
         )
 
-    def _new_position(self, step: Step, updates: list[SendRecord]) -> Caption | None:
+    def _new_position_caption(self, step: Step, updates: list[SendRecord]) -> Caption | None:
         """Caption a server that becomes the head or the tail, or gets another successor."""
         node = step.node
         old_role, new_role = self.change(step, "role") or ("", "")
@@ -141,7 +147,7 @@ class ChainServerNarrator(Narrator):
             why = ("It resends the updates that {} may not have forwarded.", old_successor)
         return Caption(("{}'s successor is now {}.", node, successor), why, nodes=[node, successor])
 
-    def _forwarding(self, node: str, update: SendRecord, labels: dict[int, str]) -> Caption:
+    def _forwarding_caption(self, node: str, update: SendRecord, labels: dict[int, str]) -> Caption:
         words = ("{} forwards the update to {}.", node, update.receiver)
         why: Phrase = ()
         if self.get(node, "predecessor") is None:

@@ -91,7 +91,7 @@ class Master(Node):
 
     def start(self):
         self.chain = list(self.peers)
-        self._heard = dict.fromkeys(self.peers, self.now)
+        self._heard_at = dict.fromkeys(self.peers, self.now)
         self.every(self.TICK, self.reconfigure)
 
     @on(Get, Put, Append, Cas)
@@ -102,7 +102,7 @@ class Master(Node):
     @on(Alive)
     def alive(self, msg, sender):
         """Record a server's heartbeat."""
-        self._heard[sender] = self.now
+        self._heard_at[sender] = self.now
 
     def reconfigure(self):
         """Remove the servers that have failed, and add new ones at the end ("Extending a Chain").
@@ -111,7 +111,7 @@ class Master(Node):
         """
         alive = [
             server
-            for server, last_heard in self._heard.items()
+            for server, last_heard in self._heard_at.items()
             if self.now - last_heard < self.FAILURE_TIMEOUT
         ]
         survivors = [server for server in self.chain if server in alive]
@@ -121,18 +121,18 @@ class Master(Node):
             self.inform(self.chain, chain)
             self.chain = chain
 
-    def inform(self, old, new):
-        """Notify the servers whose neighbours differ between the `old` and the `new` chain.
+    def inform(self, old_chain, new_chain):
+        """Notify the servers whose neighbours differ between `old_chain` and `new_chain`.
 
         Of two live servers, the successor is told first, because its predecessor must learn which
         updates it lacks (Figure 3, message 1).
         """
-        if new[0] != old[0]:
-            self.send(new[0], Predecessor(server=None))
-        if new[-1] != old[-1]:
-            self.send(new[-1], Successor(server=None))
-        links = set(pairwise(old))
-        for before, after in pairwise(new):
+        if new_chain[0] != old_chain[0]:
+            self.send(new_chain[0], Predecessor(server=None))
+        if new_chain[-1] != old_chain[-1]:
+            self.send(new_chain[-1], Successor(server=None))
+        links = set(pairwise(old_chain))
+        for before, after in pairwise(new_chain):
             if (before, after) not in links:
                 self.send(after, Predecessor(server=before))
 
@@ -164,10 +164,10 @@ class Server(Node):
         self.store = {}
         self.sessions = {}
         self.sent = {}  # number -> a forwarded update that the tail has not acknowledged
-        self._early = {}  # number -> an update that has overtaken earlier ones
+        self._early_updates = {}  # number -> an update that has overtaken earlier ones
         self._waiting = {}  # number -> the head's deferred reply, and its content
-        self._silent = "started" in self.disk
-        if self._silent:
+        self._is_silent = "started" in self.disk
+        if self._is_silent:
             self.after(self.SILENCE, self.join)
             return
         self.disk["started"] = True
@@ -184,7 +184,7 @@ class Server(Node):
 
     def join(self):
         """Start sending heartbeats to the master."""
-        self._silent = False
+        self._is_silent = False
         self.every(self.PING, self.ping)
         self.ping()
 
@@ -228,14 +228,14 @@ class Server(Node):
     def updated(self, msg, sender):
         """Process updates in the order of their numbers, as if the link were FIFO."""
         if sender == self.predecessor and msg.number > self.number:
-            self._early[msg.number] = msg
+            self._early_updates[msg.number] = msg
         self.process()
 
     def process(self):
         """Apply and forward the received updates in sequence, up to the first gap."""
-        while self.role != "new" and self.number + 1 in self._early:
+        while self.role != "new" and self.number + 1 in self._early_updates:
             self.number += 1
-            update = self._early.pop(self.number)
+            update = self._early_updates.pop(self.number)
             execute_once(self.store, self.sessions, update.client, update.command)
             self.forward(update)
 
@@ -260,8 +260,8 @@ class Server(Node):
         self.sent = {other: update for other, update in self.sent.items() if other > number}
         if self.predecessor is not None:
             self.send(self.predecessor, Ack(number=number))
-        for done in [other for other in self._waiting if other <= number]:
-            self.answer(*self._waiting.pop(done))
+        for done_number in [other for other in self._waiting if other <= number]:
+            self.answer(*self._waiting.pop(done_number))
 
     # --- Changes of the chain
 
@@ -271,7 +271,7 @@ class Server(Node):
 
         A new predecessor may have missed acknowledgements, so the latest one is repeated.
         """
-        if self._silent:
+        if self._is_silent:
             return None
         self.predecessor = msg.server
         if self.role != "new":
@@ -285,7 +285,7 @@ class Server(Node):
 
         A new successor first gets the updates that it lacks (Figure 3, message 4).
         """
-        if self._silent:
+        if self._is_silent:
             return
         self.successor = msg.server
         if self.role == "new":

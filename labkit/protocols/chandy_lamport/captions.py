@@ -43,18 +43,18 @@ class SnapshotNarrator(Narrator):
         if step.kind in ("start", "crash"):
             return None
         node = step.node
-        if completed := self.change(step, "snapshots"):
-            old_snapshots, snapshots = completed
+        if snapshots_change := self.change(step, "snapshots"):
+            old_snapshots, snapshots = snapshots_change
             for name, reports in snapshots.items():
                 if name not in (old_snapshots or {}):
-                    return [self._completion(node, reports)]
+                    return [self._completion_caption(node, reports)]
 
         labels = {flight.id: self._label(flight.message) for flight in step.sent}
         markers = [flight for flight in step.sent if self._is_marker(flight.message)]
         if markers:
             name = str(markers[0].message["snapshot"])
             if node not in self._recorders.setdefault(name, set()):
-                return [self._recording(step, name, labels)]
+                return [self._recording_caption(step, name, labels)]
 
         if step.flight is not None and "amount" in step.message:
             labels[step.flight.id] = self._label(step.message)
@@ -75,7 +75,7 @@ class SnapshotNarrator(Narrator):
             return "marker"
         return short(message.get("amount", "my state"), 12)
 
-    def _recording(self, step: Step, name: str, labels: dict[int, str]) -> Caption:
+    def _recording_caption(self, step: Step, name: str, labels: dict[int, str]) -> Caption:
         """Caption a node that records its state for the snapshot `name`, and sends markers."""
         node = step.node
         is_initiator = not self._recorders[name]
@@ -98,14 +98,16 @@ class SnapshotNarrator(Narrator):
             words, nodes=[node], labels=labels, chapter=("{} takes a snapshot", initiator)
         )
 
-    def _completion(self, node: str, reports: Any) -> Caption:
+    def _completion_caption(self, node: str, reports: Any) -> Caption:
         """Caption an initiator that has every node's report."""
         words = ("{}'s snapshot is complete.", node)
         chapter = ("{} takes a snapshot", node)
-        return Caption(words, _totals(reports), nodes=[node], weight=HEADLINE, chapter=chapter)
+        return Caption(
+            words, _describe_totals(reports), nodes=[node], weight=HEADLINE, chapter=chapter
+        )
 
 
-def _totals(reports: Any) -> Phrase:
+def _describe_totals(reports: Any) -> Phrase:
     """Add up the money in a snapshot, if its reports have the usual form."""
     if not isinstance(reports, Mapping) or not reports:
         return ()
@@ -113,10 +115,15 @@ def _totals(reports: Any) -> Phrase:
         if not (isinstance(report, Mapping) and "money" in report and "channels" in report):
             return ()
 
-    at_nodes = 0
-    in_flight = 0
+    money_at_nodes = 0
+    money_in_flight = 0
     for report in reports.values():
-        at_nodes += report["money"]
-        in_flight += sum(sum(amounts) for amounts in report["channels"].values())
-    total = at_nodes + in_flight
-    return ("{} at the nodes and {} in flight: {} in total.", at_nodes, in_flight, total)
+        money_at_nodes += report["money"]
+        money_in_flight += sum(sum(amounts) for amounts in report["channels"].values())
+    total = money_at_nodes + money_in_flight
+    return (
+        "{} at the nodes and {} in flight: {} in total.",
+        money_at_nodes,
+        money_in_flight,
+        total,
+    )

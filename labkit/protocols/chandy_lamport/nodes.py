@@ -19,7 +19,7 @@ class Fifo(Node):
 
     def start(self):
         self._sent = {}  # receiver -> the number of the last message sent
-        self._taken = {}  # sender -> the number of the last message handled
+        self._last_handled = {}  # sender -> the number of the last message handled
         self._early = {}  # sender -> number -> a message that has overtaken earlier ones
 
     def number(self, to):
@@ -32,14 +32,14 @@ class Fifo(Node):
 
         Duplicates are dropped.
         """
-        early = self._early.setdefault(sender, {})
-        if msg.number > self._taken.get(sender, 0):
-            early[msg.number] = msg
-        ready = []
-        while (turn := self._taken.get(sender, 0) + 1) in early:
-            ready.append(early.pop(turn))
-            self._taken[sender] = turn
-        return ready
+        early_messages = self._early.setdefault(sender, {})
+        if msg.number > self._last_handled.get(sender, 0):
+            early_messages[msg.number] = msg
+        deliverable = []
+        while (next_number := self._last_handled.get(sender, 0) + 1) in early_messages:
+            deliverable.append(early_messages.pop(next_number))
+            self._last_handled[sender] = next_number
+        return deliverable
 
 
 class Transfer(Message):

@@ -32,21 +32,25 @@ class FailureDetectorNarrator(Narrator):
         change = self.change(step, "suspects")
         if change is None:
             return labels_only({}) if step.changed else None
-        before = set(map(str, change[0] or ()))
-        after = set(map(str, change[1] or ()))
-        if new_suspects := sorted(after - before):
-            shown = new_suspects[:_MAX_SUSPICIONS_PER_STEP]
-            return [self._suspicion(step, suspect) for suspect in shown]
+        old_suspects = set(map(str, change[0] or ()))
+        current_suspects = set(map(str, change[1] or ()))
+        if new_suspects := sorted(current_suspects - old_suspects):
+            shown_suspects = new_suspects[:_MAX_SUSPICIONS_PER_STEP]
+            return [self._suspicion_caption(step, suspect) for suspect in shown_suspects]
 
-        trusted = sorted(before - after)
+        trusted_again = sorted(old_suspects - current_suspects)
         why: Phrase = ()
-        if step.sender in trusted:
-            why = ("It has heard from {}.", trusted)
+        if step.sender in trusted_again:
+            why = ("It has heard from {}.", trusted_again)
         return [
-            Caption(("{} trusts {} again.", step.node, trusted), why, nodes=[step.node, *trusted])
+            Caption(
+                ("{} trusts {} again.", step.node, trusted_again),
+                why,
+                nodes=[step.node, *trusted_again],
+            )
         ]
 
-    def _suspicion(self, step: Step, suspect: str) -> Caption:
+    def _suspicion_caption(self, step: Step, suspect: str) -> Caption:
         """Caption a new suspicion.
 
         Unlike the detector, the caption can say whether the suspect is in fact running.
@@ -54,16 +58,23 @@ class FailureDetectorNarrator(Narrator):
         node = step.node
         chapter = ("{} is suspected", suspect)
         if step.sender:  # the suspicion came in a message, not from a timeout
-            count = sum(suspect in (self.get(other, "suspects") or ()) for other in self.run.state)
-            words: Phrase = ("{} of {} nodes suspect {}.", count, len(self.run.nodes), suspect)
+            suspecter_count = sum(
+                suspect in (self.get(other, "suspects") or ()) for other in self.run.state
+            )
+            words: Phrase = (
+                "{} of {} nodes suspect {}.",
+                suspecter_count,
+                len(self.run.nodes),
+                suspect,
+            )
             why: Phrase = ("{} learned this from {}.", node, step.sender)
             return Caption(words, why, nodes=[node, suspect], chapter=chapter)
 
-        last_heard = self.run.heard.get((node, suspect))
+        last_heard_at = self.run.heard.get((node, suspect))
         if suspect in self.run.state:
             why = ("But {} has not crashed: it is only slow or unreachable.", suspect)
-        elif last_heard is not None:
-            why = ("It hasn't heard from {} for {}.", suspect, duration(step.time - last_heard))
+        elif last_heard_at is not None:
+            why = ("It hasn't heard from {} for {}.", suspect, duration(step.time - last_heard_at))
         else:
             why = ("It has never heard from {}.", suspect)
         words = ("{} suspects that {} has crashed.", node, suspect)

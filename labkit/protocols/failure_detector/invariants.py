@@ -53,26 +53,26 @@ def suspicions(trace: Trace) -> list[Suspicion]:
     changes += [event for event in past.faults if event.kind == "crash"]
 
     history: list[Suspicion] = []
-    ongoing: dict[tuple[str, str], Suspicion] = {}
+    open_suspicions: dict[tuple[str, str], Suspicion] = {}
     down_since: dict[str, float] = {}
     for change in sorted(changes, key=lambda change: change.seq):
         node = str(change.node)
         if isinstance(change, Step):
-            suspected = suspects(change.after)
+            current_suspects = suspects(change.after)
             down_since.pop(node, None)
         else:
-            suspected = []  # a crash ends all of the node's suspicions
+            current_suspects = []  # a crash ends all of the node's suspicions
             down_since[node] = change.time
 
-        for observer, other in list(ongoing):
-            if observer == node and other not in suspected:
-                ongoing.pop((node, other)).until = change.time
-        for other in suspected:
-            if (node, other) not in ongoing:
+        for observer, other in list(open_suspicions):
+            if observer == node and other not in current_suspects:
+                open_suspicions.pop((node, other)).until = change.time
+        for other in current_suspects:
+            if (node, other) not in open_suspicions:
                 suspicion = Suspicion(
                     node, other, since=change.time, until=trace.now, crashed=down_since.get(other)
                 )
-                ongoing[node, other] = suspicion
+                open_suspicions[node, other] = suspicion
                 history.append(suspicion)
     return history
 
@@ -87,7 +87,9 @@ def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
     statement = (
         f"From {within:g} s after the last fault, every running node suspects every crashed node."
     )
-    return _eventually(Rule("Completeness", statement, "liveness"), within, _missed_crash, explain)
+    return _report_lasting_mistakes(
+        Rule("Completeness", statement, "liveness"), within, _missed_crash, explain
+    )
 
 
 def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Rule:
@@ -99,7 +101,7 @@ def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Ru
     """
     statement = f"From {within:g} s after the last fault, no running node is suspected."
     rule = Rule("Eventual accuracy", statement, "liveness")
-    return _eventually(rule, within, _false_suspicion, explain)
+    return _report_lasting_mistakes(rule, within, _false_suspicion, explain)
 
 
 def _missed_crash(past: Past, node: str, other: str) -> str | None:
@@ -114,11 +116,13 @@ def _false_suspicion(past: Past, node: str, other: str) -> str | None:
     return None
 
 
-def _eventually(rule: Rule, within: float, mistake: Mistake, explain: Explain | None) -> Rule:
+def _report_lasting_mistakes(
+    rule: Rule, within: float, mistake: Mistake, explain: Explain | None
+) -> Rule:
     """Make `rule` report a `mistake` that exists `within` or more seconds after the last fault."""
 
     @rule.on_stable(within)
-    def _wrong(past: Past) -> Finding | None:
+    def _find_mistake(past: Past) -> Finding | None:
         for node in past.up:
             for other in past.nodes:
                 if description := mistake(past, node, other):
@@ -128,7 +132,7 @@ def _eventually(rule: Rule, within: float, mistake: Mistake, explain: Explain | 
         return None
 
     @rule.on_change("suspects")
-    def _wrong_again(past: Past, step: Step) -> Finding | None:
-        return _wrong(past) if past.stable_for > within else None
+    def _find_mistake_after_change(past: Past, step: Step) -> Finding | None:
+        return _find_mistake(past) if past.stable_for > within else None
 
     return rule

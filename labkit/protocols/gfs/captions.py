@@ -31,7 +31,7 @@ class ChunkServerNarrator(Narrator):
         if flight is None:
             return None
         if flight.name == "Push":
-            return self._pipelining(step)
+            return self._tell_pipelining(step)
         if flight.name not in ("Write", "Apply", "Data", "Garbage", "Advance"):
             return None
 
@@ -39,13 +39,13 @@ class ChunkServerNarrator(Narrator):
         if change is None:
             return ()
         if flight.name == "Write":
-            return self._primary_write(step, flight.message["handle"])
+            return self._tell_primary_write(step, flight.message["handle"])
         if flight.name == "Apply":
             words = ("{} applies the same write to chunk {}.", step.node, flight.message["handle"])
             return [Caption(words, nodes=[step.node])]
-        return self._replicas_changed(step.node, flight, set(change[0] or ()), set(change[1]))
+        return self._tell_replica_change(step.node, flight, set(change[0] or ()), set(change[1]))
 
-    def _replicas_changed(
+    def _tell_replica_change(
         self, node: str, cause: SendRecord, before: set[str], after: set[str]
     ) -> Iterable[Caption]:
         """Caption a server that deletes, creates or copies a chunk."""
@@ -63,7 +63,7 @@ class ChunkServerNarrator(Narrator):
         chapter = ("{} has a replica of chunk {}", node, handle)
         return [Caption(words, why, nodes=[node, cause.sender], weight=HEADLINE, chapter=chapter)]
 
-    def _pipelining(self, step: Step) -> Iterable[Caption]:
+    def _tell_pipelining(self, step: Step) -> Iterable[Caption]:
         pushes = [flight for flight in step.sent if flight.name == "Push"]
         if not pushes:
             return ()
@@ -73,7 +73,7 @@ class ChunkServerNarrator(Narrator):
         labels = {push.id: short(push.message["data"], 12)}
         return [Caption(words, why, nodes=[step.node, push.receiver], labels=labels)]
 
-    def _primary_write(self, step: Step, handle: int) -> Iterable[Caption]:
+    def _tell_primary_write(self, step: Step, handle: int) -> Iterable[Caption]:
         primary = step.node
         secondaries = sorted({flight.receiver for flight in step.sent if flight.name == "Apply"})
         if not secondaries:
@@ -105,24 +105,24 @@ class MasterNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "start":
             return None
-        caption = self._dead_server(step) or self._file_changed(step)
+        caption = self._dead_server_caption(step) or self._file_change_caption(step)
         return [caption] if caption else None
 
-    def _dead_server(self, step: Step) -> Caption | None:
+    def _dead_server_caption(self, step: Step) -> Caption | None:
         """Caption a master that drops a server's replica without a message having caused it."""
         before, after = self.change(step, "replicas") or ({}, {})
         if step.flight is not None or not before:
             return None
-        dropped = [
+        dropped_servers = [
             server
             for handle, servers in before.items()
             for server in servers
             if handle in after and server not in after[handle]
         ]
-        if not dropped:
+        if not dropped_servers:
             return None
 
-        server = dropped[0]
+        server = dropped_servers[0]
         handles = [handle for handle, servers in before.items() if server in servers]
         if len(handles) > 1:
             why: Phrase = ("It held replicas of {} chunks.", len(handles))
@@ -132,7 +132,7 @@ class MasterNarrator(Narrator):
         chapter = ("{} is declared dead", server)
         return Caption(words, why, nodes=[step.node, server], weight=HEADLINE, chapter=chapter)
 
-    def _file_changed(self, step: Step) -> Caption | None:
+    def _file_change_caption(self, step: Step) -> Caption | None:
         before, after = self.change(step, "files") or ({}, {})
         for name, handles in after.items():
             if name not in (before or {}):
@@ -164,10 +164,10 @@ class MapReduceNarrator(Narrator):
             why: Phrase = ("The chunk is stored locally, so no input crosses the network.",)
             return [Caption(words, why, nodes=[node])]
 
-        lost = [chunk for chunk in before if chunk not in after]
-        if lost and after and isinstance(before, Mapping):
-            words = ("{} reschedules {} map task(s).", node, len(lost))
-            why = ("Their output was lost with {}.", before[lost[0]])
+        lost_chunks = [chunk for chunk in before if chunk not in after]
+        if lost_chunks and after and isinstance(before, Mapping):
+            words = ("{} reschedules {} map task(s).", node, len(lost_chunks))
+            why = ("Their output was lost with {}.", before[lost_chunks[0]])
             return [Caption(words, why, nodes=[node], weight=HEADLINE)]
 
         if step.flight.name == "Result":

@@ -17,7 +17,7 @@ from labkit.view.director import (
 )
 
 # The first few nodes that hear a rumour get a caption each. After that there would be too many.
-_NAMED_LISTENERS = 3
+_MAX_NAMED_LISTENERS = 3
 
 
 class GossipNarrator(Narrator):
@@ -29,7 +29,9 @@ class GossipNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._latest_rumour = ""
-        self._informed: dict[str, int] = {}  # rumour -> how many nodes knew it at the last count
+        self._informed_counts: dict[
+            str, int
+        ] = {}  # rumour -> how many nodes knew it at the last count
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         is_failure_detector = bool({"suspects", "states"} & attributes.keys())
@@ -45,30 +47,32 @@ class GossipNarrator(Narrator):
         change = self.change(step, "rumour")
         if change is None or step.kind in ("start", "crash"):
             return None
-        known_before = _rumours(change[0])
-        new_rumours = [rumour for rumour in _rumours(change[1]) if rumour not in known_before]
+        old_rumours = _rumours(change[0])
+        new_rumours = [rumour for rumour in _rumours(change[1]) if rumour not in old_rumours]
         if not new_rumours:
             return None
         self._latest_rumour = new_rumours[0]
-        return self._spread(step, new_rumours[0])
+        return self._tell_spread(step, new_rumours[0])
 
-    def _spread(self, step: Step, rumour: str) -> Iterable[Caption]:
+    def _tell_spread(self, step: Step, rumour: str) -> Iterable[Caption]:
         """Caption the milestones of a rumour: its first listeners, half of the nodes, and all."""
         node = step.node
-        size = len(self.run.nodes)
-        informed = sum(rumour in _rumours(self.get(other, "rumour")) for other in self.run.state)
+        node_count = len(self.run.nodes)
+        informed_count = sum(
+            rumour in _rumours(self.get(other, "rumour")) for other in self.run.state
+        )
         text = short(rumour, 16)
         labels = {} if step.flight is None else {step.flight.id: text}
         chapter = ("“{}” spreads", text)
-        if informed == 1:
+        if informed_count == 1:
             words: Phrase = ("{} is the first to hear “{}”.", node, text)
             why: Phrase = ("Every node that hears it passes it on.",)
             return [Caption(words, why, nodes=[node], labels=labels, chapter=chapter)]
 
-        informed_before = self._informed.get(rumour, 1)
-        self._informed[rumour] = informed
-        if informed == size:
-            words = ("All {} nodes know “{}”.", size, text)
+        previous_count = self._informed_counts.get(rumour, 1)
+        self._informed_counts[rumour] = informed_count
+        if informed_count == node_count:
+            words = ("All {} nodes know “{}”.", node_count, text)
             title = ("Every node knows “{}”", text)
             return [
                 Caption(
@@ -80,22 +84,22 @@ class GossipNarrator(Narrator):
                     title=title,
                 )
             ]
-        if informed_before < size / 2 <= informed:
+        if previous_count < node_count / 2 <= informed_count:
             words = ("Half of the nodes know “{}”.", text)
-            why = ("{} of {} nodes have heard it.", informed, size)
+            why = ("{} of {} nodes have heard it.", informed_count, node_count)
             return [
                 Caption(words, why, nodes=[node], weight=HEADLINE, labels=labels, chapter=chapter)
             ]
-        if informed <= _NAMED_LISTENERS and step.flight is not None:
+        if informed_count <= _MAX_NAMED_LISTENERS and step.flight is not None:
             words = ("{} tells {}.", step.sender, node)
-            why = ("{} of {} nodes now know it.", informed, size)
+            why = ("{} of {} nodes now know it.", informed_count, node_count)
             nodes = [step.sender, node]
             return [
                 Caption(
                     words, why, nodes=nodes, labels=labels, since=step.flight.time, chapter=chapter
                 )
             ]
-        summary = ("“{}” spreads: {} of {} nodes know it.", text, informed, size)
+        summary = ("“{}” spreads: {} of {} nodes know it.", text, informed_count, node_count)
         return labels_only(labels, summary=summary)
 
 

@@ -50,8 +50,8 @@ class LeaseNarrator(Narrator):
         if holder_change := self.change(step, "holder"):
             old_holder, holder = holder_change
             if holder:
-                return [self._grant(step, holder, labels)]
-            return [self._release(step, old_holder, labels)]
+                return [self._grant_caption(step, holder, labels)]
+            return [self._release_caption(step, old_holder, labels)]
 
         holding_change = self.change(step, "holding")
         if holding_change and not holding_change[1] and step.kind == "timer":
@@ -68,13 +68,13 @@ class LeaseNarrator(Narrator):
             self._highest_earlier_token = self._highest_token
             self._highest_token = max(self._highest_token, token)
 
-    def _grant(self, step: Step, holder: Any, labels: dict[int, str]) -> Caption:
+    def _grant_caption(self, step: Step, holder: Any, labels: dict[int, str]) -> Caption:
         words = ("{} acquires the lock.", holder)
         why = self._compare_tokens(step)
         chapter = ("{} holds the lock", holder)
         return Caption(words, why, nodes=[holder, step.node], labels=labels, chapter=chapter)
 
-    def _release(self, step: Step, holder: Any, labels: dict[int, str]) -> Caption:
+    def _release_caption(self, step: Step, holder: Any, labels: dict[int, str]) -> Caption:
         why: Phrase = ()
         if step.kind == "timer" and holder != "unknown":
             why = ("{}'s lease has expired. It may have crashed, or it may just be slow.", holder)
@@ -89,10 +89,14 @@ class LeaseNarrator(Narrator):
         _, token = self.change(step, "token") or (None, None)
         if not isinstance(token, int):
             return ()
-        earlier = self._highest_earlier_token
-        if token > earlier:
+        earlier_token = self._highest_earlier_token
+        if token > earlier_token:
             return ("Its fencing token, {}, is higher than all earlier ones.", token)
-        return ("Its fencing token is {}, but token {} has already been issued!", token, earlier)
+        return (
+            "Its fencing token is {}, but token {} has already been issued!",
+            token,
+            earlier_token,
+        )
 
     def _label(self, message: Mapping[str, Any]) -> str:
         name = message["$"].lower()
@@ -130,17 +134,17 @@ class FencingNarrator(Narrator):
         token = step.message.get("token")
         if not isinstance(token, int):
             return labels_only({})
-        highest = self._highest_token
-        self._highest_token = max(highest, token)
+        highest_token = self._highest_token
+        self._highest_token = max(highest_token, token)
 
         worker = step.sender
         storage = step.node
         nodes = [worker, storage]
         labels = {step.flight.id: f"{step.message['$'].lower()}, token {token}"}
-        is_stale = token < highest
+        is_stale = token < highest_token
         if is_stale:
             template = "Its fencing token, {}, is stale: the storage has already seen {}."
-            why: Phrase = (template, token, highest)
+            why: Phrase = (template, token, highest_token)
         else:
             why = ("Its fencing token, {}, is the highest that {} has seen.", token, storage)
 

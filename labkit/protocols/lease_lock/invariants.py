@@ -30,12 +30,17 @@ def one_holder(
     def _two_holders(past: Past, step: Step) -> Finding | None:
         if step.after["holding"] is not True:
             return None
-        new = step.node
-        for old in past.up:
-            also_holds = old != new and past.state[old]["holding"] is True
-            if also_holds and not (excused(past, old) or excused(past, new)):
-                diagnosis, hint = explain(past, old, new)
-                return Finding(f"{old} and {new} both hold the lock", [old, new], hint, diagnosis)
+        new_holder = step.node
+        for old_holder in past.up:
+            also_holds = old_holder != new_holder and past.state[old_holder]["holding"] is True
+            if also_holds and not (excused(past, old_holder) or excused(past, new_holder)):
+                diagnosis, hint = explain(past, old_holder, new_holder)
+                return Finding(
+                    f"{old_holder} and {new_holder} both hold the lock",
+                    [old_holder, new_holder],
+                    hint,
+                    diagnosis,
+                )
         return None
 
     return rule
@@ -85,13 +90,13 @@ def _token_reused(past: Past, message: Envelope) -> Finding | None:
         return Finding(text, [server], "A token must be an integer", "not-an-integer")
 
     grants: list[_Grant] = past.memory
-    not_lower = [grant for grant in grants if grant.token >= token]
-    for grant in not_lower:
+    grants_at_or_above = [grant for grant in grants if grant.token >= token]
+    for grant in grants_at_or_above:
         if (grant.token, grant.worker, grant.request) == (token, worker, message["request"]):
             return None  # a retransmission of the same grant
     grants.append(_Grant(token, worker, message["request"], past.now))
 
-    rivals = [grant for grant in not_lower if grant.worker != worker]
+    rivals = [grant for grant in grants_at_or_above if grant.worker != worker]
     if not rivals:
         return None
     rival = max(rivals, key=lambda grant: (grant.token, grant.worker, grant.time))

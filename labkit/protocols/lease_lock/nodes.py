@@ -198,8 +198,8 @@ class Worker(Node):
         self.writing = None  # the set that it has asked the storage to write
         self.lease_timer = None
         self.patience_timer = None
-        self._waiting = None  # the deferred reply to the client's `Add`
-        self._readers = {}  # request number -> the deferred reply to a client's `Read`
+        self._add_reply = None  # the deferred reply to the client's `Add`
+        self._read_replies = {}  # request number -> the deferred reply to a client's `Read`
         self.every(self.RESEND, self.resend)
 
     def lock_server(self):
@@ -219,16 +219,16 @@ class Worker(Node):
         if self.wish is not None:
             return Refused()
         self.wish = msg.value
-        self._waiting = self.later()
+        self._add_reply = self.later()
         self.patience_timer = self.after(self.ACQUIRE_TIMEOUT, self.give_up)
         self.acquire()
-        return self._waiting
+        return self._add_reply
 
     @on(Read)
     def read(self, msg, sender):
         """A read needs no lock: the storage server returns the current set."""
         self.request += 1
-        self._readers[self.request] = later = self.later()
+        self._read_replies[self.request] = later = self.later()
         self.send(self.storage(), Fetch(request=self.request))
         return later
 
@@ -259,24 +259,24 @@ class Worker(Node):
     def fetched(self, msg, sender):
         """Answer a plain read, or write back the modified value while holding the lock."""
         if msg.token is None:
-            if msg.request in self._readers:
-                self.answer(self._readers.pop(msg.request), Members(value=msg.value))
+            if msg.request in self._read_replies:
+                self.answer(self._read_replies.pop(msg.request), Members(value=msg.value))
         elif self.holding and msg.token == self.token and self.writing is None:
-            others = [element for element in msg.value if element != self.wish]
-            self.writing = [*others, self.wish]
+            other_elements = [element for element in msg.value if element != self.wish]
+            self.writing = [*other_elements, self.wish]
             self.send(self.storage(), Store(token=self.token, value=self.writing))
 
     @on(Stored)
     def stored(self, msg, sender):
         """Answer the client and release the lock, now that the write has succeeded."""
         if self.writing is not None and msg.token == self.token:
-            self.answer(self._waiting, Added())
+            self.answer(self._add_reply, Added())
             self.send(self.lock_server(), Release(token=self.token))
             self.forget()
 
     def resend(self):
         """Retransmit the request that has not been answered yet."""
-        for request in self._readers:
+        for request in self._read_replies:
             self.send(self.storage(), Fetch(request=request))
         if self.wish is None:
             return
@@ -307,12 +307,12 @@ class Worker(Node):
     def give_up(self):
         """Refuse the client's request if the lock was not granted in time."""
         if self.wish is not None and not self.holding:
-            self.answer(self._waiting, Refused())
+            self.answer(self._add_reply, Refused())
             self.forget()
 
     def forget(self):
         """Clear the state and the timers of the current request."""
-        self.wish = self.writing = self.token = self._waiting = None
+        self.wish = self.writing = self.token = self._add_reply = None
         self.holding = False
         for timer in (self.lease_timer, self.patience_timer):
             timer.cancel()

@@ -18,11 +18,11 @@ from labkit.view.director import (
 
 # The first requests are followed from the client to a server and back. That shows how the system
 # works, and after them only the queues are of interest.
-_FOLLOWED_REQUESTS = 2
+_FOLLOWED_REQUEST_COUNT = 2
 # A message with more fields than this, counting its class name, belongs to another protocol.
 _MAX_FIELDS = 5
-_ANSWERS = ("done", "response", "reply", "served")
-_REFUSALS = ("busy", "refused", "rejected")
+_ANSWER_KINDS = ("done", "response", "reply", "served")
+_REFUSAL_KINDS = ("busy", "refused", "rejected")
 
 
 def _request_id(message: Mapping[str, Any]) -> Any:
@@ -50,11 +50,11 @@ class LoadBalancingNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._sent_at: dict[Any, float] = {}  # followed request in progress -> when it was sent
-        self._finished = 0  # how many followed requests have been answered
+        self._finished_count = 0  # how many followed requests have been answered
         self._balancers: set[str] = set()
         self._queue_lengths: dict[str, int] = {}
-        self._served = 0
-        self._longest_queue = 2  # a queue gets a caption when it reaches twice this length
+        self._served_count = 0
+        self._longest_queue_length = 2  # a queue gets a caption when it reaches twice this length
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         items = {item for item in self.names if self.name(node, item, attributes)}
@@ -69,7 +69,7 @@ class LoadBalancingNarrator(Narrator):
         return (
             _request_id(message) is not None
             and len(message) <= _MAX_FIELDS
-            and message["$"].lower() in (*_ANSWERS, "request", "order")
+            and message["$"].lower() in (*_ANSWER_KINDS, "request", "order")
         )
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -82,11 +82,11 @@ class LoadBalancingNarrator(Narrator):
             return None
         if self.change(step, "queue"):
             self._queue_lengths[step.node] = self._queue_length(step.node)
-        elif self._is_client(step.node) and (served := self.change(step, "served")):
-            self._served = served[1]
+        elif self._is_client(step.node) and (served_change := self.change(step, "served")):
+            self._served_count = served_change[1]
 
-        if self._finished == _FOLLOWED_REQUESTS:
-            return self._queues(step)
+        if self._finished_count == _FOLLOWED_REQUEST_COUNT:
+            return self._tell_queues(step)
         return self._follow_request(step)
 
     def _is_client(self, node: str) -> bool:
@@ -98,47 +98,49 @@ class LoadBalancingNarrator(Narrator):
 
     def _follow_request(self, step: Step) -> Iterable[Caption] | None:
         """Caption a step that concerns a followed request. For other steps, caption the queues."""
-        about_requests = [flight for flight in step.sent if _request_id(flight.message) is not None]
-        outgoing = about_requests[0] if about_requests else None
-        subject = step.flight or outgoing
-        request = _request_id(subject.message) if subject else None
+        request_flights = [
+            flight for flight in step.sent if _request_id(flight.message) is not None
+        ]
+        outgoing = request_flights[0] if request_flights else None
+        subject_flight = step.flight or outgoing
+        request = _request_id(subject_flight.message) if subject_flight else None
 
         is_new_request = step.flight is None and outgoing and self._is_client(step.node)
-        if is_new_request and len(self._sent_at) + self._finished < _FOLLOWED_REQUESTS:
+        if is_new_request and len(self._sent_at) + self._finished_count < _FOLLOWED_REQUEST_COUNT:
             self._sent_at[request] = step.time
         if request not in self._sent_at:
-            return self._queues(step)
+            return self._tell_queues(step)
 
         labels = {flight.id: f"{flight.name} {_request_id(flight.message)}" for flight in step.sent}
         if step.flight is not None:
             labels[step.flight.id] = f"{step.flight.name} {request}"
-            if step.flight.name.lower() in (*_ANSWERS, *_REFUSALS, "failed"):
-                return self._answer(step, request, labels)
-            caption = self._arrival(step.node, request, outgoing)
+            if step.flight.name.lower() in (*_ANSWER_KINDS, *_REFUSAL_KINDS, "failed"):
+                return self._tell_answer(step, request, labels)
+            caption = self._arrival_caption(step.node, request, outgoing)
         elif outgoing is not None:
-            caption = self._departure(step.node, request, outgoing)
+            caption = self._departure_caption(step.node, request, outgoing)
         else:
             return labels_only(labels)
         caption.labels = labels
         caption.chapter = ("Request {}", request)
         return [caption]
 
-    def _departure(self, node: str, request: Any, outgoing: SendRecord) -> Caption:
+    def _departure_caption(self, node: str, request: Any, outgoing: SendRecord) -> Caption:
         """Caption a client that sends a request, or a server that sends its answer."""
         if self._is_client(node):
             words = ("Request {} is sent to {}.", request, outgoing.receiver)
             return Caption(words, nodes=[node, outgoing.receiver])
         return Caption(("{} finishes request {}.", node, request), nodes=[node])
 
-    def _arrival(self, node: str, request: Any, outgoing: SendRecord | None) -> Caption:
+    def _arrival_caption(self, node: str, request: Any, outgoing: SendRecord | None) -> Caption:
         """Caption a request that arrives at a balancer or at a server."""
         if node in self._balancers and outgoing is not None:
             server = outgoing.receiver
-            outstanding = self.get(node, "open")
+            open_counts = self.get(node, "open")
             why: Phrase = ()
-            if server in outstanding:
+            if server in open_counts:
                 template = "That server has {} outstanding request(s), including this one."
-                why = (template, outstanding[server])
+                why = (template, open_counts[server])
             return Caption(
                 ("{} routes request {} to {}.", node, request, server), why, nodes=[node, server]
             )
@@ -147,14 +149,14 @@ class LoadBalancingNarrator(Narrator):
             return Caption(words, ("The queue length is {}.", length), nodes=[node])
         return Caption(("{} starts processing request {}.", node, request), nodes=[node])
 
-    def _answer(self, step: Step, request: Any, labels: dict[int, str]) -> Iterable[Caption]:
+    def _tell_answer(self, step: Step, request: Any, labels: dict[int, str]) -> Iterable[Caption]:
         """Caption an answer that passes the balancer or reaches the client."""
         assert step.flight is not None
         if step.node in self._balancers:
             return labels_only(labels)
         latency = step.time - self._sent_at.pop(request)
-        self._finished += 1
-        if step.flight.name.lower() in _ANSWERS:
+        self._finished_count += 1
+        if step.flight.name.lower() in _ANSWER_KINDS:
             words = ("Request {} is complete.", request)
         else:
             words = ("Request {} is rejected.", request)
@@ -163,17 +165,22 @@ class LoadBalancingNarrator(Narrator):
             Caption(words, why, nodes=[step.node], labels=labels, chapter=("Request {}", request))
         ]
 
-    def _queues(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_queues(self, step: Step) -> Iterable[Caption] | None:
         """Caption a queue that is twice as long as the last captioned one, or else give totals."""
         node = step.node
-        if self.change(step, "queue") and self._queue_length(node) >= 2 * self._longest_queue:
-            self._longest_queue = self._queue_length(node)
+        if (
+            self.change(step, "queue")
+            and self._queue_length(node) >= 2 * self._longest_queue_length
+        ):
+            self._longest_queue_length = self._queue_length(node)
             servers = [other for other in self.run.state if self.get(other, "active") is not None]
-            idle = [server for server in servers if self._queue_length(server) == 0]
-            words = ("The queue length reaches {} at {}.", self._longest_queue, node)
-            why = ("The queue at {} is empty.", idle) if idle else ()
+            idle_servers = [server for server in servers if self._queue_length(server) == 0]
+            words = ("The queue length reaches {} at {}.", self._longest_queue_length, node)
+            why = ("The queue at {} is empty.", idle_servers) if idle_servers else ()
             return [Caption(words, why, nodes=[node])]
         if not step.changed:
             return None
-        waiting = sum(self._queue_lengths.values())
-        return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, waiting))
+        waiting_count = sum(self._queue_lengths.values())
+        return labels_only(
+            {}, summary=("Served so far: {}. Waiting: {}.", self._served_count, waiting_count)
+        )

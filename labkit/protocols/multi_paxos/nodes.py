@@ -116,7 +116,7 @@ class MultiPaxos(Node):
         self.proposals = {}  # index -> the acceptors that have accepted the leader's proposal
         self.ahead = {}  # index -> a chosen entry that lies beyond a gap in the log
         self._waiting = {}  # index -> the deferred reply to a client
-        self._overdue = set()  # the indexes that were already undecided at the last heartbeat
+        self._overdue_slots = set()  # the indexes that were already undecided at the last heartbeat
         self.timer = self.after(self.random.uniform(*self.ELECTION_TIMEOUT), self.prepare)
         self.every(self.HEARTBEAT, self.heartbeat)
 
@@ -301,11 +301,11 @@ class MultiPaxos(Node):
         if self.role != "leader":
             return
         self.broadcast(Heartbeat(n=self.n, chosen=len(self.log)))
-        for index in self._overdue & set(self.proposals):
+        for index in self._overdue_slots & set(self.proposals):
             for peer in self.peers:
                 if peer not in self.proposals[index]:
                     self.send(peer, Accept(proposal=self.accepted[index]))
-        self._overdue = set(self.proposals)
+        self._overdue_slots = set(self.proposals)
 
     @on(Heartbeat)
     def heard(self, msg, sender):

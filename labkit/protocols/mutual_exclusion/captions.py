@@ -29,10 +29,10 @@ class CriticalSectionNarrator(Narrator):
             return None
         node = step.node
         _, phase = change
-        inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
+        nodes_inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
         if phase == TRYING:
-            if inside:
-                why: Phrase = ("{} is in the critical section.", inside)
+            if nodes_inside:
+                why: Phrase = ("{} is in the critical section.", nodes_inside)
             else:
                 why = ("The critical section is empty.",)
             return [Caption(("{} wants to enter the critical section.", node), why, nodes=[node])]
@@ -41,10 +41,10 @@ class CriticalSectionNarrator(Narrator):
         if phase != CRITICAL:
             return None
 
-        if len(inside) > 1:
-            words: Phrase = ("{} are in the critical section at the same time!", inside)
+        if len(nodes_inside) > 1:
+            words: Phrase = ("{} are in the critical section at the same time!", nodes_inside)
             why = ("This violates mutual exclusion.",)
-            return [Caption(words, why, nodes=inside, weight=HEADLINE, chapter=words)]
+            return [Caption(words, why, nodes=nodes_inside, weight=HEADLINE, chapter=words)]
         words = ("{} enters the critical section.", node)
         chapter = ("{} is in the critical section", node)
         return [

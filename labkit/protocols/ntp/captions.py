@@ -31,19 +31,19 @@ class ClockOffsetNarrator(Narrator):
             return None
         _, offset = self.change(step, "offset") or (None, None)
         if step.flight is not None and offset is not None:
-            return [self._estimate(step.node, step.flight, float(offset))]
+            return [self._estimate_caption(step.node, step.flight, float(offset))]
         if step.sent:
-            return [self._request(step)]
+            return [self._request_caption(step)]
         return labels_only({}) if step.changed else None
 
-    def _request(self, step: Step) -> Caption:
+    def _request_caption(self, step: Step) -> Caption:
         server = step.sent[0].receiver
         words = ("{} asks {} for the time.", step.node, server)
         why = ("The reply will be out of date by the time it arrives.",)
         labels = {flight.id: "what time is it?" for flight in step.sent}
         return Caption(words, why, nodes=[step.node, server], labels=labels)
 
-    def _estimate(self, node: str, reply: SendRecord, offset: float) -> Caption:
+    def _estimate_caption(self, node: str, reply: SendRecord, offset: float) -> Caption:
         server = reply.sender
         if offset < 0:
             words = ("{} finds that {}'s clock is {} behind.", node, server, duration(-offset))

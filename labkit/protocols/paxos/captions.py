@@ -17,8 +17,8 @@ from labkit.view.director import (
     short,
 )
 
-_PROMISE_EXPLAINED = ("An acceptor that makes a promise rejects all lower ballots.",)
-_MUST_ADOPT = "{} had already accepted this value, so the proposer must adopt it."
+_PROMISE_EXPLANATION = ("An acceptor that makes a promise rejects all lower ballots.",)
+_MUST_ADOPT_TEMPLATE = "{} had already accepted this value, so the proposer must adopt it."
 
 
 class PaxosNarrator(Narrator):
@@ -36,8 +36,8 @@ class PaxosNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         # For each proposer in phase 1: its ballot, and the acceptors that have promised it.
-        self._preparing: dict[str, tuple[Any, list[str]]] = {}
-        self._chosen: list[Any] = []  # more than one value only in an incorrect program
+        self._open_ballots: dict[str, tuple[Any, list[str]]] = {}
+        self._chosen_values: list[Any] = []  # more than one value only in an incorrect program
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         if super().knows(node, attributes):
@@ -67,27 +67,29 @@ class PaxosNarrator(Narrator):
         return self.shows(node, "cells", of="value")
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {node: (promised, self.majority) for node, (_, promised) in self._preparing.items()}
+        return {
+            node: (promisers, self.majority) for node, (_, promisers) in self._open_ballots.items()
+        }
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind == "crash":
-            self._preparing.pop(node, None)
+            self._open_ballots.pop(node, None)
             return None
         if step.kind == "ok":
             return () if self._is_acceptor(node) else None
 
-        sent = {flight.name.lower(): flight for flight in step.sent}
-        labels = {flight.id: self._label(flight.message) for flight in step.sent}
-        if "prepare" in sent:
-            return [self._phase_one(node, step.sent[0].message.get("n"), labels)]
+        sent_by_kind = {flight.name.lower(): flight for flight in step.sent_by_kind}
+        labels = {flight.id: self._label(flight.message) for flight in step.sent_by_kind}
+        if "prepare" in sent_by_kind:
+            return [self._phase_one_caption(node, step.sent_by_kind[0].message.get("n"), labels)]
         self._count_promise(step)
-        if "accept" in sent:
-            return [self._proposal(node, sent["accept"].message, labels)]
+        if "accept" in sent_by_kind:
+            return [self._proposal_caption(node, sent_by_kind["accept"].message, labels)]
         if not self._is_acceptor(node):
             return None
         if step.kind != "start" and self.change(step, "accepted"):
-            return self._acceptance(node, labels)
+            return self._tell_acceptance(node, labels)
         return labels_only(labels)
 
     def _label(self, message: Mapping[str, Any]) -> str:
@@ -105,45 +107,47 @@ class PaxosNarrator(Narrator):
                 return "accepted"
         return value
 
-    def _phase_one(self, node: str, ballot: Any, labels: dict[int, str]) -> Caption:
-        self._preparing[node] = (ballot, [])
+    def _phase_one_caption(self, node: str, ballot: Any, labels: dict[int, str]) -> Caption:
+        self._open_ballots[node] = (ballot, [])
         words = ("{} starts phase 1 with ballot {}.", node, short(ballot))
         # A student's early version of the acceptor may make no promises, so explain them only if
         # some node has an attribute for them.
         keeps_promises = any(
             self.name(other, "promised", attributes) for other, attributes in self.run.state.items()
         )
-        why = _PROMISE_EXPLAINED if keeps_promises else ()
+        why = _PROMISE_EXPLANATION if keeps_promises else ()
         chapter = ("{} proposes", node)
         return Caption(words, why, nodes=[node], labels=labels, chapter=chapter, key="prepare")
 
     def _count_promise(self, step: Step) -> None:
         is_promise = step.flight is not None and step.flight.name.lower() == "promise"
-        if is_promise and step.node in self._preparing:
-            ballot, promised = self._preparing[step.node]
+        if is_promise and step.node in self._open_ballots:
+            ballot, promisers = self._open_ballots[step.node]
             if step.message.get("n") == ballot:
-                self._preparing[step.node] = (ballot, sorted({*promised, step.sender}))
+                self._open_ballots[step.node] = (ballot, sorted({*promisers, step.sender}))
 
-    def _proposal(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
-        _, promised = self._preparing.pop(node, (None, []))
+    def _proposal_caption(
+        self, node: str, message: Mapping[str, Any], labels: dict[int, str]
+    ) -> Caption:
+        _, promisers = self._open_ballots.pop(node, (None, []))
         value = message.get("value")
-        holders = [acceptor for acceptor in promised if self.get(acceptor, "value") is not None]
+        holders = [acceptor for acceptor in promisers if self.get(acceptor, "value") is not None]
         if holders and all(self.get(acceptor, "value") == value for acceptor in holders):
-            why: Phrase = (_MUST_ADOPT, holders)
-        elif promised:
-            why = ("{} of {} acceptors have promised.", len(promised), len(self.members))
+            why: Phrase = (_MUST_ADOPT_TEMPLATE, holders)
+        elif promisers:
+            why = ("{} of {} acceptors have promised.", len(promisers), len(self.members))
         else:
             why = ()
         words = ("{} proposes {}.", node, short(value))
         return Caption(
-            words, why, nodes=[node, *promised], labels=labels, chapter=("{} proposes", node)
+            words, why, nodes=[node, *promisers], labels=labels, chapter=("{} proposes", node)
         )
 
-    def _acceptance(self, node: str, labels: dict[int, str]) -> Iterable[Caption]:
+    def _tell_acceptance(self, node: str, labels: dict[int, str]) -> Iterable[Caption]:
         """Caption an acceptance. If it completes a majority, the value is chosen at this moment."""
         ballot = self.get(node, "accepted")
         value = self.get(node, "value")
-        if value in self._chosen:
+        if value in self._chosen_values:
             return labels_only(labels)
         acceptors = [
             other
@@ -153,11 +157,15 @@ class PaxosNarrator(Narrator):
         if len(acceptors) < self.majority:
             return [Caption(("{} accepts {}.", node, short(value)), nodes=[node], labels=labels)]
 
-        self._chosen.append(value)
-        self._preparing.clear()
-        if len(self._chosen) > 1:
-            previous = short(self._chosen[-2])
-            words: Phrase = ("{} is chosen, but {} was already chosen!", short(value), previous)
+        self._chosen_values.append(value)
+        self._open_ballots.clear()
+        if len(self._chosen_values) > 1:
+            previous_value = short(self._chosen_values[-2])
+            words: Phrase = (
+                "{} is chosen, but {} was already chosen!",
+                short(value),
+                previous_value,
+            )
             return [Caption(words, nodes=acceptors, weight=HEADLINE, labels=labels, chapter=words)]
         words = ("{} is chosen.", short(value))
         template = "{} of {} acceptors have accepted it, so every majority includes one of them."
@@ -202,49 +210,54 @@ class SlotNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._proposed: set[tuple[int, Any]] = set()  # pairs of slot and ballot
+        self._proposed_ballots: set[tuple[int, Any]] = set()  # pairs of slot and ballot
         # For each proposer and slot, the highest-numbered proposal that was reported to it.
-        self._reported: dict[tuple[str, int], _ReportedProposal] = {}
+        self._reported_proposals: dict[tuple[str, int], _ReportedProposal] = {}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return _SLOT_MESSAGES.get(message["$"]) == set(message) - {"$"}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        flights = [flight for flight in step.sent if self.wants(flight.message)]
-        sent = {flight.name: flight.message for flight in flights}
+        flights = [flight for flight in step.sent_by_kind if self.wants(flight.message)]
+        sent_by_kind = {flight.name: flight.message for flight in flights}
         labels = {flight.id: self._label(flight.message) for flight in flights}
-        if "Prepare" in sent:
-            words = ("{} starts phase 1 with ballot {}.", step.node, sent["Prepare"]["n"])
+        if "Prepare" in sent_by_kind:
+            words = ("{} starts phase 1 with ballot {}.", step.node, sent_by_kind["Prepare"]["n"])
             return [
-                Caption(words, _PROMISE_EXPLAINED, nodes=[step.node], labels=labels, key="prepare")
+                Caption(
+                    words, _PROMISE_EXPLANATION, nodes=[step.node], labels=labels, key="prepare"
+                )
             ]
 
         received = step.flight if step.flight and self.wants(step.message) else None
         if received and received.name == "Promise":
             self._record_promise(step.node, received)
-        if "Accept" in sent:
-            return self._proposal(step.node, sent["Accept"], labels)
+        if "Accept" in sent_by_kind:
+            return self._tell_proposal(step.node, sent_by_kind["Accept"], labels)
         return labels_only(labels) if labels or received else None
 
     def _record_promise(self, proposer: str, promise: SendRecord) -> None:
         for proposal in promise.message["accepted"]:
             key = (proposer, proposal["slot"])
-            if key not in self._reported or proposal["n"] > self._reported[key].ballot:
+            if (
+                key not in self._reported_proposals
+                or proposal["n"] > self._reported_proposals[key].ballot
+            ):
                 reported = _ReportedProposal(proposal["n"], proposal["value"], promise.sender)
-                self._reported[key] = reported
+                self._reported_proposals[key] = reported
 
-    def _proposal(
+    def _tell_proposal(
         self, node: str, accept: Mapping[str, Any], labels: dict[int, str]
     ) -> Iterable[Caption]:
         slot = accept["slot"]
-        if (slot, accept["n"]) in self._proposed:  # a retransmission
+        if (slot, accept["n"]) in self._proposed_ballots:  # a retransmission
             return labels_only(labels)
-        self._proposed.add((slot, accept["n"]))
+        self._proposed_ballots.add((slot, accept["n"]))
 
         why: Phrase = ()
-        reported = self._reported.get((node, slot))
+        reported = self._reported_proposals.get((node, slot))
         if reported and reported.value == accept["value"]:
-            why = (_MUST_ADOPT, reported.acceptor)
+            why = (_MUST_ADOPT_TEMPLATE, reported.acceptor)
         words = ("{} proposes {} for slot {}.", node, short(accept["value"]), slot)
         return [Caption(words, why, nodes=[node], labels=labels, chapter=("Slot {}", slot))]
 

@@ -65,7 +65,7 @@ class ElectionNarrator(Narrator):
         super().__init__(run)
         self._voters: dict[str, list[str]] = {}  # candidate -> the nodes whose votes it has
         self._leader: _Leader | None = None  # the leader of the latest term that has one
-        self._election_started = 0.0  # when the first of the current candidates stood
+        self._election_started_at = 0.0  # when the first of the current candidates stood
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         if not super().knows(node, attributes):
@@ -88,25 +88,25 @@ class ElectionNarrator(Narrator):
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "start":
-            return self._first_boot(step)
+            return self._tell_first_boot(step)
         if step.kind == "crash":
-            return self._crash(step)
+            return self._tell_crash(step)
 
         node = step.node
         role = self.get(node, "role")
         role_change = self.change(step, "role")
         term_change = self.change(step, "term")
         if role == "candidate" and (role_change or term_change):
-            return [self._candidacy(step, is_retry=role_change is None)]
+            return [self._candidacy_caption(step, is_retry=role_change is None)]
 
-        vote_counts = self._record_vote(step)
+        is_vote_counted = self._record_vote(step)
         if role == "leader" and role_change:
-            return [self._victory(step)]
-        if role == "candidate" and vote_counts:
-            return [self._tally(node)]
+            return [self._victory_caption(step)]
+        if role == "candidate" and is_vote_counted:
+            return [self._tally_caption(node)]
         if role_change and role_change[0] in ("leader", "candidate"):
             self._voters.pop(node, None)
-            return [self._step_down(step)] if role_change[0] == "leader" else ()
+            return [self._step_down_caption(step)] if role_change[0] == "leader" else ()
         return self._label_votes(step, role_or_term_changed=bool(role_change or term_change))
 
     def _record_vote(self, step: Step) -> bool:
@@ -135,7 +135,7 @@ class ElectionNarrator(Narrator):
                 return labels_only({flight.id: f"yes, {flight.receiver}" if granted else "no"})
         return ()
 
-    def _first_boot(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_first_boot(self, step: Step) -> Iterable[Caption] | None:
         """Say that there is no leader yet, once every node has booted for the first time."""
         is_first_boot = step.data == 1
         all_booted = len(self.run.state) >= len(self.run.nodes)
@@ -146,7 +146,7 @@ class ElectionNarrator(Narrator):
         why = ("Each node waits for its random election timeout.",)
         return [Caption(("There is no leader yet.",), why, nodes=self.run.nodes)]
 
-    def _crash(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_crash(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         self._voters.pop(node, None)
         if self.get(node, "role", step.before) != "leader":
@@ -164,10 +164,10 @@ class ElectionNarrator(Narrator):
             )
         ]
 
-    def _candidacy(self, step: Step, is_retry: bool) -> Caption:
+    def _candidacy_caption(self, step: Step, is_retry: bool) -> Caption:
         node = step.node
         if not self._voters:
-            self._election_started = step.time
+            self._election_started_at = step.time
         voted_for_itself = self.get(node, "vote") in (node, None)
         self._voters[node] = [node] if voted_for_itself else []
 
@@ -201,35 +201,39 @@ class ElectionNarrator(Narrator):
 
     def _chapter(self) -> Phrase:
         """Return the chapter of the current election, which is identified by its start time."""
-        return ("An election", self._election_started)
+        return ("An election", self._election_started_at)
 
-    def _tally(self, node: str) -> Caption:
+    def _tally_caption(self, node: str) -> Caption:
         """Caption a vote that reaches a candidate which has not won yet."""
         voters = self._voters[node]
-        missing = self.majority_for(node) - len(voters)
-        if missing > 1:
-            words: Phrase = ("{} needs {} more votes to win.", node, missing)
-        elif missing == 1:
+        missing_votes = self.majority_for(node) - len(voters)
+        if missing_votes > 1:
+            words: Phrase = ("{} needs {} more votes to win.", node, missing_votes)
+        elif missing_votes == 1:
             words = ("{} needs one more vote to win.", node)
         else:
             words = ("{} has the votes of a majority.", node)
-        others = [voter for voter in voters if voter != node]
-        why = ("{} voted for it, and it voted for itself.", others)
-        return Caption(words, why, nodes=[node, *others], chapter=self._chapter())
+        other_voters = [voter for voter in voters if voter != node]
+        why = ("{} voted for it, and it voted for itself.", other_voters)
+        return Caption(words, why, nodes=[node, *other_voters], chapter=self._chapter())
 
-    def _victory(self, step: Step) -> Caption:
+    def _victory_caption(self, step: Step) -> Caption:
         node = step.node
         leader = _Leader(self.get(node, "term"), node)
         self._leader = max(self._leader or leader, leader)
 
         voters = self._voters.pop(node, [])
-        size = len(self.members_for(node))
+        member_count = len(self.members_for(node))
         if not voters:  # it was never seen as a candidate, so no votes were counted
             why: Phrase = ()
         elif len(voters) < self.majority_for(node):
-            why = ("Only {} of {} voted for it, which is not a majority!", len(voters), size)
+            why = (
+                "Only {} of {} voted for it, which is not a majority!",
+                len(voters),
+                member_count,
+            )
         else:
-            why = ("{} of {} voted for it: {}.", len(voters), size, voters)
+            why = ("{} of {} voted for it: {}.", len(voters), member_count, voters)
 
         labels = {
             flight.id: "I'm the leader" for flight in step.sent if _HEARTBEAT.match(flight.name)
@@ -246,7 +250,7 @@ class ElectionNarrator(Narrator):
             title=title,
         )
 
-    def _step_down(self, step: Step) -> Caption:
+    def _step_down_caption(self, step: Step) -> Caption:
         why: Phrase = ()
         if term_change := self.change(step, "term"):
             why = ("It has seen a higher term, {}.", term_change[1])
@@ -319,46 +323,46 @@ class LogNarrator(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "log", of="log", upto="commit", discarded="discarded")
 
-    def _discarded(self, node: str) -> int:
+    def _discarded_count(self, node: str) -> int:
         return self.get(node, "discarded") or 0
 
     def _entry_at(self, node: str, position: int) -> Any:
         """Return the entry of a running node at a position, or None if it has none."""
         log = self.get(node, "log") or ()
-        offset = position - self._discarded(node)
+        offset = position - self._discarded_count(node)
         return log[offset] if 0 <= offset < len(log) else None
 
     def _has_entry(self, node: str, position: int, entry: Any) -> bool:
         """Whether a node's log has an entry, or had it before a snapshot replaced it."""
         if not self.get(node, "log"):
             return False
-        return position < self._discarded(node) or self._entry_at(node, position) == entry
+        return position < self._discarded_count(node) or self._entry_at(node, position) == entry
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "invoke":
-            return self._client_request(step)
+            return self._tell_client_request(step)
         if step.kind == "ok":
             return ()
         log_change = self.change(step, "log")
         if step.kind == "start" or not (log_change or self.change(step, "commit")):
             return None
 
-        if discarded := self._increase(step, "discarded"):
-            return [self._compaction(step, *discarded)]
-        if committed := self._increase(step, "commit"):
-            return self._commitment(step, *committed)
+        if discarded_range := self._counter_increase(step, "discarded"):
+            return [self._compaction_caption(step, *discarded_range)]
+        if committed_range := self._counter_increase(step, "commit"):
+            return self._tell_commit(step, *committed_range)
         if log_change:
-            return self._log_written(step, log_change[0] or [], log_change[1])
+            return self._tell_log_change(step, log_change[0] or [], log_change[1])
         return ()
 
-    def _increase(self, step: Step, item: str) -> tuple[int, int] | None:
+    def _counter_increase(self, step: Step, item: str) -> tuple[int, int] | None:
         """Return a counter's values before and after a step, if the step increased it."""
         before, after = self.change(step, item) or (None, None)
         if isinstance(after, int) and after > (before or 0):
             return before or 0, after
         return None
 
-    def _client_request(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_client_request(self, step: Step) -> Iterable[Caption] | None:
         if not step.sent or "value" not in step.sent[0].message:
             return None
         command = entry_words(step.sent[0].message)
@@ -370,15 +374,19 @@ class LogNarrator(Narrator):
         chapter = ("A request to store {}", command)
         return [Caption(words, nodes=[step.node, server], labels=labels, chapter=chapter)]
 
-    def _log_written(self, step: Step, old_log: list[Any], log: list[Any]) -> Iterable[Caption]:
+    def _tell_log_change(self, step: Step, old_log: list[Any], log: list[Any]) -> Iterable[Caption]:
         """Caption a node that appends or deletes entries."""
         node = step.node
-        unchanged = common_prefix_length(old_log, log)
-        if unchanged < len(old_log):
-            deleted = entry_words(old_log[unchanged]) or "an entry"
-            return [self._deletion(step, unchanged + self._discarded(node), deleted)]
+        unchanged_length = common_prefix_length(old_log, log)
+        if unchanged_length < len(old_log):
+            deleted_command = entry_words(old_log[unchanged_length]) or "an entry"
+            return [
+                self._deletion_caption(
+                    step, unchanged_length + self._discarded_count(node), deleted_command
+                )
+            ]
 
-        commands = _commands(log[unchanged:])
+        commands = _describe_commands(log[unchanged_length:])
         if not commands:
             return ()
         if self.get(node, "role") != "leader":
@@ -392,7 +400,7 @@ class LogNarrator(Narrator):
         chapter = ("A request to store {}", command)
         return [Caption(words, why, nodes=[node], labels=labels, chapter=chapter)]
 
-    def _deletion(self, step: Step, position: int, command: str) -> Caption:
+    def _deletion_caption(self, step: Step, position: int, command: str) -> Caption:
         """Caption a node that deletes the entry at a position, with all that follow it."""
         node = step.node
         if position < (self._commit_index(node) or 0):
@@ -403,21 +411,25 @@ class LogNarrator(Narrator):
             why = ("The entry conflicts with {}'s log.", step.sender)
         return Caption(("{} deletes {} from its log.", node, command), why, nodes=[node])
 
-    def _compaction(self, step: Step, before: int, after: int) -> Caption:
+    def _compaction_caption(self, step: Step, old_discarded: int, new_discarded: int) -> Caption:
         """Caption a node that replaces the beginning of its log by a snapshot."""
         node = step.node
-        if step.message.get("last_index") == after:
+        if step.message.get("last_index") == new_discarded:
             words: Phrase = ("{} installs {}'s snapshot.", node, step.sender)
-            why = ("Its state now covers the log up to index {}.", after)
+            why = ("Its state now covers the log up to index {}.", new_discarded)
             return Caption(words, why, nodes=[node], weight=HEADLINE)
-        words = ("{} takes a snapshot and discards {} entries.", node, after - before)
+        words = (
+            "{} takes a snapshot and discards {} entries.",
+            node,
+            new_discarded - old_discarded,
+        )
         return Caption(words, nodes=[node])
 
-    def _commitment(self, step: Step, before: int, after: int) -> Iterable[Caption]:
+    def _tell_commit(self, step: Step, old_commit: int, new_commit: int) -> Iterable[Caption]:
         """Caption a commit index that advances. Only the leader's gets a sentence."""
         node = step.node
-        entries = [self._entry_at(node, position) for position in range(before, after)]
-        commands = _commands(entries)
+        entries = [self._entry_at(node, position) for position in range(old_commit, new_commit)]
+        commands = _describe_commands(entries)
         if not commands:
             return ()
         if self.get(node, "role") != "leader":
@@ -427,7 +439,7 @@ class LogNarrator(Narrator):
         holders = [
             other
             for other in self.run.state
-            if other in members and self._has_entry(other, after - 1, entries[-1])
+            if other in members and self._has_entry(other, new_commit - 1, entries[-1])
         ]
         if len(holders) < self.majority_for(node):
             why = ("Only {} of {} logs contain it now.", len(holders), len(members))
@@ -444,6 +456,6 @@ class LogNarrator(Narrator):
         return [Caption(words, why, nodes=holders, weight=HEADLINE, labels=labels, title=title)]
 
 
-def _commands(entries: list[Any]) -> list[str]:
+def _describe_commands(entries: list[Any]) -> list[str]:
     """Describe the entries that hold a command."""
     return [words for words in map(entry_words, entries) if words]

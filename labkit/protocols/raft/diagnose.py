@@ -17,19 +17,19 @@ LONGEST_TIMEOUT = 0.35
 HEARTBEAT_WINDOW = 0.1
 
 
-def _trigger(step: Step) -> str:
+def _cause_of(step: Step) -> str:
     """Name the message or the timer that caused a step."""
     if step.message:
         return f"{step.message.kind} from {step.message.sender}"
     return f"its timer {step.timer}".strip()
 
 
-def double_vote(past: Past, first: Step, candidate: str) -> tuple[str, str]:
-    """Explain why a server voted again after voting for `candidate` in the step `first`."""
-    node = first.node
-    term = first.after["term"]
+def double_vote(past: Past, first_vote: Step, candidate: str) -> tuple[str, str]:
+    """Explain why a server voted again after voting for `candidate` in the step `first_vote`."""
+    node = first_vote.node
+    term = first_vote.after["term"]
     steps = past.steps(node)
-    later_steps = [step for step in steps if step.seq > first.seq]
+    later_steps = [step for step in steps if step.seq > first_vote.seq]
 
     for step in later_steps[:-1]:  # the last one is the second vote itself
         cleared = [
@@ -37,7 +37,7 @@ def double_vote(past: Past, first: Step, candidate: str) -> tuple[str, str]:
         ]
         if cleared and step.cause != "boot" and step.after["term"] == term:
             hint = (
-                f"{node} reset {cleared[0]} on {_trigger(step)}, in the same term. Reset it only "
+                f"{node} reset {cleared[0]} on {_cause_of(step)}, in the same term. Reset it only "
                 "when the term changes"
             )
             return "vote-cleared", hint
@@ -45,8 +45,10 @@ def double_vote(past: Past, first: Step, candidate: str) -> tuple[str, str]:
     if not any(step.cause == "boot" for step in later_steps):
         return "votes-again", "A server has one vote per term, and a candidate votes for itself"
 
-    until_vote = [step for step in steps if step.seq <= first.seq and step.after["term"] == term]
-    if not any(re.search(rf"\b{candidate}\b", str(step.written)) for step in until_vote):
+    steps_to_vote = [
+        step for step in steps if step.seq <= first_vote.seq and step.after["term"] == term
+    ]
+    if not any(re.search(rf"\b{candidate}\b", str(step.written)) for step in steps_to_vote):
         hint = (
             f"{node} restarted in between, and had not written {candidate!r} to its disk before "
             "it voted"
@@ -55,8 +57,8 @@ def double_vote(past: Past, first: Step, candidate: str) -> tuple[str, str]:
     return "votes-again-after-restart", f"{node} restarted in between. Did it remember its vote?"
 
 
-def miscounted(past: Past, step: Step, votes: int, servers: int) -> tuple[str, str]:
-    """Explain why a server became the leader in `step` with only `votes` of `servers` votes."""
+def miscounted(past: Past, step: Step, vote_count: int, server_count: int) -> tuple[str, str]:
+    """Explain why a server won in `step` with only `vote_count` of `server_count` votes."""
     if step.before["role"] == "leader" and step.cause != "boot":
         hint = (
             f"It was elected in term {step.before['term']}. A leader must step down when it sees "
@@ -65,9 +67,13 @@ def miscounted(past: Past, step: Step, votes: int, servers: int) -> tuple[str, s
         return "no-step-down", hint
 
     term = step.after["term"]
-    times_in_term = [own.time for own in past.steps(step.node) if own.after["term"] == term]
+    times_in_term = [
+        own_step.time for own_step in past.steps(step.node) if own_step.after["term"] == term
+    ]
     replies = past.received(step.node, "Vote", since=min(times_in_term, default=past.now))
-    granted = Counter(vote.sender for vote in replies if vote["granted"] and vote["term"] == term)
+    grants_by_voter = Counter(
+        vote.sender for vote in replies if vote["granted"] and vote["term"] == term
+    )
 
     message = step.message
     if message is not None and message.kind == "Vote":
@@ -78,12 +84,12 @@ def miscounted(past: Past, step: Step, votes: int, servers: int) -> tuple[str, s
         if message["term"] != term:
             hint = f"{occasion} {message.sender}'s vote from the earlier term {message['term']}"
             return "stale-vote", hint
-        if granted[message.sender] > 1:
+        if grants_by_voter[message.sender] > 1:
             hint = f"{occasion} a duplicate of {message.sender}'s vote. Remember who has voted"
             return "duplicate-vote", hint
 
-    all_replies_were_valid_votes = len(replies) == len(granted)
-    if all_replies_were_valid_votes and 2 * votes == servers:
+    all_replies_were_valid_votes = len(replies) == len(grants_by_voter)
+    if all_replies_were_valid_votes and 2 * vote_count == server_count:
         return "half", "Exactly half is not a majority: the other half can elect a leader too"
     return "miscounted", "Which votes does it count, and how many does it need?"
 
@@ -92,12 +98,12 @@ def unseated(past: Past, step: Step, leader: str) -> tuple[str, str]:
     """Explain why `step` ended the term of a working leader."""
     node = step.node
     if node == leader and step.cause == "timer":
-        hint = f"The leader did this on {_trigger(step)}. Is its election timer still running?"
+        hint = f"The leader did this on {_cause_of(step)}. Is its election timer still running?"
         return "leader-times-out", hint
 
     if node != leader and step.message is None:
-        recent = past.sent(leader, "AppendEntries", node, step.time - HEARTBEAT_WINDOW)
-        heartbeats = [heartbeat for heartbeat in recent if heartbeat.seq < step.seq]
+        recent_appends = past.sent(leader, "AppendEntries", node, step.time - HEARTBEAT_WINDOW)
+        heartbeats = [heartbeat for heartbeat in recent_appends if heartbeat.seq < step.seq]
         if not heartbeats:
             hint = (
                 f"{leader} had not sent {node} a heartbeat recently. A leader sends one every 50 ms"
@@ -127,7 +133,7 @@ def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
     steps = [step for step in past.steps(since=since) if step.node in majority]
     victories = [step for step in steps if step.changed.get("role") == "leader"]
     if victories:
-        return _lost_leader(past, victories[-1], steps)
+        return _explain_lost_leader(past, victories[-1], steps)
 
     requests = [sent for step in steps for sent in step.sent if sent.kind == "RequestVote"]
     if not requests:
@@ -136,10 +142,10 @@ def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
             "expires?"
         )
         return "no-election", hint
-    return _failed_elections(past, majority, requests, since)
+    return _explain_failed_elections(past, majority, requests, since)
 
 
-def _lost_leader(past: Past, victory: Step, steps: list[Step]) -> tuple[str, str]:
+def _explain_lost_leader(past: Past, victory: Step, steps: list[Step]) -> tuple[str, str]:
     """Explain the step that ended the term which began with `victory`."""
     leader = victory.node
 
@@ -147,20 +153,24 @@ def _lost_leader(past: Past, victory: Step, steps: list[Step]) -> tuple[str, str
         has_higher_term = (step.after["term"] or 0) > victory.after["term"]
         return has_higher_term or (step.node == leader and step.after["role"] != "leader")
 
-    end = next(step for step in steps if step.seq > victory.seq and ends_term(step))
-    diagnosis, hint = unseated(past, end, leader)
-    ending = "it stepped down" if end.node == leader else f"{end.node} forced it to step down"
-    return diagnosis, f"{leader} was the leader until {ending} at {end.time:.3f} s. {hint}"
+    ending_step = next(step for step in steps if step.seq > victory.seq and ends_term(step))
+    diagnosis, hint = unseated(past, ending_step, leader)
+    ending = (
+        "it stepped down"
+        if ending_step.node == leader
+        else f"{ending_step.node} forced it to step down"
+    )
+    return diagnosis, f"{leader} was the leader until {ending} at {ending_step.time:.3f} s. {hint}"
 
 
-def _failed_elections(
+def _explain_failed_elections(
     past: Past, majority: list[str], requests: list[Envelope], since: float
 ) -> tuple[str, str]:
     """Explain why none of the elections in which these `requests` were sent had a winner."""
     start_times: dict[tuple[str, int], float] = {}  # by candidate and term
     for request in requests:
         start_times.setdefault((request.sender, request["term"]), request.time)
-    elections = len(start_times)
+    election_count = len(start_times)
 
     voters: dict[tuple[str, int], set[str]] = {}  # by candidate and term
     for vote in past.received(None, "Vote", since=since):
@@ -171,22 +181,22 @@ def _failed_elections(
     for candidate, term in sorted(voters):
         votes = len(voters[candidate, term]) + 1  # with its own
         had_majority = 2 * votes > len(past.nodes)
-        if had_majority and past.state[candidate]["term"] >= term and elections > 2:
+        if had_majority and past.state[candidate]["term"] >= term and election_count > 2:
             hint = (
                 f"{candidate} got the votes of a majority in term {term}, but did not become the "
                 "leader. How many does it wait for?"
             )
             return "majority-ignored", hint
 
-    distinct_times = len(set(start_times.values()))
-    if elections > 4 and elections >= 2 * distinct_times:
+    distinct_time_count = len(set(start_times.values()))
+    if election_count > 4 and election_count >= 2 * distinct_time_count:
         hint = "The servers start their elections at the same time. Randomize each election timeout"
         return "same-timeouts", hint
 
     cutoff = past.now - 3 * LONGEST_TIMEOUT
-    still_trying = {request.sender for request in requests if request.time > cutoff}
+    recent_candidates = {request.sender for request in requests if request.time > cutoff}
     for node in majority:
-        if node not in still_trying:
+        if node not in recent_candidates:
             hint = f"{node} has not asked for votes for a second. Is its election timer running?"
             return "stopped-trying", hint
     return "no-winner", "Elections are held, but no candidate wins. Why are the votes refused?"
@@ -194,7 +204,7 @@ def _failed_elections(
 
 def mismatch(step: Step) -> tuple[str, str]:
     """Explain why `step` gave a server a log that violates Log Matching."""
-    unexplained = (
+    generic_diagnosis = (
         "mismatch",
         (
             "At which index does each entry of a message belong, and what happens to those already "
@@ -204,23 +214,28 @@ def mismatch(step: Step) -> tuple[str, str]:
     message = step.message
     is_compacted = step.before["discarded"] or step.after["discarded"]
     if message is None or message["previous_index"] is None or is_compacted:
-        return unexplained
+        return generic_diagnosis
 
-    old = step.before["log"]
-    new = step.after["log"]
+    old_log = step.before["log"]
+    new_log = step.after["log"]
     entries = message["entries"]
-    previous = message["previous_index"]
-    end = previous + len(entries)
+    previous_index = message["previous_index"]
+    end_index = previous_index + len(entries)
 
-    if previous > len(old) or (previous and old[previous - 1]["term"] != message["previous_term"]):
+    if previous_index > len(old_log) or (
+        previous_index and old_log[previous_index - 1]["term"] != message["previous_term"]
+    ):
         hint = (
             f"{step.node} stored entries although the preceding entry is missing. Check its "
             "index and term"
         )
         return "no-consistency-check", hint
 
-    overwrote = new[previous:end] == entries and old[previous:end] != entries
-    kept_suffix = len(old) > end and new[end:] == old[end:]
+    overwrote = (
+        new_log[previous_index:end_index] == entries
+        and old_log[previous_index:end_index] != entries
+    )
+    kept_suffix = len(old_log) > end_index and new_log[end_index:] == old_log[end_index:]
     if overwrote and kept_suffix:
         hint = (
             "It replaced a conflicting entry but kept the entries after it, which must be "
@@ -228,7 +243,7 @@ def mismatch(step: Step) -> tuple[str, str]:
         )
         return "keeps-suffix", hint
 
-    if new == old + entries and previous < len(old):
+    if new_log == old_log + entries and previous_index < len(old_log):
         hint = "It appended the entries at the end, although they belong right after previous_index"
         return "appends-again", hint
-    return unexplained
+    return generic_diagnosis

@@ -34,11 +34,15 @@ def _two_leaders(past: Past, step: Step) -> Finding | None:
     if step.after["role"] != "leader":
         return None
     term = step.after["term"]
-    first = past.memory.setdefault(term, step.node)
-    if first == step.node:
+    first_leader = past.memory.setdefault(term, step.node)
+    if first_leader == step.node:
         return None
     hint = "A leader needs the votes of a majority in its term. Whose votes did each of them count?"
-    return Finding(f"two leaders in term {term}: {first} and {step.node}", [first, step.node], hint)
+    return Finding(
+        f"two leaders in term {term}: {first_leader} and {step.node}",
+        [first_leader, step.node],
+        hint,
+    )
 
 
 one_vote_per_term = Rule(
@@ -131,12 +135,12 @@ def _term_decreases(past: Past, step: Step) -> Finding | None:
     if not isinstance(term, int):
         past.memory[node] = 0
         return None
-    previous = past.memory.get(node, term)
-    if term >= previous:
+    previous_term = past.memory.get(node, term)
+    if term >= previous_term:
         past.memory[node] = term
         return None
 
-    text = f"{node} went back from term {previous} to term {term}"
+    text = f"{node} went back from term {previous_term} to term {term}"
     if step.cause == "boot":
         hint = "The term must be on disk before it is used"
         return Finding(f"{text} after a restart", [node], hint, "not-durable")
@@ -173,7 +177,7 @@ def leader_within(seconds: float) -> Rule:
     @rule.on_change("role", "term")
     def _loses_leader(past: Past, step: Step) -> Finding | None:
         # The memory holds each current leader's term, and when it was elected.
-        if past.stable_for > SETTLING_TIME and (finding := _deposed(past, step, seconds)):
+        if past.stable_for > SETTLING_TIME and (finding := _needless_deposal(past, step, seconds)):
             return finding
         past.memory.pop(step.node, None)
         if step.after["role"] == "leader":
@@ -183,7 +187,7 @@ def leader_within(seconds: float) -> Rule:
     return rule
 
 
-def _deposed(past: Past, step: Step, seconds: float) -> Finding | None:
+def _needless_deposal(past: Past, step: Step, seconds: float) -> Finding | None:
     """Report a step that ends the term of an established leader, although nothing has failed.
 
     A leader is established `SETTLING_TIME` after its election, or `seconds` after the last fault.
@@ -241,10 +245,12 @@ def entry_in_words(entry: Any) -> str:
 
 def common_prefix_length(first: list[Any], second: list[Any]) -> int:
     """Return how many elements two lists have in common at their beginning."""
-    shorter = min(len(first), len(second))
-    if first[:shorter] == second[:shorter]:  # the usual case, and much faster than the loop
-        return shorter
-    return next(index for index in range(shorter) if first[index] != second[index])
+    shorter_length = min(len(first), len(second))
+    if (
+        first[:shorter_length] == second[:shorter_length]
+    ):  # the usual case, and much faster than the loop
+        return shorter_length
+    return next(index for index in range(shorter_length) if first[index] != second[index])
 
 
 class _Logs:
@@ -257,32 +263,32 @@ class _Logs:
         logs: The entries of each server.
         prefixes: `prefixes[node][i]` is the number of the first i + 1 entries of a server's log.
         committed: The longest prefix that any server has committed.
-        facts: Further state, whose keys and values each rule chooses for itself.
+        rule_state: Further state, whose keys and values each rule chooses for itself.
     """
 
     def __init__(self) -> None:
         self.logs: dict[str, list[Any]] = defaultdict(list)
         self.prefixes: dict[str, list[int]] = defaultdict(list)
         self.committed: list[Any] = []
-        self.facts: dict[Any, Any] = {}
+        self.rule_state: dict[Any, Any] = {}
         # (the number of a prefix without its last entry, that entry) -> the number of the prefix
         self._prefix_numbers: dict[tuple[int, str], int] = {}
 
     def update(self, step: Step) -> int:
         """Record a server's log after a step, and return how many leading entries are unchanged."""
         node = step.node
-        unchanged = len(self.logs[node])
+        unchanged_length = len(self.logs[node])
         if "log" in step.changed or "discarded" in step.changed:
             log = self._discarded_entries(node, step.after["discarded"] or 0)
             log += step.after["log"] or []
-            unchanged = common_prefix_length(self.logs[node], log)
+            unchanged_length = common_prefix_length(self.logs[node], log)
             self.logs[node] = log
-            self._number_prefixes(node, unchanged)
+            self._number_prefixes(node, unchanged_length)
 
         commit_index = step.after["commit_index"] or 0
         if len(self.committed) < commit_index <= len(self.logs[node]):
             self.committed = self.logs[node][:commit_index]
-        return unchanged
+        return unchanged_length
 
     def _discarded_entries(self, node: str, count: int) -> list[Any]:
         """Copy the first `count` entries, which were committed, from any log that has them."""
@@ -292,12 +298,14 @@ class _Logs:
                 return log[:count]
         return own_log + [None] * (count - len(own_log))
 
-    def _number_prefixes(self, node: str, unchanged: int) -> None:
-        numbers = self._prefix_numbers
-        prefixes = self.prefixes[node][:unchanged]
-        for entry in self.logs[node][unchanged:]:
-            previous = prefixes[-1] if prefixes else -1
-            prefixes.append(numbers.setdefault((previous, repr(entry)), len(numbers)))
+    def _number_prefixes(self, node: str, unchanged_length: int) -> None:
+        prefix_numbers = self._prefix_numbers
+        prefixes = self.prefixes[node][:unchanged_length]
+        for entry in self.logs[node][unchanged_length:]:
+            previous_prefix = prefixes[-1] if prefixes else -1
+            prefixes.append(
+                prefix_numbers.setdefault((previous_prefix, repr(entry)), len(prefix_numbers))
+            )
         self.prefixes[node] = prefixes
 
 
@@ -314,12 +322,12 @@ log_matching = Rule(
 def _logs_differ(past: Past, step: Step) -> Finding | None:
     memory: _Logs = past.memory
     node = step.node
-    unchanged = memory.update(step)
+    unchanged_length = memory.update(step)
     log = memory.logs[node]
-    for position in range(unchanged, len(log)):
+    for position in range(unchanged_length, len(log)):
         term = (log[position] or {}).get("term")
         prefix = memory.prefixes[node][position]
-        first_prefix, other = memory.facts.setdefault((position, term), (prefix, node))
+        first_prefix, other = memory.rule_state.setdefault((position, term), (prefix, node))
         if first_prefix != prefix:
             if other == node:
                 subject = f"{node} has twice had"
@@ -342,14 +350,14 @@ leader_append_only = Rule(
 @leader_append_only.on_change(*_LOG_ATTRIBUTES)
 def _leader_rewrites(past: Past, step: Step) -> Finding | None:
     old_length = len(past.memory.logs[step.node])
-    unchanged = past.memory.update(step)
-    if unchanged == old_length or step.after["role"] != "leader":
+    unchanged_length = past.memory.update(step)
+    if unchanged_length == old_length or step.after["role"] != "leader":
         return None
     if "role" in step.changed or "term" in step.changed:
         return None  # it was not the leader during the whole step
     text = (
         f"{step.node}, the leader of term {step.after['term']}, changed or deleted its own "
-        f"entry at index {unchanged + 1}"
+        f"entry at index {unchanged_length + 1}"
     )
     hint = "A leader only appends. Only the followers' logs are overwritten"
     return Finding(text, [step.node], hint)
@@ -373,12 +381,12 @@ leader_completeness = Rule(
 
 
 @leader_completeness.on_change(*_LOG_ATTRIBUTES, "role")
-def _incomplete(past: Past, step: Step) -> Finding | None:
+def _leader_lacks_entry(past: Past, step: Step) -> Finding | None:
     memory: _Logs = past.memory
     memory.update(step)
     # By term: the longest prefix committed in it, and the log of its leader when it was elected.
-    commits: dict[int, _LogOfNode] = memory.facts.setdefault("commits", {})
-    leaders: dict[int, _LogOfNode] = memory.facts.setdefault("leaders", {})
+    commits: dict[int, _LogOfNode] = memory.rule_state.setdefault("commits", {})
+    leaders: dict[int, _LogOfNode] = memory.rule_state.setdefault("leaders", {})
 
     node = step.node
     term = step.after["term"] or 0
@@ -389,21 +397,21 @@ def _incomplete(past: Past, step: Step) -> Finding | None:
     terms_to_compare: list[tuple[int, int]] = []
     if step.after["role"] == "leader" and term not in leaders:
         leaders[term] = _LogOfNode(node, len(log), log, memory.prefixes[node])
-        terms_to_compare += [(earlier, term) for earlier in commits if earlier < term]
+        terms_to_compare += [(commit_term, term) for commit_term in commits if commit_term < term]
     committed_in_term = commits[term].length if term in commits else 0
     if commit_index > committed_in_term:
         commits[term] = _LogOfNode(node, commit_index, log, memory.prefixes[node])
-        terms_to_compare += [(term, later) for later in leaders if later > term]
+        terms_to_compare += [(term, later_term) for later_term in leaders if later_term > term]
 
-    for earlier, later in terms_to_compare:
-        commit = commits[earlier]
-        leader = leaders[later]
+    for commit_term, later_term in terms_to_compare:
+        commit = commits[commit_term]
+        leader = leaders[later_term]
         position = common_prefix_length(commit.prefixes, leader.prefixes)
         if position < commit.length:
             text = (
-                f"{commit.node} committed index {position + 1} in term {earlier} "
+                f"{commit.node} committed index {position + 1} in term {commit_term} "
                 f"({entry_in_words(commit.entries[position])}), but {leader.node} was elected "
-                f"leader of term {later} although its log is missing that entry"
+                f"leader of term {later_term} although its log is missing that entry"
             )
             hint = (
                 "Was that entry stored on a majority? If so, why did one of those servers vote "
@@ -429,7 +437,7 @@ def _applied_differently(past: Past, step: Step) -> Finding | None:
     applied_after = step.after["last_applied"] or 0
     newly_applied = memory.logs[node][applied_before:applied_after]
     for index, entry in enumerate(newly_applied, start=applied_before + 1):
-        first_node, first_entry = memory.facts.setdefault(index, (node, entry))
+        first_node, first_entry = memory.rule_state.setdefault(index, (node, entry))
         if first_entry != entry:
             text = (
                 f"at index {index}, {first_node} applied {entry_in_words(first_entry)}, but {node} "
@@ -450,15 +458,16 @@ committed_entries_stay = Rule(
 def _committed_entry_lost(past: Past, step: Step) -> Finding | None:
     memory: _Logs = past.memory
     node = step.node
-    unchanged = memory.update(step)
-    known_committed = memory.facts.get(node, 0)
-    if unchanged >= known_committed:
+    unchanged_length = memory.update(step)
+    known_commit_index = memory.rule_state.get(node, 0)
+    if unchanged_length >= known_commit_index:
         commit_index = min(step.after["commit_index"] or 0, len(memory.logs[node]))
-        memory.facts[node] = max(known_committed, commit_index)
+        memory.rule_state[node] = max(known_commit_index, commit_index)
         return None
 
     text = (
-        f"{node} knew that index {unchanged + 1} was committed, and then changed or lost that entry"
+        f"{node} knew that index {unchanged_length + 1} was committed, and then changed or lost "
+        "that entry"
     )
     if step.cause != "boot":
         return Finding(text, [node], "When may a follower delete an entry?", "deleted")

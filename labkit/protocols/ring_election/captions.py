@@ -27,7 +27,9 @@ class RingElectionNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._discarded: set[int] = set()  # the discarded numbers that already have a caption
+        self._discarded_numbers: set[int] = (
+            set()
+        )  # the discarded numbers that already have a caption
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message
@@ -40,9 +42,9 @@ class RingElectionNarrator(Narrator):
         }
         _, new_role = self.change(step, "role") or (None, None)
         if new_role == "leader":
-            return [self._victory(step, labels)]
+            return [self._victory_caption(step, labels)]
         if step.flight is not None:
-            return self._arrival(step, step.flight, labels)
+            return self._tell_arrival(step, step.flight, labels)
         if not labels:
             return None
         words = ("{} sends its number around the ring.", step.node)
@@ -50,31 +52,31 @@ class RingElectionNarrator(Narrator):
         many = "{} send their numbers around the ring."
         return [Caption(words, why, nodes=[step.node], labels=labels, many=many)]
 
-    def _arrival(
-        self, step: Step, arrived: SendRecord, labels: dict[int, str]
+    def _tell_arrival(
+        self, step: Step, incoming: SendRecord, labels: dict[int, str]
     ) -> Iterable[Caption]:
         """Caption a number that a node with a higher one does not pass on."""
         node = step.node
-        number = arrived.message.get("number")
-        if number is None or arrived.name.lower() in ("elected", "leader"):
+        number = incoming.message.get("number")
+        if number is None or incoming.name.lower() in ("elected", "leader"):
             return labels_only(labels)
 
-        labels = {arrived.id: str(number)} | labels
+        labels = {incoming.id: str(number)} | labels
         own_number = self.get(node, "number")
         is_lower = isinstance(number, int) and own_number is not None and number < own_number
         is_forwarded = any(
-            flight.name == arrived.name and flight.message.get("number") == number
+            flight.name == incoming.name and flight.message.get("number") == number
             for flight in step.sent
         )
-        if is_forwarded or not is_lower or number in self._discarded:
+        if is_forwarded or not is_lower or number in self._discarded_numbers:
             return labels_only(labels)
 
-        self._discarded.add(number)
+        self._discarded_numbers.add(number)
         words = ("Number {} is discarded at {}.", number, node)
         why = ("{}'s own number, {}, is higher.", node, own_number)
-        return [Caption(words, why, nodes=[node], labels=labels, since=arrived.time)]
+        return [Caption(words, why, nodes=[node], labels=labels, since=incoming.time)]
 
-    def _victory(self, step: Step, labels: dict[int, str]) -> Caption:
+    def _victory_caption(self, step: Step, labels: dict[int, str]) -> Caption:
         node = step.node
         own_number = self.get(node, "number")
         why: Phrase = ()

@@ -12,7 +12,7 @@ from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labe
 class Configuration(TypedDict):
     """The fields of a configuration that the captions read."""
 
-    number: int
+    config_number: int
     owners: dict[str, Any]
 
 
@@ -33,19 +33,23 @@ class ControllerNarrator(Narrator):
         # Every replica applies the same change. Only the first one gets a caption.
         _, configurations = change
         others = [node for node in self.members if node != step.node]
-        known_elsewhere = [len(self.get(node, "configurations") or ()) for node in others]
-        if len(configurations) <= max(known_elsewhere, default=0):
+        counts_elsewhere = [len(self.get(node, "configurations") or ()) for node in others]
+        if len(configurations) <= max(counts_elsewhere, default=0):
             return ()
 
-        number = configurations[-1]["number"]
+        config_number = configurations[-1]["number"]
         owners = configurations[-1]["owners"]
         old_owners = configurations[-2]["owners"] if len(configurations) > 1 else {}
-        moved = [shard for shard, group in owners.items() if old_owners.get(shard) != group]
-        words = ("Configuration {} is decided.", number)
-        why = ("{} of {} shards get a new owner.", len(moved), len(owners))
+        moved_shards = [shard for shard, group in owners.items() if old_owners.get(shard) != group]
+        words = ("Configuration {} is decided.", config_number)
+        why = ("{} of {} shards get a new owner.", len(moved_shards), len(owners))
         return [
             Caption(
-                words, why, nodes=[step.node], weight=HEADLINE, chapter=("Configuration {}", number)
+                words,
+                why,
+                nodes=[step.node],
+                weight=HEADLINE,
+                chapter=("Configuration {}", config_number),
             )
         ]
 
@@ -68,7 +72,7 @@ class ShardGroupNarrator(Narrator):
         if step.kind in ("start", "crash"):
             return None
         labels = {flight.id: label for flight in step.sent if (label := _label(flight.message))}
-        caption = self._shards_moved(step) or self._transaction(step)
+        caption = self._shard_move_caption(step) or self._transaction_caption(step)
         if caption:
             caption.labels = labels
             return [caption]
@@ -77,7 +81,7 @@ class ShardGroupNarrator(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].startswith("raft.") else None
 
-    def _shards_moved(self, step: Step) -> Caption | None:
+    def _shard_move_caption(self, step: Step) -> Caption | None:
         """Caption the first server of a group to learn that the group has gained or lost shards."""
         change = self.change(step, "owns")
         if change is None:
@@ -91,29 +95,29 @@ class ShardGroupNarrator(Narrator):
 
         before = set(change[0] or ())
         after = set(change[1])
-        if lost := [str(shard) for shard in sorted(before - after)]:
-            if len(lost) == 1:
-                words: Phrase = ("Group {} hands off shard {}.", group, lost)
+        if lost_shards := [str(shard) for shard in sorted(before - after)]:
+            if len(lost_shards) == 1:
+                words: Phrase = ("Group {} hands off shard {}.", group, lost_shards)
             else:
-                words = ("Group {} hands off shards {}.", group, lost)
+                words = ("Group {} hands off shards {}.", group, lost_shards)
             why = ("No group serves a moving shard until its new owner has all the data.",)
             return Caption(words, why, nodes=[step.node])
-        if gained := [str(shard) for shard in sorted(after - before)]:
-            if len(gained) == 1:
-                words = ("Group {} now owns shard {}.", group, gained)
+        if gained_shards := [str(shard) for shard in sorted(after - before)]:
+            if len(gained_shards) == 1:
+                words = ("Group {} now owns shard {}.", group, gained_shards)
             else:
-                words = ("Group {} now owns shards {}.", group, gained)
+                words = ("Group {} now owns shards {}.", group, gained_shards)
             return Caption(words, nodes=[step.node])
         return None
 
-    def _transaction(self, step: Step) -> Caption | None:
+    def _transaction_caption(self, step: Step) -> Caption | None:
         """Caption the beginning or the end of a transaction on several shards."""
         received = step.message
         for flight in step.sent:
             sent = flight.message
             nodes = [step.node, flight.receiver]
-            begins = sent["$"] == "Prepare" and received.get("$") == "Transact"
-            if begins and len(received["commands"]) > 1:
+            is_beginning = sent["$"] == "Prepare" and received.get("$") == "Transact"
+            if is_beginning and len(received["commands"]) > 1:
                 client = sent["transaction"]["client"]
                 words = ("{} coordinates {}'s transaction.", step.node, client)
                 return Caption(words, ("It asks the owner of each shard to prepare.",), nodes=nodes)

@@ -57,9 +57,9 @@ def _anomaly_finding(past: Past, anomaly: Any, transactions: Any) -> Finding:
     # The checker calls transactions T1, T2, ..., but a learner knows only their clients.
     text = re.sub(r"\bT\d+\b", lambda name: str(transactions[name[0]].process), text)
 
-    completed = max(transactions[name].end or 0.0 for name in anomaly.transactions)
-    answered = [call for call in past.calls if call.reply]
-    last_call = min(answered, key=lambda call: abs((call.ended or 0.0) - completed))
+    completed_at = max(transactions[name].end or 0.0 for name in anomaly.transactions)
+    answered_calls = [call for call in past.calls if call.reply]
+    last_call = min(answered_calls, key=lambda call: abs((call.ended or 0.0) - completed_at))
     hint = "Is there one order of the transactions that explains all of these replies?"
     nodes = [last_call.client, last_call.node]
     return Finding(text.removesuffix("."), nodes, hint, "no-serial-order", at=last_call)
@@ -75,13 +75,13 @@ def owned(past: Past) -> dict[str, list[Any]]:
 
 def _update_ownership(ownership: _Ownership, step: Step) -> None:
     shards = step.after["owns"]
-    applied = step.after.get("index", step.after["raft.last_applied"])
-    if not isinstance(applied, int) or not isinstance(shards, list):
+    applied_index = step.after.get("index", step.after["raft.last_applied"])
+    if not isinstance(applied_index, int) or not isinstance(shards, list):
         return
     group = step.node.rstrip(digits)
     highest_applied, _ = ownership.get(group, (0, []))
-    if applied >= highest_applied:
-        ownership[group] = (applied, shards)
+    if applied_index >= highest_applied:
+        ownership[group] = (applied_index, shards)
 
 
 one_owner = Rule("One owner", "No two groups serve the same shard at the same time.")
@@ -97,9 +97,9 @@ def _two_owners(past: Past, step: Step) -> Finding | None:
 
     _, own_shards = ownership[group]
     for other, (_, shards) in ownership.items():
-        shared = [shard for shard in shards if shard in own_shards]
-        if other != group and shared:
-            text = f"groups {group} and {other} both serve shard {shared[0]}"
+        shared_shards = [shard for shard in shards if shard in own_shards]
+        if other != group and shared_shards:
+            text = f"groups {group} and {other} both serve shard {shared_shards[0]}"
             hint = (
                 "Does the old owner stop before it sends a shard, and does the new one wait for "
                 "exactly that copy?"

@@ -47,11 +47,11 @@ class SharedMemoryNarrator(Narrator):
         if step.kind in ("start", "crash"):
             return None
         if step.node != MEMORY:
-            return self._result(step)
+            return self._tell_result(step)
         replies = [flight for flight in step.sent if flight.receiver in self.run.state]
-        return self._operation(step, replies[0]) if replies else None
+        return self._tell_operation(step, replies[0]) if replies else None
 
-    def _operation(self, step: Step, reply: SendRecord) -> Iterable[Caption]:
+    def _tell_operation(self, step: Step, reply: SendRecord) -> Iterable[Caption]:
         """Caption the operation that the memory has just executed."""
         process = reply.receiver
         value = reply.message.get("value")
@@ -78,7 +78,7 @@ class SharedMemoryNarrator(Narrator):
         key = f"{method} {target.split('[')[0]}"
         return [Caption(words, nodes=[process, MEMORY], labels=labels, since=since, key=key)]
 
-    def _result(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_result(self, step: Step) -> Iterable[Caption] | None:
         """Caption a process that returns, and compare its result with earlier ones."""
         result = step.changed.get("result")
         if result is None:

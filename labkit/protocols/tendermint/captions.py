@@ -47,8 +47,10 @@ class TendermintNarrator(Narrator):
         super().__init__(run)
         # Tuples of a node and the fields of a message that it has sent or received. Gossip repeats
         # every message many times, and only the first occurrence at a node gets a caption.
-        self._seen: set[tuple[str, ...]] = set()
-        self._first_proposal: dict[tuple[str, str, int], Any] = {}  # by receiver, signer and round
+        self._seen_messages: set[tuple[str, ...]] = set()
+        self._first_proposed_values: dict[
+            tuple[str, str, int], Any
+        ] = {}  # by receiver, signer and round
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         has_fields = message.keys() >= {"round", "value", "signer"}
@@ -59,14 +61,14 @@ class TendermintNarrator(Narrator):
         captions = []
         received = step.flight if step.flight and self.wants(step.message) else None
         if received and self._mark_seen(node, received.message) and received.name == "Proposal":
-            captions.append(self._proposal_received(node, received))
+            captions.append(self._received_proposal_caption(node, received))
 
         sent = [flight for flight in step.sent if self.wants(flight.message)]
         for flight in sent:
             message = flight.message
             if self._mark_seen(node, message):
                 labels = {copy.id: _label(message) for copy in sent if copy.data == flight.data}
-                captions.append(self._message_sent(node, message, labels))
+                captions.append(self._sent_message_caption(node, message, labels))
 
         _, decision = self.change(step, "decision") or (None, None)
         if decision is not None:
@@ -80,11 +82,11 @@ class TendermintNarrator(Narrator):
     def _mark_seen(self, node: str, message: Mapping[str, Any]) -> bool:
         """Record that a node has seen a message, and return whether it is new to that node."""
         key = (node, *map(str, message.values()))
-        is_new = key not in self._seen
-        self._seen.add(key)
+        is_new = key not in self._seen_messages
+        self._seen_messages.add(key)
         return is_new
 
-    def _proposal_received(self, node: str, flight: SendRecord) -> Caption:
+    def _received_proposal_caption(self, node: str, flight: SendRecord) -> Caption:
         """Caption a received proposal. It may be forged, so name only its claimed signer."""
         proposal = flight.message
         signer = proposal["signer"]
@@ -93,13 +95,13 @@ class TendermintNarrator(Narrator):
         words = ("{} is told in {}'s name: {} for round {}.", node, signer, short(value), round)
 
         why: Phrase = ()
-        first_value = self._first_proposal.setdefault((node, signer, round), value)
+        first_value = self._first_proposed_values.setdefault((node, signer, round), value)
         if first_value != value:
             why = ("Earlier it was told {}.", short(first_value))
         labels = {flight.id: _label(proposal)}
         return Caption(words, why, nodes=[node, flight.sender], labels=labels, since=flight.time)
 
-    def _message_sent(
+    def _sent_message_caption(
         self, node: str, message: Mapping[str, Any], labels: dict[int, str]
     ) -> Caption:
         kind = message["$"]

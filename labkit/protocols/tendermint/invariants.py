@@ -21,7 +21,7 @@ MAX_SEND_DELAY = 0.1
 MAX_ROUNDS_BEHIND = 2
 # How many of a node's latest statements count as recent. It signs at most three in a round, so
 # these cover three rounds or more.
-RECENT_STATEMENTS = 9
+RECENT_STATEMENT_COUNT = 9
 
 
 class Statement(NamedTuple):
@@ -54,8 +54,8 @@ class _MessageLogs:
         genuine: By node and statement, the signers whose valid signatures that node has.
         forged: Likewise, the names on invalid signatures.
         signed: By node, its own statements in the order in which it signed them.
-        new: The statements that a correct node has signed in the current step.
-        unsigned: A statement that a correct node has sent in this step without a valid signature.
+        new_statements: The statements that a correct node has signed in the current step.
+        unsigned_statement: One that a correct node has sent in this step without a valid signature.
     """
 
     def __init__(self, past: Past):
@@ -64,45 +64,47 @@ class _MessageLogs:
         self.genuine: dict[str, Signers] = defaultdict(lambda: defaultdict(set))
         self.forged: dict[str, Signers] = defaultdict(lambda: defaultdict(set))
         self.signed: dict[str, list[Statement]] = defaultdict(list)
-        self.new: list[Statement] = []
-        self.unsigned: Statement | None = None
+        self.new_statements: list[Statement] = []
+        self.unsigned_statement: Statement | None = None
         self._step: Step | None = None
-        self._parsed: dict[Any, list[_Signature]] = {}  # gossip repeats each message many times
+        self._signature_cache: dict[
+            Any, list[_Signature]
+        ] = {}  # gossip repeats each message many times
 
     def read(self, past: Past, step: Step) -> None:
         """Update the logs with the current step, unless another rule has already done so."""
         if step is self._step:
             return
         self._step = step
-        self.new = []
-        self.unsigned = None
+        self.new_statements = []
+        self.unsigned_statement = None
         node = step.node
 
         # What a node sends to itself is no evidence. Otherwise a program could smuggle votes past
         # the scenarios in an encoding of its own, and then unpack them in a message to itself.
         if step.message is not None and step.message.sender != node:
-            for statement, signer, is_genuine in self._parse(past, step.message):
-                known = self.genuine if is_genuine else self.forged
-                known[node][statement].add(signer)
+            for statement, signer, is_genuine in self._parse_signatures(past, step.message):
+                signers_by_node = self.genuine if is_genuine else self.forged
+                signers_by_node[node][statement].add(signer)
 
         for envelope in step.sent:
-            for statement, signer, is_genuine in self._parse(past, envelope):
+            for statement, signer, is_genuine in self._parse_signatures(past, envelope):
                 if not is_genuine and signer not in self.forged[node][statement]:
-                    self.unsigned = statement  # it is not just relaying another's forgery
+                    self.unsigned_statement = statement  # it is not just relaying another's forgery
                 elif is_genuine and signer == node and statement not in self.signed[node]:
                     self.genuine[node][statement].add(node)
                     self.signed[node].append(statement)
-                    self.new.append(statement)
+                    self.new_statements.append(statement)
 
-        if (self.new or self.unsigned) and not is_correct(past, node):
-            self.new = []
-            self.unsigned = None
+        if (self.new_statements or self.unsigned_statement) and not is_correct(past, node):
+            self.new_statements = []
+            self.unsigned_statement = None
 
-    def _parse(self, past: Past, envelope: Envelope) -> list[_Signature]:
+    def _parse_signatures(self, past: Past, envelope: Envelope) -> list[_Signature]:
         try:
-            if envelope.message not in self._parsed:
-                self._parsed[envelope.message] = list(_signatures(past, envelope))
-            return self._parsed[envelope.message]
+            if envelope.message not in self._signature_cache:
+                self._signature_cache[envelope.message] = list(_signatures(past, envelope))
+            return self._signature_cache[envelope.message]
         except TypeError:  # a message that holds a list is not hashable
             return list(_signatures(past, envelope))
 
@@ -110,7 +112,7 @@ class _MessageLogs:
         """Whether a node holds a quorum of valid signatures on a statement."""
         return len(self.genuine[node].get(statement, ())) >= self.quorum
 
-    def lacks_only_own(self, node: str, statement: Statement) -> bool:
+    def lacks_only_own_vote(self, node: str, statement: Statement) -> bool:
         """Whether a node has cast no such vote in that round, and its vote would make a quorum."""
         has_voted = any(own.is_same_step(statement) for own in self.signed[node])
         return not has_voted and len(self.genuine[node].get(statement, ())) == self.quorum - 1
@@ -140,7 +142,7 @@ def _inputs(past: Past, node: str) -> list[Any]:
     return [call.request["value"] for call in starts]
 
 
-def _for_values(statements: list[Statement], kind: str) -> list[Statement]:
+def _non_nil_votes(statements: list[Statement], kind: str) -> list[Statement]:
     """Select the votes of one kind that are not for nil."""
     return [vote for vote in statements if vote.kind == kind and vote.value is not None]
 
@@ -158,14 +160,14 @@ agreement = Rule(
 
 
 @agreement.on_change("decision")
-def _disagree(past: Past, step: Step) -> Finding | None:
+def _decisions_differ(past: Past, step: Step) -> Finding | None:
     node = step.node
-    before = step.before["decision"]
+    old_decision = step.old_decision["decision"]
     value = step.after["decision"]
-    if node in past.byzantine or before == value:
+    if node in past.byzantine or old_decision == value:
         return None
-    if before is not None:
-        text = f"{node} had decided {before!r}, and changed that to {value!r}"
+    if old_decision is not None:
+        text = f"{node} had decided {old_decision!r}, and changed that to {value!r}"
         return Finding(text, [node], diagnosis="changed")
     other, first_value = past.memory.setdefault("first", (node, value))
     if first_value != value and other not in past.byzantine:
@@ -184,15 +186,17 @@ no_equivocation = Rule(
 def _equivocates(past: Past, step: Step) -> Finding | None:
     logs = _logs(past, step)
     node = step.node
-    if logs.unsigned:
-        text = f"{node} sent {logs.unsigned} without a valid signature"
+    if logs.unsigned_statement:
+        text = f"{node} sent {logs.unsigned_statement} without a valid signature"
         hint = "self.sign(msg) returns a signed copy. Send that copy unchanged"
         return Finding(text, [node], hint, "unsigned")
-    for statement in logs.new:
-        first = next(own for own in logs.signed[node] if own.is_same_step(statement))
-        if first != statement:
+    for statement in logs.new_statements:
+        first_statement = next(own for own in logs.signed[node] if own.is_same_step(statement))
+        if first_statement != statement:
             hint = f"What records that {node} has already taken this step in this round?"
-            return Finding(f"{node} signed {first}, and then {statement}", [node], hint, "twice")
+            return Finding(
+                f"{node} signed {first_statement}, and then {statement}", [node], hint, "twice"
+            )
     return None
 
 
@@ -212,7 +216,7 @@ def validity(valid: Callable[[str], bool]) -> Rule:
     def _signs_invalid_value(past: Past, step: Step) -> Finding | None:
         logs = _logs(past, step)
         node = step.node
-        for statement in logs.new:
+        for statement in logs.new_statements:
             value = statement.value
             if statement.kind == "Prevote" and value is not None and not valid(value):
                 text = f"{node} signed {statement}, but that value is not valid"
@@ -248,8 +252,10 @@ def _knows_value(past: Past, node: str, value: str | None) -> bool:
     """Whether a value is a node's input, or is in a statement that another node has signed."""
     if value in _inputs(past, node):
         return True
-    known = _logs(past).genuine[node]
-    return any(statement.value == value and known[statement] - {node} for statement in known)
+    signers_of = _logs(past).genuine[node]
+    return any(
+        statement.value == value and signers_of[statement] - {node} for statement in signers_of
+    )
 
 
 justified = Rule(
@@ -261,13 +267,13 @@ justified = Rule(
 
 
 @justified.on_step
-def _unjustified(past: Past, step: Step) -> Finding | None:
+def _unjustified_step(past: Past, step: Step) -> Finding | None:
     logs = _logs(past, step)
     node = step.node
-    for vote in logs.new:
+    for vote in logs.new_statements:
         if vote.value is None:
             continue
-        if vote.kind == "Prevote" and (finding := _not_proposed(logs, node, vote)):
+        if vote.kind == "Prevote" and (finding := _missing_proposal(logs, node, vote)):
             return finding
         prevote = vote._replace(kind="Prevote")
         if vote.kind == "Precommit" and not logs.has_quorum(node, prevote):
@@ -282,8 +288,10 @@ def _unjustified(past: Past, step: Step) -> Finding | None:
 
 def _unjustified_decision(past: Past, node: str, value: Any) -> Finding | None:
     logs = _logs(past)
-    known = (*logs.genuine[node], *logs.forged[node])
-    precommits = [vote for vote in known if vote.kind == "Precommit" and vote.value == value]
+    known_statements = (*logs.genuine[node], *logs.forged[node])
+    precommits = [
+        vote for vote in known_statements if vote.kind == "Precommit" and vote.value == value
+    ]
     if not precommits:
         precommits = [Statement("Precommit", 0, str(value))]
     if any(logs.has_quorum(node, vote) for vote in precommits):
@@ -291,10 +299,10 @@ def _unjustified_decision(past: Past, node: str, value: Any) -> Finding | None:
 
     def closeness_to_quorum(vote: Statement) -> tuple[bool, int]:
         signers = logs.genuine[node][vote] | logs.forged[node][vote]
-        return logs.lacks_only_own(node, vote), len(signers)
+        return logs.lacks_only_own_vote(node, vote), len(signers)
 
-    closest = max(precommits, key=closeness_to_quorum)
-    finding = _no_quorum(logs, node, f"decided {value!r}", closest)
+    closest_vote = max(precommits, key=closeness_to_quorum)
+    finding = _no_quorum(logs, node, f"decided {value!r}", closest_vote)
     return _unless_sent_soon(past, node, precommits, finding)
 
 
@@ -303,14 +311,16 @@ def _unless_sent_soon(
 ) -> Finding | None:
     """Report a missing quorum, unless the node soon sends one of `votes` that completes it."""
     logs = _logs(past)
-    awaited = {vote for vote in votes if logs.lacks_only_own(node, vote)}
-    if not awaited:
+    awaited_votes = {vote for vote in votes if logs.lacks_only_own_vote(node, vote)}
+    if not awaited_votes:
         return finding
-    past.after(MAX_SEND_DELAY, lambda: finding if awaited.isdisjoint(logs.signed[node]) else None)
+    past.after(
+        MAX_SEND_DELAY, lambda: finding if awaited_votes.isdisjoint(logs.signed[node]) else None
+    )
     return None
 
 
-def _not_proposed(logs: _MessageLogs, node: str, vote: Statement) -> Finding | None:
+def _missing_proposal(logs: _MessageLogs, node: str, vote: Statement) -> Finding | None:
     proposal = vote._replace(kind="Proposal")
     proposer = logs.members[vote.round % len(logs.members)]
     if proposer in logs.genuine[node][proposal]:
@@ -325,18 +335,18 @@ def _not_proposed(logs: _MessageLogs, node: str, vote: Statement) -> Finding | N
             "verified?"
         )
         return Finding(text, [node, proposer], hint, "unverified")
-    if others := sorted(logs.genuine[node][proposal]):
-        hint = f"It received one that {others[0]} signed. Do you check whose turn it is?"
-        return Finding(text, [node, others[0]], hint, "not-the-proposer")
+    if other_signers := sorted(logs.genuine[node][proposal]):
+        hint = f"It received one that {other_signers[0]} signed. Do you check whose turn it is?"
+        return Finding(text, [node, other_signers[0]], hint, "not-the-proposer")
     hint = "Which proposal did it vote for, and of which round?"
     return Finding(text, [node, proposer], hint, "not-proposed")
 
 
 def _no_quorum(logs: _MessageLogs, node: str, action: str, needed: Statement) -> Finding:
     """Explain why a node took an `action` without a quorum for the statement that it `needed`."""
-    known = logs.genuine[node]
+    signers_of = logs.genuine[node]
     votes = f"{needed.kind.lower()}s"
-    signers = known[needed]
+    signers = signers_of[needed]
     if signers:
         evidence = f"it has {needed} only from {', '.join(sorted(signers))}"
     else:
@@ -352,9 +362,9 @@ def _no_quorum(logs: _MessageLogs, node: str, action: str, needed: Statement) ->
         return Finding(text, [node], hint, "unverified")
 
     signers_in_any_round: set[str] = set()
-    for statement in known:
+    for statement in signers_of:
         if statement.kind == needed.kind and statement.value == needed.value:
-            signers_in_any_round |= known[statement]
+            signers_in_any_round |= signers_of[statement]
     if len(signers_in_any_round) >= logs.quorum:
         hint = (
             f"It would have a quorum with the {votes} of other rounds. Do you count each round "
@@ -380,38 +390,40 @@ lock_rule = Rule(
 @lock_rule.on_step
 def _breaks_lock(past: Past, step: Step) -> Finding | None:
     logs = _logs(past, step)
-    if not logs.new:
+    if not logs.new_statements:
         return None
     signed = logs.signed[step.node]
-    prevotes = _for_values(signed, "Prevote")
-    for lock in reversed(_for_values(signed, "Precommit")):
+    prevotes = _non_nil_votes(signed, "Prevote")
+    for lock in reversed(_non_nil_votes(signed, "Precommit")):
         for vote in prevotes:
             conflicts = vote.round > lock.round and vote.value != lock.value
-            is_new_pair = vote in logs.new or lock in logs.new
+            is_new_pair = vote in logs.new_statements or lock in logs.new_statements
             if (
                 conflicts
                 and is_new_pair
-                and (finding := _not_unlocked(logs, step.node, lock, vote))
+                and (finding := _unreleased_lock(logs, step.node, lock, vote))
             ):
                 return finding
     return None
 
 
-def _not_unlocked(
+def _unreleased_lock(
     logs: _MessageLogs, node: str, lock: Statement, vote: Statement
 ) -> Finding | None:
     """Report a prevote against a lock, unless a quorum of prevotes has released that lock."""
     quorum_rounds = [
-        known.round
-        for known in logs.genuine[node]
-        if known.kind == "Prevote" and known.value == vote.value and known.round <= vote.round
-        if logs.has_quorum(node, known)
+        statement.round
+        for statement in logs.genuine[node]
+        if statement.kind == "Prevote"
+        and statement.value == vote.value
+        and statement.round <= vote.round
+        if logs.has_quorum(node, statement)
     ]
     if max(quorum_rounds, default=-1) >= lock.round:
         return None
 
     text = f"{node} signed {lock} and {vote}"
-    if lock in logs.new:
+    if lock in logs.new_statements:
         hint = "It precommitted in a round that it had already left"
         return Finding(text, [node], hint, "went-back")
     danger = f"Another node may have decided {lock.value!r} in round {lock.round}"
@@ -445,7 +457,7 @@ def termination(within: float) -> Rule:
         _logs(past, step)
 
     @rule.on_end
-    def _undecided(past: Past) -> Finding | None:
+    def _undecided_node(past: Past) -> Finding | None:
         fault_times = [
             fault.time
             for fault in past.faults
@@ -453,31 +465,33 @@ def termination(within: float) -> Rule:
         ]
         if past.period.since is None or past.now - max(fault_times, default=0.0) < within:
             return None
-        correct = [node for node in past.up if is_correct(past, node)]
-        undecided = [node for node in correct if past.state[node]["decision"] is None]
-        if not undecided:
+        correct_nodes = [node for node in past.up if is_correct(past, node)]
+        undecided_nodes = [node for node in correct_nodes if past.state[node]["decision"] is None]
+        if not undecided_nodes:
             return None
 
         logs = _logs(past)
-        for node in undecided:
-            if finding := _left_behind(logs, node):
+        for node in undecided_nodes:
+            if finding := _lagging_node(logs, node):
                 return finding
-        node = undecided[0]
-        diagnosis, hint = _why_undecided(logs, node, correct)
+        node = undecided_nodes[0]
+        diagnosis, hint = _why_undecided(logs, node, correct_nodes)
         text = f"{node} has not decided after {within:g} s of a timely network"
         return Finding(text, [node], hint, diagnosis)
 
     return rule
 
 
-def _left_behind(logs: _MessageLogs, node: str) -> Finding | None:
+def _lagging_node(logs: _MessageLogs, node: str) -> Finding | None:
     """Report a node that stays in an early round, although f + 1 nodes are in a much later one."""
     if not logs.signed[node]:
         return None
-    faulty = len(logs.members) - logs.quorum
+    max_faulty = len(logs.members) - logs.quorum
     own_round = max(own.round for own in logs.signed[node])
-    known = logs.genuine[node]
-    rounds_reached = [statement.round for statement in known if len(known[statement]) > faulty]
+    signers_of = logs.genuine[node]
+    rounds_reached = [
+        statement.round for statement in signers_of if len(signers_of[statement]) > max_faulty
+    ]
     latest_round = max(rounds_reached, default=0)
     if latest_round <= own_round + MAX_ROUNDS_BEHIND:
         return None
@@ -489,7 +503,7 @@ def _left_behind(logs: _MessageLogs, node: str) -> Finding | None:
     return Finding(text, [node], hint, "behind")
 
 
-def _why_undecided(logs: _MessageLogs, node: str, correct: list[str]) -> tuple[str, str]:
+def _why_undecided(logs: _MessageLogs, node: str, correct_nodes: list[str]) -> tuple[str, str]:
     """Return a diagnosis and a hint for a node that has not decided."""
     signed = logs.signed[node]
     if not signed:
@@ -500,10 +514,10 @@ def _why_undecided(logs: _MessageLogs, node: str, correct: list[str]) -> tuple[s
 
     # In the early rounds every node gets two turns to propose. A node that gets beyond them is not
     # stuck. Messages of later rounds do not count as missing, because they may still be in flight.
-    early_rounds = 2 * len(logs.members)
-    for other in correct:
+    early_round_count = 2 * len(logs.members)
+    for other in correct_nodes:
         for statement, signers in logs.genuine[other].items():
-            if statement.round >= early_rounds:
+            if statement.round >= early_round_count:
                 continue
             if missing := sorted(signers - logs.genuine[node][statement]):
                 hint = (
@@ -512,22 +526,24 @@ def _why_undecided(logs: _MessageLogs, node: str, correct: list[str]) -> tuple[s
                 )
                 return "gossip", hint
 
-    last = signed[-1]
-    if last.round < early_rounds:
-        hint = f"The last thing that it signed is {last}. Which rule or timeout should apply next?"
+    latest = signed[-1]
+    if latest.round < early_round_count:
+        hint = (
+            f"The last thing that it signed is {latest}. Which rule or timeout should apply next?"
+        )
         return "stuck", hint
 
-    skipped_most_rounds = 2 * len({own.round for own in signed}) < last.round
-    precommitted_recently = any(own.kind == "Precommit" for own in signed[-RECENT_STATEMENTS:])
+    skipped_most_rounds = 2 * len({own.round for own in signed}) < latest.round
+    precommitted_recently = any(own.kind == "Precommit" for own in signed[-RECENT_STATEMENT_COUNT:])
     if skipped_most_rounds or not precommitted_recently:
         hint = (
-            f"It has reached round {last.round} without finishing the rounds. What makes it leave "
-            "one?"
+            f"It has reached round {latest.round} without finishing the rounds. What makes it "
+            "leave one?"
         )
         return "hurried", hint
     hint = (
-        f"It has reached round {last.round}. What do the proposers propose, and may a locked node "
-        "prevote for that?"
+        f"It has reached round {latest.round}. What do the proposers propose, and may a locked "
+        "node prevote for that?"
     )
     return "endless-rounds", hint
 
@@ -545,20 +561,20 @@ progress = Rule(
 @progress.on_end
 def _wasted_round(past: Past) -> Finding | None:
     logs = _logs(past)
-    correct = [node for node in past.nodes if is_correct(past, node)]
+    correct_nodes = [node for node in past.nodes if is_correct(past, node)]
     had_faults = any(fault.kind != "add" for fault in past.faults)  # "add" starts a twin
-    nobody_decided = all(past.state[node]["decision"] is None for node in correct)
+    nobody_decided = all(past.state[node]["decision"] is None for node in correct_nodes)
     if had_faults or nobody_decided:
         return None
 
-    proposer = next(node for node in logs.members if node in correct)
+    proposer = next(node for node in logs.members if node in correct_nodes)
     round = logs.members.index(proposer)
-    for node in correct:
-        for precommit in _for_values(logs.signed[node], "Precommit"):
+    for node in correct_nodes:
+        for precommit in _non_nil_votes(logs.signed[node], "Precommit"):
             if precommit.round < round:
                 return None  # a node was already locked
             if precommit.round == round and any(
-                logs.has_quorum(peer, precommit) for peer in correct
+                logs.has_quorum(peer, precommit) for peer in correct_nodes
             ):
                 return None
     text = (

@@ -63,10 +63,10 @@ class Tendermint(Node):
         self.valid_value = None
         self.valid_round = -1
         self._members = sorted([self.id, *self.peers], key=lambda id: (len(id), id))
-        self._faulty = (len(self._members) - 1) // 3
-        self._quorum = len(self._members) - self._faulty  # 2f + 1 of 3f + 1
+        self._max_faulty = (len(self._members) - 1) // 3
+        self._quorum = len(self._members) - self._max_faulty  # 2f + 1 of 3f + 1
         self._log = {}  # round -> its messages, in order of arrival
-        self._scheduled = set()  # the pairs of round and step whose timeout has been started
+        self._started_timeouts = set()  # the pairs of round and step whose timeout has been started
 
     def valid(self, value):
         """The application's test of a value. Override it."""
@@ -100,10 +100,10 @@ class Tendermint(Node):
 
     def proposals(self, round):
         """The logged proposals for `round` that its proposer has signed."""
-        logged = self._log.get(round, ())
+        logged_messages = self._log.get(round, ())
         return [
             msg
-            for msg in logged
+            for msg in logged_messages
             if isinstance(msg, Proposal) and msg.signer == self.proposer(round)
         ]
 
@@ -139,8 +139,8 @@ class Tendermint(Node):
 
     def schedule(self, step):
         """Start the timeout of a step, the first time that it is asked for in this round."""
-        if (self.round, step) not in self._scheduled:
-            self._scheduled.add((self.round, step))
+        if (self.round, step) not in self._started_timeouts:
+            self._started_timeouts.add((self.round, step))
             self.after(self.TIMEOUT + self.round * self.INCREASE, self.timeout, self.round, step)
 
     def timeout(self, round, step):
@@ -173,7 +173,7 @@ class Tendermint(Node):
             if round <= self.round:
                 return
             signers = {msg.signer for msg in self._log[round]}
-            if len(signers) > self._faulty:
+            if len(signers) > self._max_faulty:
                 self.start_round(round)
 
     def upon_proposal(self):

@@ -67,14 +67,14 @@ class Coordinator(Node):
 
         Returns whether all have answered in time.
         """
-        answered = 0
+        answer_count = 0
         for peer in self.peers:
             try:
                 await self.call(peer, question, timeout=self.TIMEOUT)
-                answered += 1
+                answer_count += 1
             except TimeoutError:
                 pass
-        return answered == len(self.peers)
+        return answer_count == len(self.peers)
 
 
 class Participant(Node):

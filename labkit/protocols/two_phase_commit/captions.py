@@ -31,9 +31,9 @@ class _Poll:
 
     coordinator: str
     subject: str  # the transaction in a few words, such as "x = 7"
-    participants: int
-    yes: list[str] = field(default_factory=list)
-    no: list[str] = field(default_factory=list)
+    participant_count: int
+    yes_voters: list[str] = field(default_factory=list)
+    no_voters: list[str] = field(default_factory=list)
 
 
 class TwoPhaseCommitNarrator(Narrator):
@@ -50,7 +50,7 @@ class TwoPhaseCommitNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._polls: dict[str, _Poll] = {}  # by transaction
-        self._inquiring: set[str] = set()  # the participants that have asked for a decision
+        self._inquirers: set[str] = set()  # the participants that have asked for a decision
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         if not super().knows(node, attributes):
@@ -68,17 +68,20 @@ class TwoPhaseCommitNarrator(Narrator):
         return self.shows(node, "cells", of="decision")
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {poll.coordinator: (poll.yes, poll.participants) for poll in self._polls.values()}
+        return {
+            poll.coordinator: (poll.yes_voters, poll.participant_count)
+            for poll in self._polls.values()
+        }
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "crash":
-            return self._crash(step)
+            return self._tell_crash(step)
         if step.kind == "invoke" and step.sent and "key" in step.sent[0].message:
-            caption: Caption | None = self._client_request(step)
+            caption: Caption | None = self._client_request_caption(step)
         elif step.kind in ("start", "invoke"):
             return None
         else:
-            caption = self._protocol_step(step)
+            caption = self._protocol_step_caption(step)
 
         labels = {flight.id: self._label(flight.message) for flight in step.sent}
         if caption is None:
@@ -86,26 +89,26 @@ class TwoPhaseCommitNarrator(Narrator):
         caption.labels |= labels
         return [caption]
 
-    def _protocol_step(self, step: Step) -> Caption | None:
+    def _protocol_step_caption(self, step: Step) -> Caption | None:
         node = step.node
         sent = [flight.message for flight in step.sent]
         vote_requests = [message for message in sent if {"key", "transaction"} <= message.keys()]
         if vote_requests:
-            return self._first_phase(node, vote_requests)
+            return self._first_phase_caption(node, vote_requests)
         self._count_vote(step)
 
-        decided = self._new_decision(step)
-        if decided and any(message.get("decision") for message in sent):
-            return self._second_phase(node, *decided)
+        new_decision = self._new_decision(step)
+        if new_decision and any(message.get("decision") for message in sent):
+            return self._second_phase_caption(node, *new_decision)
         if any(flight.name.lower() == "decisionrequest" for flight in step.sent):
-            self._inquiring.add(node)
+            self._inquirers.add(node)
             why = ("It has voted yes, so it can neither commit nor abort on its own.",)
             return Caption(("{} asks the others for the decision.", node), why, nodes=[node])
-        if decided and node in self._inquiring and step.flight is not None:
-            self._inquiring.discard(node)
-            transaction, decision = decided
-            verb = "commits" if decision == "commit" else "aborts"
-            words = ("{} learns that transaction {} {}.", node, transaction, verb)
+        if new_decision and node in self._inquirers and step.flight is not None:
+            self._inquirers.discard(node)
+            transaction, decision = new_decision
+            outcome_verb = "commits" if decision == "commit" else "aborts"
+            words = ("{} learns that transaction {} {}.", node, transaction, outcome_verb)
             labels = {step.flight.id: str(decision)}
             return Caption(
                 words,
@@ -130,7 +133,7 @@ class TwoPhaseCommitNarrator(Narrator):
         if not {"yes", "transaction"} <= vote.keys():
             return
         if poll := self._polls.get(str(vote["transaction"])):
-            voters = poll.yes if vote["yes"] else poll.no
+            voters = poll.yes_voters if vote["yes"] else poll.no_voters
             if step.sender not in voters:
                 voters.append(step.sender)
 
@@ -143,40 +146,45 @@ class TwoPhaseCommitNarrator(Narrator):
             return str(message["decision"])
         return "decision?" if message["$"].lower() == "decisionrequest" else "done"
 
-    def _client_request(self, step: Step) -> Caption:
+    def _client_request_caption(self, step: Step) -> Caption:
         coordinator = step.sent[0].receiver
         write = _describe_write(step.sent[0].message)
         words = ("{} asks {} to write {}.", step.node, coordinator, write)
         return Caption(words, nodes=[step.node, coordinator], chapter=("{}", write))
 
-    def _first_phase(self, node: str, requests: list[dict[str, Any]]) -> Caption:
+    def _first_phase_caption(self, node: str, requests: list[dict[str, Any]]) -> Caption:
         write = _describe_write(requests[0])
         self._polls[str(requests[0]["transaction"])] = _Poll(node, write, len(requests))
         words = ("{} asks the participants to prepare {}.", node, write)
         why = (_VOTING_RULE.format("participant"),)
         return Caption(words, why, nodes=[node], chapter=("{}", write))
 
-    def _second_phase(self, node: str, transaction: str, decision: Any) -> Caption:
-        poll = self._polls.pop(transaction, _Poll(node, transaction, participants=0))
+    def _second_phase_caption(self, node: str, transaction: str, decision: Any) -> Caption:
+        poll = self._polls.pop(transaction, _Poll(node, transaction, participant_count=0))
         why: Phrase = ()
         if "commit" in str(decision):
             words = ("Transaction {} commits.", transaction)
             title = ("{} is committed", poll.subject)
-            if len(poll.yes) == poll.participants:
-                why = ("All {} participants voted yes.", poll.participants)
+            if len(poll.yes_voters) == poll.participant_count:
+                why = ("All {} participants voted yes.", poll.participant_count)
         else:
             words = ("Transaction {} aborts.", transaction)
             title = ("{} is aborted", poll.subject)
-            if poll.no:
-                why = ("{} voted no.", poll.no)
-            elif len(poll.yes) < poll.participants:
+            if poll.no_voters:
+                why = ("{} voted no.", poll.no_voters)
+            elif len(poll.yes_voters) < poll.participant_count:
                 why = ("Not all votes arrived before the timeout.",)
         chapter = ("{}", poll.subject)
         return Caption(
-            words, why, nodes=[node, *poll.yes], weight=HEADLINE, chapter=chapter, title=title
+            words,
+            why,
+            nodes=[node, *poll.yes_voters],
+            weight=HEADLINE,
+            chapter=chapter,
+            title=title,
         )
 
-    def _crash(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_crash(self, step: Step) -> Iterable[Caption] | None:
         """Caption the crash of a coordinator, which leaves those who voted yes in doubt."""
         node = step.node
         self._polls = {
@@ -238,12 +246,15 @@ class BankTransferNarrator(Narrator):
         return self.shows(node, "cells", of="accounts", open="in_doubt")
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {poll.coordinator: (poll.yes, poll.participants) for poll in self._polls.values()}
+        return {
+            poll.coordinator: (poll.yes_voters, poll.participant_count)
+            for poll in self._polls.values()
+        }
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind == "crash":
-            return self._crash(step) if node == COORDINATOR else None
+            return self._tell_crash(step) if node == COORDINATOR else None
         if step.kind == "ok" and step.message.get("$") == "Outcome":
             if step.message["committed"]:
                 return [Caption(("{} learns that the transfer committed.", node), nodes=[node])]
@@ -263,7 +274,7 @@ class BankTransferNarrator(Narrator):
         if step.kind in ("start", "invoke") or not is_relevant:
             return None
         self._count_vote(step)
-        caption = self._protocol_step(node, sent)
+        caption = self._protocol_step_caption(node, sent)
         if caption is None:
             return labels_only(labels)
         caption.labels = labels
@@ -272,22 +283,22 @@ class BankTransferNarrator(Narrator):
     def _count_vote(self, step: Step) -> None:
         vote = step.message
         if vote.get("$") == "Vote" and (poll := self._polls.get(str(vote["transaction"]))):
-            voters = poll.yes if vote["yes"] else poll.no
+            voters = poll.yes_voters if vote["yes"] else poll.no_voters
             voters.append(step.sender)
 
-    def _protocol_step(self, node: str, sent: dict[str, dict[str, Any]]) -> Caption | None:
+    def _protocol_step_caption(self, node: str, sent: dict[str, dict[str, Any]]) -> Caption | None:
         if "Prepare" in sent and str(sent["Prepare"]["transaction"]) not in self._polls:
-            return self._first_phase(node, sent["Prepare"])
+            return self._first_phase_caption(node, sent["Prepare"])
         if "Decision" in sent and str(sent["Decision"]["transaction"]) in self._polls:
-            return self._second_phase(node, sent["Decision"])
+            return self._second_phase_caption(node, sent["Decision"])
         if "DecisionRequest" in sent:
-            return self._inquiry(node, str(sent["DecisionRequest"]["transaction"]))
+            return self._inquiry_caption(node, str(sent["DecisionRequest"]["transaction"]))
         if "Vote" in sent and not sent["Vote"]["yes"]:
             words = ("{} votes no on transaction {}.", node, sent["Vote"]["transaction"])
             return Caption(words, nodes=[node])
         return None
 
-    def _first_phase(self, node: str, prepare: Mapping[str, Any]) -> Caption:
+    def _first_phase_caption(self, node: str, prepare: Mapping[str, Any]) -> Caption:
         transaction = str(prepare["transaction"])
         amount = _label_for_banks(prepare)
         banks = list(prepare["changes"])
@@ -296,28 +307,28 @@ class BankTransferNarrator(Narrator):
         why = (_VOTING_RULE.format("bank"),)
         return Caption(words, why, nodes=[node, *banks], chapter=("{}", amount))
 
-    def _second_phase(self, node: str, decision: Mapping[str, Any]) -> Caption:
+    def _second_phase_caption(self, node: str, decision: Mapping[str, Any]) -> Caption:
         transaction = str(decision["transaction"])
         poll = self._polls.pop(transaction)
-        yes_votes = len(set(poll.yes))
+        yes_count = len(set(poll.yes_voters))
         why: Phrase = ()
         if decision["commit"]:
             words = ("Transaction {} is committed.", transaction)
             title = ("Transfer of {} committed", poll.subject)
-            if yes_votes == poll.participants:
+            if yes_count == poll.participant_count:
                 why = ("All banks voted yes.",)
         else:
             words = ("Transaction {} is aborted.", transaction)
             title = ("Transfer of {} aborted", poll.subject)
-            if poll.no:
-                why = ("{} voted no.", poll.no[0])
-            elif yes_votes < poll.participants:
+            if poll.no_voters:
+                why = ("{} voted no.", poll.no_voters[0])
+            elif yes_count < poll.participant_count:
                 why = ("Not all votes arrived before the timeout.",)
         return Caption(
             words, why, nodes=[node], weight=HEADLINE, chapter=("{}", poll.subject), title=title
         )
 
-    def _inquiry(self, node: str, transaction: str) -> Caption | None:
+    def _inquiry_caption(self, node: str, transaction: str) -> Caption | None:
         """Caption a bank that asks for a decision, but not when it asks again."""
         if (node, transaction) in self._inquiries:
             return None
@@ -325,7 +336,7 @@ class BankTransferNarrator(Narrator):
         words = ("{} asks for the decision on transaction {}.", node, transaction)
         return Caption(words, ("It has voted yes, so it cannot decide on its own.",), nodes=[node])
 
-    def _crash(self, step: Step) -> Iterable[Caption] | None:
+    def _tell_crash(self, step: Step) -> Iterable[Caption] | None:
         """Caption the crash of the coordinator, if it leaves a bank in doubt."""
         self._polls.clear()
         in_doubt = [node for node in self.run.state if self.get(node, "in_doubt")]

@@ -125,13 +125,13 @@ class MissingMatplotlib:
     """
 
     def __init__(self, site: str):
-        self._site = site
+        self._site_url = site
         self._urls: Iterator[str] = iter(())
         self._figures: list[Figure] = []
 
     def begin_cell(self, figures: Sequence[str]) -> None:
         """Note the book's figures for the next cell, as addresses relative to the site."""
-        self._urls = (self._site + figure for figure in figures)
+        self._urls = (self._site_url + figure for figure in figures)
 
     # --- The functions of pyplot that keep track of figures
 
@@ -168,9 +168,9 @@ class MissingMatplotlib:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
-        vars(module)["__getattr__"] = lambda name: self._attribute(module.__name__, name)
+        vars(module)["__getattr__"] = lambda name: self._module_attribute(module.__name__, name)
 
-    def _attribute(self, module: str, name: str) -> Any:
+    def _module_attribute(self, module: str, name: str) -> Any:
         if module == "matplotlib" and name == "pyplot":
             raise AttributeError(name)  # so that `from matplotlib import pyplot` imports it
         if module != "matplotlib.pyplot" or name.startswith("_") or name in ("rcParams", "style"):

@@ -27,7 +27,7 @@ CELL_TIME_LIMIT = 20.0
 # call, Python must have been idle, so the cell is not in a busy loop.
 IDLE_GAP = 2.0
 # Code that probably draws a figure, so that matplotlib has to be loaded before it runs.
-DRAWS = re.compile(r"matplotlib|\bfigures\b|labkit\.(labs|units)\.\w+(\.| import )display\b")
+DRAWING_CODE = re.compile(r"matplotlib|\bfigures\b|labkit\.(labs|units)\.\w+(\.| import )display\b")
 
 
 class Kernel:
@@ -53,7 +53,7 @@ class Kernel:
         if self._stand_in:
             self._stand_in.begin_cell(figures)
             return [line for line in lines if not line.startswith("%matplotlib")]
-        if figures or DRAWS.search("".join(lines)):
+        if figures or DRAWING_CODE.search("".join(lines)):
             await pyodide_js.loadPackage("matplotlib", messageCallback=js.console.log)
         return lines
 
@@ -68,7 +68,7 @@ class Kernel:
                 {"source": "set_next_input", "text": text, "replace": True}
             )
 
-    def tick(self, number: int, frame: FrameType | None) -> None:
+    def tick(self, signal_number: int, frame: FrameType | None) -> None:
         """Stop an endless loop. This is a signal handler, which `ticks.js` triggers regularly.
 
         It does the work of the watchdog's thread for nodes, and of the Interrupt button for cells.

@@ -59,7 +59,7 @@ class Application:
 
     def __init__(self, id: str):
         self.id = id
-        self._numbers = count(1)
+        self._data_ids = count(1)
 
     def write(self, name: str, text: str) -> Program:
         """Create or replace the file `name` with `text`.
@@ -94,9 +94,9 @@ class Application:
         while True:
             chunk = yield from ask_until(MASTER, Locate(name, index, write=True), Chunk)
             primary, *secondaries = chunk.servers
-            data_id = f"{self.id}.{next(self._numbers)}"
-            pushed = yield from ask(primary, Push(data_id, data, secondaries))
-            if pushed == Done():
+            data_id = f"{self.id}.{next(self._data_ids)}"
+            push_reply = yield from ask(primary, Push(data_id, data, secondaries))
+            if push_reply == Done():
                 answer = yield from ask(
                     primary, Write(chunk.handle, chunk.version, data_id, offset)
                 )
@@ -160,8 +160,8 @@ class Files:
                 else:
                     self.cluster.run(action)
                     operation = None
-        except StopIteration as end:
-            return end.value
+        except StopIteration as stop:
+            return stop.value
 
     def _perform(self, to: str, request: Message, timeout: float) -> Any:
         operation = self.client.invoke(to, request, timeout=timeout)

@@ -166,7 +166,7 @@ class Coordinator(Machine):
             answer = await self.call(worker, Reduce(part, self.mapped), timeout=1.0)
             self.reduced = self.reduced | {part: answer.found}
         except (TimeoutError, RemoteError) as error:
-            lost = error.text if isinstance(error, RemoteError) else worker
+            lost_server = error.text if isinstance(error, RemoteError) else worker
             self.mapped = {
-                handle: server for handle, server in self.mapped.items() if server != lost
+                handle: server for handle, server in self.mapped.items() if server != lost_server
             }

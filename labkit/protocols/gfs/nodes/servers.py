@@ -64,7 +64,7 @@ class Master(Machine):
         self.files, self.versions = self.disk.get("namespace", ({}, {}))
         # The servers of each chunk. They report it in their heartbeats, so it is not kept on disk.
         self.replicas = {}
-        self._heard = {}  # server -> the time of its last heartbeat
+        self._heard_at = {}  # server -> the time of its last heartbeat
         self._leases = {}  # handle -> the primary, followed by the secondaries
         for handle in self.versions:
             self.note_lease(handle, [])  # a lease from before a crash may still be valid
@@ -142,7 +142,7 @@ class Master(Machine):
 
     def alive(self, server):
         """Whether a heartbeat from `server` has arrived within `SILENCE`."""
-        return self.now - self._heard.get(server, -1) < self.SILENCE
+        return self.now - self._heard_at.get(server, -1) < self.SILENCE
 
     def is_free(self, handle):
         """Whether the chunk `handle` has no lease, and the master is not changing its replicas."""
@@ -219,7 +219,7 @@ class Master(Machine):
 
         It may be stale for chunks that are being changed.
         """
-        self._heard[sender] = self.now
+        self._heard_at[sender] = self.now
         garbage = {}
         for handle, version in msg.chunks.items():
             if handle not in self.versions or version < self.versions[handle]:
@@ -245,7 +245,7 @@ class Master(Machine):
 
     def emptiest(self):
         """The live servers, those with the fewest chunks first."""
-        count = {server: 0 for server in self._heard if self.alive(server)}
+        count = {server: 0 for server in self._heard_at if self.alive(server)}
         for servers in self.replicas.values():
             for server in servers:
                 count[server] = count.get(server, 0) + 1
@@ -316,7 +316,7 @@ class ChunkServer(Machine):
     def start(self):
         self.chunks = {}  # handle -> the chunk's text
         self.versions = {}  # handle -> the replica's version
-        self._pushed = {}  # id -> data that was pushed, and is not written yet
+        self._pushed_data = {}  # id -> data that was pushed, and is not written yet
         self._leases = {}  # handle -> the lease, while this server is the primary
         self._locks = {}  # handle -> the lock that serializes the chunk's writes
         self._serials = {}  # handle -> the serial number of the last write
@@ -373,10 +373,10 @@ class ChunkServer(Machine):
     @on(Push)
     async def push(self, msg, sender):
         """Buffer data and forward it along the chain, so that each server sends it only once."""
-        self._pushed[msg.id] = msg.data
-        if len(self._pushed) > self.MAX_PUSHED:
-            oldest = next(iter(self._pushed))
-            del self._pushed[oldest]
+        self._pushed_data[msg.id] = msg.data
+        if len(self._pushed_data) > self.MAX_PUSHED:
+            oldest = next(iter(self._pushed_data))
+            del self._pushed_data[oldest]
         if not msg.then:
             return Done()
 
@@ -392,7 +392,7 @@ class ChunkServer(Machine):
         async with self._locks.setdefault(msg.handle, asyncio.Lock()):
             lease = self._leases.get(msg.handle)
             version = self.versions.get(msg.handle)
-            data = self._pushed.pop(msg.id, None)
+            data = self._pushed_data.pop(msg.id, None)
             if lease is None or not lease.version == version == msg.version or data is None:
                 return Error(
                     RETRY, f"{self.id} isn't the primary of chunk {msg.handle}, or has no data"
@@ -418,7 +418,7 @@ class ChunkServer(Machine):
     @on(Apply)
     def apply(self, msg, sender):
         """Apply a write from the primary, if it has the right version and comes in order."""
-        data = self._pushed.pop(msg.id, None) if msg.id else ""
+        data = self._pushed_data.pop(msg.id, None) if msg.id else ""
         if self.versions.get(msg.handle) != msg.version or data is None:
             return Error(RETRY, f"{self.id} cannot apply this write")
         if msg.serial <= self._serials.get(msg.handle, 0):

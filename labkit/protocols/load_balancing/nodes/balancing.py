@@ -46,8 +46,8 @@ class Crowd(Node):
 
     def start(self):
         self.asked = self.served = self.refused = self.failed = 0
-        self._since = {}  # request number -> when it was sent
-        self._took = deque()  # the latency of each served request
+        self._sent_at = {}  # request number -> when it was sent
+        self._latencies = deque()  # the latency of each served request
         self.after(self.between(), self.arrive)
 
     def between(self):
@@ -61,7 +61,7 @@ class Crowd(Node):
     def arrive(self):
         """Issue a request, and schedule the next arrival."""
         self.asked += 1
-        self._since[self.asked] = self.now
+        self._sent_at[self.asked] = self.now
         self.ask(Request(number=self.asked, work=self.work()))
         self.after(self.between(), self.arrive)
 
@@ -72,26 +72,26 @@ class Crowd(Node):
     @on(Response)
     def response(self, msg, sender):
         """Count a served request, and record its latency."""
-        if msg.number in self._since:
+        if msg.number in self._sent_at:
             self.served += 1
-            self._took.append(self.now - self._since.pop(msg.number))
+            self._latencies.append(self.now - self._sent_at.pop(msg.number))
 
     @on(Busy)
     def busy(self, msg, sender):
         """Count a refused request."""
-        if self._since.pop(msg.number, None) is not None:
+        if self._sent_at.pop(msg.number, None) is not None:
             self.refused += 1
 
     @on(Failed)
     def fail(self, msg, sender):
         """Count a failed request."""
-        if self._since.pop(msg.number, None) is not None:
+        if self._sent_at.pop(msg.number, None) is not None:
             self.failed += 1
 
     @property
     def took(self):
         """The latency of each request that was served, in seconds."""
-        return self._took
+        return self._latencies
 
 
 class Server(Node):
@@ -107,24 +107,24 @@ class Server(Node):
         self.queue = 0  # how many requests are waiting
         self.active = 0  # how many are being served: 0 or 1
         self.done = 0
-        self._line = deque()  # the waiting requests, with their senders
+        self._waiting_line = deque()  # the waiting requests, with their senders
 
     @on(Request)
     def request(self, msg, sender):
         """Queue a request, or refuse it if the queue is full."""
         if self.ROOM is not None and self.queue >= self.ROOM:
             return Busy(number=msg.number)
-        self._line.append((msg, sender))
+        self._waiting_line.append((msg, sender))
         self.work()
         return None
 
     def work(self):
         """Start on the next request, if one is waiting and the server is idle."""
-        if self._line and not self.active:
-            msg, sender = self._line.popleft()
+        if self._waiting_line and not self.active:
+            msg, sender = self._waiting_line.popleft()
             self.active = 1
             self.after(msg.work, self.finish, msg.number, sender)
-        self.queue = len(self._line)
+        self.queue = len(self._waiting_line)
 
     def finish(self, number, sender):
         """Answer request `number`, and start on the next one in the queue."""
@@ -146,14 +146,14 @@ class Balancer(Node):
         self.open = dict.fromkeys(self.servers, 0)
         self._policy = self.choose_policy()
         self.policy = type(self._policy).__name__
-        self._asked = {}  # request number -> its client
+        self._client_of = {}  # request number -> its client
 
     def choose_policy(self):
         return RoundRobin(self.servers, self.random)
 
     @on(Request)
     def request(self, msg, sender):
-        self._asked[msg.number] = sender
+        self._client_of[msg.number] = sender
         self.pass_on(msg)
 
     def pass_on(self, msg):
@@ -164,8 +164,8 @@ class Balancer(Node):
     @on(Response, Busy, Failed)
     def answered(self, msg, sender):
         self.open[sender] -= 1
-        if msg.number in self._asked:  # otherwise it was sent twice, and is already answered
-            self.send(self._asked.pop(msg.number), msg)
+        if msg.number in self._client_of:  # otherwise it was sent twice, and is already answered
+            self.send(self._client_of.pop(msg.number), msg)
 
 
 def by(policy):

@@ -31,8 +31,8 @@ class BlackHole(Checkable):
     """A server that fails every request at once, and so always looks lightly loaded."""
 
     def work(self):
-        while self._line:
-            msg, sender = self._line.popleft()
+        while self._waiting_line:
+            msg, sender = self._waiting_line.popleft()
             self.send(sender, Failed(number=msg.number))
 
 
@@ -52,11 +52,11 @@ class Watchful(Balancer):
         self.down = []  # the servers that failed their active checks
         self.ejected = []  # the servers that failed too many requests
         # Each server's streak of active checks: positive for successes, negative for failures.
-        self._checks = dict.fromkeys(self.servers, 0)
-        self._failures = dict.fromkeys(self.servers, 0)  # failed requests in a row
-        self._ejections = dict.fromkeys(self.servers, 0)
-        self._waiting = {}  # request number -> the request, its server and its timer
-        self._silent = set()  # the servers that have not answered the latest probe
+        self._check_streaks = dict.fromkeys(self.servers, 0)
+        self._failure_streaks = dict.fromkeys(self.servers, 0)  # failed requests in a row
+        self._ejection_counts = dict.fromkeys(self.servers, 0)
+        self._in_flight = {}  # request number -> the request, its server and its timer
+        self._silent_servers = set()  # the servers that have not answered the latest probe
         if self.PROBE:
             self.every(self.PROBE, self.probe)
 
@@ -68,14 +68,14 @@ class Watchful(Balancer):
         server = self._policy.choose(self.open)
         self.open[server] += 1
         timer = self.after(self.TIMEOUT, self.timed_out, msg.number, server)
-        self._waiting[msg.number] = (msg, server, timer)
+        self._in_flight[msg.number] = (msg, server, timer)
         self.send(server, msg)
 
     @on(Response, Busy)
     def answered(self, msg, sender):
         self.settle(msg.number, sender, succeeded=True)
-        if msg.number in self._asked:
-            self.send(self._asked.pop(msg.number), msg)
+        if msg.number in self._client_of:
+            self.send(self._client_of.pop(msg.number), msg)
 
     @on(Failed)
     def failed(self, msg, sender):
@@ -86,7 +86,7 @@ class Watchful(Balancer):
 
     def try_another(self, request, server):
         """Retry a request on another server, unless it has been answered meanwhile."""
-        if request is not None and request.number in self._asked:
+        if request is not None and request.number in self._client_of:
             self.pass_on(request, without=(server,))
 
     def settle(self, number, server, succeeded):
@@ -94,14 +94,14 @@ class Watchful(Balancer):
 
         Returns the request, or None if it has meanwhile been passed to another server.
         """
-        request, current_server, timer = self._waiting.get(number, (None, None, None))
+        request, current_server, timer = self._in_flight.get(number, (None, None, None))
         if current_server != server:
             return None
         timer.cancel()
-        del self._waiting[number]
+        del self._in_flight[number]
         self.open[server] -= 1
-        self._failures[server] = 0 if succeeded else self._failures[server] + 1
-        if self.OUTLIER and self._failures[server] >= self.OUTLIER:
+        self._failure_streaks[server] = 0 if succeeded else self._failure_streaks[server] + 1
+        if self.OUTLIER and self._failure_streaks[server] >= self.OUTLIER:
             self.eject(server)
         return request
 
@@ -110,37 +110,37 @@ class Watchful(Balancer):
     def eject(self, server):
         if server not in self.ejected and len(self.ejected) + 1 <= self.AT_MOST * len(self.servers):
             self.ejected = [*self.ejected, server]
-            self._ejections[server] += 1
+            self._ejection_counts[server] += 1
             self.note(f"ejects {server}")
-            self.after(self.EJECTION * self._ejections[server], self.let_in_again, server)
+            self.after(self.EJECTION * self._ejection_counts[server], self.let_in_again, server)
 
     def let_in_again(self, server):
         """End an ejection on probation: the server's next failure ejects it again."""
         self.ejected = [id for id in self.ejected if id != server]
-        self._failures[server] = self.OUTLIER - 1
+        self._failure_streaks[server] = self.OUTLIER - 1
 
     # --- Active checks
 
     def probe(self):
         for server in self.servers:
-            if server in self._silent:
+            if server in self._silent_servers:
                 self.checked(server, succeeded=False)
-        self._silent = set(self.servers)
+        self._silent_servers = set(self.servers)
         for server in self.servers:
             self.send(server, Ping())
 
     @on(Pong)
     def pong(self, msg, sender):
-        if sender in self._silent:
-            self._silent.discard(sender)
+        if sender in self._silent_servers:
+            self._silent_servers.discard(sender)
             self.checked(sender, succeeded=True)
 
     def checked(self, server, succeeded):
         if succeeded:
-            streak = max(self._checks[server], 0) + 1
+            streak = max(self._check_streaks[server], 0) + 1
         else:
-            streak = min(self._checks[server], 0) - 1
-        self._checks[server] = streak
+            streak = min(self._check_streaks[server], 0) - 1
+        self._check_streaks[server] = streak
 
         if streak == -self.FALL and server not in self.down:
             self.down = [*self.down, server]

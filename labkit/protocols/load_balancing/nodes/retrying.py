@@ -26,26 +26,26 @@ class Impatient(Crowd):
     def start(self):
         super().start()
         self.sent = self.gave_up = 0
-        self._saved = self.BURST  # the retries that the budget still allows
-        self._open = {}  # request number -> the request, the attempt's number and its timer
+        self._retries_left = self.BURST  # the retries that the budget still allows
+        self._open_attempts = {}  # request number -> the request, its attempt and its timer
 
     def ask(self, request):
         """Make the first attempt, which adds a fraction of a retry to the budget."""
         if self.BUDGET is not None:
-            self._saved = min(self._saved + self.BUDGET, self.BURST)
+            self._retries_left = min(self._retries_left + self.BUDGET, self.BURST)
         self.attempt(request, 0)
 
     def attempt(self, request, attempt):
         self.sent += 1
         timer = self.after(self.TIMEOUT, self.no_answer, request, attempt)
-        self._open[request.number] = (request, attempt, timer)
+        self._open_attempts[request.number] = (request, attempt, timer)
         self.send(self.BALANCER, request)
 
     def no_answer(self, request, attempt):
         """Retry after a timeout or a refusal, unless the retries or the budget are used up."""
-        self._open.pop(request.number, None)
+        self._open_attempts.pop(request.number, None)
         if attempt >= self.RETRIES or not self.may_retry():
-            self._since.pop(request.number, None)
+            self._sent_at.pop(request.number, None)
             self.gave_up += 1
             return
         pause = self.random.uniform(0.0, self.BACKOFF * 2**attempt)
@@ -54,23 +54,23 @@ class Impatient(Crowd):
     def may_retry(self):
         if self.BUDGET is None:
             return True
-        if self._saved < 1:
+        if self._retries_left < 1:
             return False
-        self._saved -= 1
+        self._retries_left -= 1
         return True
 
     @on(Response)
     def response(self, msg, sender):
         """Count a response, unless its client has given up or is waiting to retry."""
-        if msg.number in self._open:
-            _, _, timer = self._open.pop(msg.number)
+        if msg.number in self._open_attempts:
+            _, _, timer = self._open_attempts.pop(msg.number)
             timer.cancel()
             super().response(msg, sender)
 
     @on(Busy)
     def busy(self, msg, sender):
         """Treat a refusal as a failed attempt, without waiting for the timeout."""
-        if msg.number in self._open:
-            request, attempt, timer = self._open.pop(msg.number)
+        if msg.number in self._open_attempts:
+            request, attempt, timer = self._open_attempts.pop(msg.number)
             timer.cancel()
             self.no_answer(request, attempt)

@@ -51,9 +51,9 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         """Boot as if a leader had just been heard, because that may have been so before a crash."""
         self.successor = None  # the server to which this leader is handing over
         self._pre_votes = set()
-        self._permitted = False  # whether the leader has asked for this server's candidacy
-        self._heard = set()  # the followers that have answered since the last quorum check
-        self._handover = None  # the deferred reply to `TransferLeadership`
+        self._is_permitted = False  # whether the leader has asked for this server's candidacy
+        self._responders = set()  # the followers that have answered since the last quorum check
+        self._handover_reply = None  # the deferred reply to `TransferLeadership`
         self.quorum_timer = self.handover_timer = None
         self.leader_timer = self.after(self.ELECTION_TIMEOUT[0], self.miss_leader)
         super().start()
@@ -90,13 +90,13 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         return super().request_vote(msg, sender)
 
     def vote_request(self):
-        last = self.last_log_index()
+        last_index = self.last_log_index()
         return RequestVote(
             term=self.term,
             candidate=self.id,
-            last_log_index=last,
-            last_log_term=self.term_at(last),
-            permitted=self._permitted,
+            last_log_index=last_index,
+            last_log_term=self.term_at(last_index),
+            permitted=self._is_permitted,
         )
 
     # --- Pre-vote (section 9.6)
@@ -149,7 +149,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         `permitted` says whether the leader has asked for it.
         """
         self._pre_votes = set()
-        self._permitted = permitted
+        self._is_permitted = permitted
         super().start_election()
 
     # --- A leader without a majority steps down (section 6.2)
@@ -159,7 +159,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         super().become_leader()
         # Pre-votes for the next term may still arrive, and must not start an election now.
         self._pre_votes = set()
-        self._heard = set()
+        self._responders = set()
         self._handed_over = False
         self.quorum_timer = self.every(self.ELECTION_TIMEOUT[1], self.check_quorum)
 
@@ -175,16 +175,16 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         Section 6.2: "a leader in Raft steps down if an election timeout elapses without a
         successful round of heartbeats to a majority of its cluster".
         """
-        heard = self._heard
-        self._heard = set()
-        if not self.is_majority(heard | {self.id}):
+        responders = self._responders
+        self._responders = set()
+        if not self.is_majority(responders | {self.id}):
             self.leader = None
             self.become_follower()
 
     def appended(self, msg, sender):
         super().appended(msg, sender)
         if self.is_current(msg):
-            self._heard.add(sender)
+            self._responders.add(sender)
             self.hand_over()
 
     # --- Leadership transfer (section 3.10)
@@ -197,10 +197,10 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         if msg.to not in self.peers or self.successor is not None:
             return Done(result=msg.to == self.id)
         self.successor = msg.to
-        self._handover = self.later()
+        self._handover_reply = self.later()
         self.handover_timer = self.after(self.ELECTION_TIMEOUT[1], self.end_transfer)
         self.hand_over()
-        return self._handover
+        return self._handover_reply
 
     def hand_over(self):
         """Step 3: once the successor has the whole log, tell it to start an election."""
@@ -221,8 +221,8 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         """
         if self.successor is not None:
             self.handover_timer.cancel()
-            self.answer(self._handover, Done(result=done))
-            self.successor = self._handover = None
+            self.answer(self._handover_reply, Done(result=done))
+            self.successor = self._handover_reply = None
 
     def command(self, msg, sender):
         """While a leader hands over, it sends its clients to the successor."""

@@ -146,8 +146,8 @@ class RaftLog(raft.RaftElection):
 
         The log with the later last term is more up-to-date. If the terms are equal, the longer is.
         """
-        last = self.last_log_index()
-        return (msg.last_log_term, msg.last_log_index) >= (self.term_at(last), last)
+        last_index = self.last_log_index()
+        return (msg.last_log_term, msg.last_log_index) >= (self.term_at(last_index), last_index)
 
     def become_leader(self):
         """Initialize the leader's volatile state (Figure 2), and append a first entry.
@@ -157,7 +157,7 @@ class RaftLog(raft.RaftElection):
         self.leader = self.id
         self.next_index = dict.fromkeys(self.peers, self.last_log_index() + 1)
         self.match_index = dict.fromkeys(self.peers, 0)
-        self._number = 0  # the number of the last message sent in this term
+        self._last_sent = 0  # the number of the last message sent in this term
         # For each follower, the number of the message whose entries it has not yet answered.
         self._unanswered = {}
         self.save_log([*self.log, self.first_entry()])
@@ -221,21 +221,21 @@ class RaftLog(raft.RaftElection):
         if peer in self._unanswered or first == len(self.log):
             return False
         self.send_entries(peer, self.log[first : first + self.BATCH])
-        self._unanswered[peer] = self._number
+        self._unanswered[peer] = self._last_sent
         return True
 
     def send_entries(self, peer, entries):
         """Figure 2, AppendEntries RPC, arguments: send `entries` to `peer`."""
-        self._number += 1
-        prev = self.next_index[peer] - 1
+        self._last_sent += 1
+        prev_index = self.next_index[peer] - 1
         request = AppendEntries(
             term=self.term,
             leader=self.id,
-            prev_log_index=prev,
-            prev_log_term=self.term_at(prev),
+            prev_log_index=prev_index,
+            prev_log_term=self.term_at(prev_index),
             entries=entries,
             leader_commit=self.commit_index,
-            number=self._number,
+            number=self._last_sent,
         )
         self.send(peer, request)
 

@@ -50,8 +50,8 @@ class RaftWithMembership(leadership.RaftWithPreVote):
 
     def start(self):
         self.joining = []  # new servers that are catching up, and do not vote yet
-        self._change = None  # the next value of `members`, while new servers catch up
-        self._changed = None  # the deferred reply to the request for the change
+        self._next_members = None  # the next value of `members`, while new servers catch up
+        self._change_reply = None  # the deferred reply to the request for the change
         self.round_timer = None
         super().start()
 
@@ -138,17 +138,17 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         """
         if self.role != "leader" or self.successor is not None:
             return Refused(leader=self.successor or self.leader)
-        current = self.members[-1]
+        current_group = self.members[-1]
         match msg:
             case AddServer(server):
-                change = [sorted({*current, server})]
+                change = [sorted({*current_group, server})]
             case RemoveServer(server):
-                change = [[member for member in current if member != server]]
+                change = [[member for member in current_group if member != server]]
             case ChangeMembers(members):
-                change = [current, sorted(set(members))]
-        if change[-1] == current and len(self.members) == 1:
+                change = [current_group, sorted(set(members))]
+        if change[-1] == current_group and len(self.members) == 1:
             return self.append_entry(Entry(term=self.term))
-        if self._change is not None or len(self.members) > 1 or not change[-1]:
+        if self._next_members is not None or len(self.members) > 1 or not change[-1]:
             return Done(result=False)
         return self.begin_change(change)
 
@@ -159,9 +159,9 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         """
         old_servers = (*self.members[-1], self.id)
         self.joining = [server for server in change[-1] if server not in old_servers]
-        self._change = change
-        self._changed = self.later()
-        self._rounds = 0
+        self._next_members = change
+        self._change_reply = self.later()
+        self._round_count = 0
         try:
             for server in self.joining:
                 self.next_index[server] = self.last_log_index() + 1
@@ -172,7 +172,7 @@ class RaftWithMembership(leadership.RaftWithPreVote):
             return Done(result=False)
         self.begin_round()
         self.proceed()
-        return self._changed
+        return self._change_reply
 
     def begin_round(self):
         """Begin a round in which new servers catch up.
@@ -180,9 +180,9 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         Section 4.2.1: "Each round replicates all the log entries present in the leader's log at
         the start of the round".
         """
-        self._rounds += 1
-        self._target = self.last_log_index()
-        self._progress = [self.match_index[server] for server in self.joining]
+        self._round_count += 1
+        self._target_index = self.last_log_index()
+        self._start_progress = [self.match_index[server] for server in self.joining]
         self.round_timer = self.after(self.ELECTION_TIMEOUT[1], self.end_round)
 
     def end_round(self):
@@ -191,16 +191,16 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         The change fails if the new servers make no progress, or after `ROUNDS` rounds.
         """
         progress = [self.match_index[server] for server in self.joining]
-        if self._rounds < self.ROUNDS and progress != self._progress:
+        if self._round_count < self.ROUNDS and progress != self._start_progress:
             self.begin_round()
         else:
             self.end_catching_up()
-            self.answer(self._changed, Done(result=False))
+            self.answer(self._change_reply, Done(result=False))
 
     def end_catching_up(self):
         """Stop replicating to non-voting servers."""
         self.joining = []
-        self._change = None
+        self._next_members = None
         if self.round_timer is not None:
             self.round_timer.cancel()
 
@@ -213,9 +213,9 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         """Take the next step of a change, as soon as it is possible."""
         if not self.may_change():
             return
-        if self._change is not None:
-            if all(self.match_index[server] >= self._target for server in self.joining):
-                self.adopt(self._change)
+        if self._next_members is not None:
+            if all(self.match_index[server] >= self._target_index for server in self.joining):
+                self.adopt(self._next_members)
         elif len(self.members) == 2:
             # Section 4.3: the joint configuration is committed, so the new one takes over.
             self.adopt(self.members[1:])
@@ -240,15 +240,15 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         """
         self.end_catching_up()
         # The request is answered when the final configuration commits, not the joint one.
-        reply = self._changed if len(members) == 1 else None
+        reply = self._change_reply if len(members) == 1 else None
         self.append_entry(Entry(term=self.term, members=members), reply)
 
     def become_leader(self):
-        self._change = self._changed = None
+        self._next_members = self._change_reply = None
         super().become_leader()
 
     def become_follower(self):
-        if self._change is not None:
+        if self._next_members is not None:
             self.end_catching_up()
         super().become_follower()
 

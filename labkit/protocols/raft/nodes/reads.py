@@ -39,7 +39,7 @@ class Raft(membership.RaftWithMembership):
     def become_leader(self):
         """Note the term's first entry, whose commit reveals what is committed (6.4, step 1)."""
         self._own_index = self.last_log_index() + 1
-        self._answered = {}  # follower -> the number of the latest message that it has answered
+        self._last_answered = {}  # follower -> the number of the latest message it has answered
         super().become_leader()
 
     def become_follower(self):
@@ -62,7 +62,7 @@ class Raft(membership.RaftWithMembership):
         """
         index = max(self.commit_index, self._own_index)
         later = self.later()
-        self._reads.append(Read(self._number, index, query, later))
+        self._reads.append(Read(self._last_sent, index, query, later))
         if len(self._reads) == 1:
             self.send_heartbeats()
         self.answer_reads()
@@ -82,13 +82,13 @@ class Raft(membership.RaftWithMembership):
 
     def leads_since(self, number):
         """Whether a majority has answered a message that was sent after message `number`."""
-        confirmed = {peer for peer, latest in self._answered.items() if latest > number}
+        confirmed = {peer for peer, latest in self._last_answered.items() if latest > number}
         return self.is_majority({self.id} | confirmed)
 
     def appended(self, msg, sender):
         super().appended(msg, sender)
         if self.is_current(msg):
-            self._answered[sender] = max(msg.number, self._answered.get(sender, 0))
+            self._last_answered[sender] = max(msg.number, self._last_answered.get(sender, 0))
             self.answer_reads()
 
 
@@ -130,10 +130,10 @@ class RaftWithLeases(Raft):
 
     def send_entries(self, peer, entries):
         super().send_entries(peer, entries)
-        self._sent_at[self._number] = self.now
+        self._sent_at[self._last_sent] = self.now
 
     def appended(self, msg, sender):
         if self.is_current(msg) and msg.number in self._sent_at:
-            sent = self._sent_at[msg.number]
-            self._heard_at[sender] = max(sent, self._heard_at.get(sender, sent))
+            sent_at = self._sent_at[msg.number]
+            self._heard_at[sender] = max(sent_at, self._heard_at.get(sender, sent_at))
         super().appended(msg, sender)

@@ -75,8 +75,8 @@ class RaftWithSnapshots(raft_log.RaftLog):
         return index < self.discarded or super().matches(index, term)
 
     def store_entries(self, prev, entries):
-        skipped = max(0, self.discarded - prev)  # the snapshot already covers these
-        super().store_entries(prev + skipped, entries[skipped:])
+        skip_count = max(0, self.discarded - prev)  # the snapshot already covers these
+        super().store_entries(prev + skip_count, entries[skip_count:])
 
     # --- Taking snapshots (section 5.1)
 
@@ -95,10 +95,10 @@ class RaftWithSnapshots(raft_log.RaftLog):
 
         Values are never changed in place, so shallow copies are enough.
         """
-        last = self.last_applied
+        last_index = self.last_applied
         return Snapshot(
-            last_index=last,
-            last_term=self.term_at(last),
+            last_index=last_index,
+            last_term=self.term_at(last_index),
             store=dict(self.store),
             sessions=dict(self.sessions),
         )
@@ -111,10 +111,10 @@ class RaftWithSnapshots(raft_log.RaftLog):
     def discard_log(self, index):
         """Drop the entries up to this index."""
         term = self.term_at(index)
-        rest = self.log[self.place(index) + 1 :]
+        kept_entries = self.log[self.place(index) + 1 :]
         self.discarded = index
         self.discarded_term = term
-        self.save_log(rest)
+        self.save_log(kept_entries)
 
     # --- Sending and receiving snapshots (Figure 5.3)
 
@@ -128,10 +128,10 @@ class RaftWithSnapshots(raft_log.RaftLog):
             return super().replicate(peer)
         if peer in self._unanswered:
             return False
-        self._number += 1
-        self._unanswered[peer] = self._number
+        self._last_sent += 1
+        self._unanswered[peer] = self._last_sent
         request = InstallSnapshot(
-            term=self.term, leader=self.id, snapshot=self._snapshot, number=self._number
+            term=self.term, leader=self.id, snapshot=self._snapshot, number=self._last_sent
         )
         self.send(peer, request)
         return True

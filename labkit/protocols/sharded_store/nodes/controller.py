@@ -87,8 +87,8 @@ class Controller(Replica):
             case Move(shard, to) if to in groups and shard in owners:
                 owners = owners | {shard: to}
         if (groups, owners) != (current.groups, current.owners):
-            new = Configuration(number=current.number + 1, groups=groups, owners=owners)
-            self.configurations = [*self.configurations, new]
+            new_config = Configuration(number=current.number + 1, groups=groups, owners=owners)
+            self.configurations = [*self.configurations, new_config]
         return self.configurations[-1]
 
 

@@ -76,7 +76,7 @@ class Server(Owner):
 
     def start(self):
         self._leaders = {}  # group -> its leader, as far as this server knows
-        self._pending = []  # the prepared transactions at the last search for abandoned ones
+        self._last_prepared = []  # the prepared transactions at the last search for abandoned ones
         super().start()
         self.every(WORK_INTERVAL, self.work)
 
@@ -173,11 +173,11 @@ class Server(Owner):
         Their coordinator has probably crashed or given up. A transaction's first shard is the
         first to vote and the last to hear the decision, so only its owner needs to look.
         """
-        previous = self._pending
-        self._pending = [
+        previous = self._last_prepared
+        self._last_prepared = [
             transaction
             for number, shard in self._shards.items()
             for transaction in shard.prepared.values()
             if transaction.shards()[0] == number
         ]
-        return [transaction for transaction in self._pending if transaction in previous]
+        return [transaction for transaction in self._last_prepared if transaction in previous]

@@ -103,14 +103,14 @@ class Owner(Replica):
 
     def state(self):
         """The state for a snapshot: the configuration and the shards."""
-        return State(config=self.config, shards=self._shards, taken=self._taken)
+        return State(config=self.config, shards=self._shards, taken=self._taken_in)
 
     def restore(self, state):
         """Restore the configuration and the shards from the JSON `state` of a snapshot."""
         snapshot = json.decode(state, type=State)
         self.config = snapshot.config
         self._shards = dict(snapshot.shards)
-        self._taken = dict(snapshot.taken)
+        self._taken_in = dict(snapshot.taken)
         self.owns = sorted(self._shards.keys() - self.leaving())
 
     def leaving(self):
@@ -130,7 +130,7 @@ class Owner(Replica):
                 return Refused(leader=self.id)
             case Install():
                 self.install(command)
-            case Remove(number, shard) if self._taken[shard] < number:
+            case Remove(number, shard) if self._taken_in[shard] < number:
                 self._shards.pop(shard, None)
             case Configuration(number) if number > self.config.number and not self.leaving():
                 self.configure(command)
@@ -149,9 +149,9 @@ class Owner(Replica):
 
     def install(self, command):
         """Install the shard in `command`, unless it is a duplicate."""
-        if command.number > self._taken.get(command.shard, 0):
+        if command.number > self._taken_in.get(command.shard, 0):
             self._shards[command.shard] = command.content
-            self._taken[command.shard] = command.number
+            self._taken_in[command.shard] = command.number
 
     # --- Transactions
 
