@@ -84,7 +84,7 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
             cheats and the stub with only a few.
         depth: Scales the number of the adversary's runs for the correct programs.
     """
-    started = time.perf_counter()
+    start_time = time.perf_counter()
     report = Audit(suite)
     few_seeds = range(min(FEW_SEEDS, len(seeds)))
 
@@ -93,7 +93,7 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
     _audit_cheats(report, few_seeds)
     _audit_stub(report, few_seeds)
 
-    report.seconds = time.perf_counter() - started
+    report.seconds = time.perf_counter() - start_time
     return report
 
 

@@ -43,9 +43,9 @@ def shows_attributes(
     def _check_types(past: Past, step: Step) -> Finding | None:
         if not of(step.node) or step.interrupted:
             return None
-        for name, expected in types.items():
+        for name, expected_type in types.items():
             value = step.after[name]
-            if _has_type(value, expected):
+            if _has_type(value, expected_type):
                 continue
             if name in step.after:
                 text = f"{step.node}'s {name} is {brief(repr(value))}"
@@ -58,11 +58,11 @@ def shows_attributes(
     return rule
 
 
-def _has_type(value: Any, expected: type | tuple[type, ...]) -> bool:
+def _has_type(value: Any, expected_type: type | tuple[type, ...]) -> bool:
     """Like `isinstance`, except that a bool does not pass for an int."""
-    if expected is int and isinstance(value, bool):
+    if expected_type is int and isinstance(value, bool):
         return False
-    return isinstance(value, expected)
+    return isinstance(value, expected_type)
 
 
 def requests_answered(
@@ -93,7 +93,7 @@ def requests_answered(
         kind="liveness",
     )
 
-    def unanswered(past: Past, call: Call, text: str) -> Finding:
+    def no_reply_finding(past: Past, call: Call, text: str) -> Finding:
         diagnosis, hint = explain(past, call) or _NO_REPLY
         return Finding(text, [call.client, call.node], hint, diagnosis)
 
@@ -112,19 +112,21 @@ def requests_answered(
             f"{call.client}'s {call.kind} to {call.node} at {call.time:.3f} s has no reply "
             f"after {within:g} s without a fault"
         )
-        return unanswered(past, call, text)
+        return no_reply_finding(past, call, text)
 
     @rule.on_end
     def _check_any_reply(past: Past) -> Finding | None:
         calls = [call for call in past.calls if not kinds or call.kind in kinds]
         if not calls:
             return None
-        last = calls[-1]
-        could_reply = past.stable_for >= within and last.node in past.up and able(past, last)
+        last_call = calls[-1]
+        could_reply = (
+            past.stable_for >= within and last_call.node in past.up and able(past, last_call)
+        )
         asked_long_enough = calls[0].time <= past.now - within
         if could_reply and asked_long_enough and not any(call.reply for call in calls):
             text = f"none of the {len(calls)} requests in this run was answered"
-            return unanswered(past, last, text)
+            return no_reply_finding(past, last_call, text)
         return None
 
     return rule
@@ -151,15 +153,15 @@ def disk_limit(
         if not of(step.node):
             return None
         size = past.disk_size(step.node)
-        allowed = limit(past) if callable(limit) else limit
-        if size <= allowed:
+        allowed_bytes = limit(past) if callable(limit) else limit
+        if size <= allowed_bytes:
             return None
 
         disk = past.disk[step.node]
-        largest = max(disk, key=lambda key: len(str(disk[key])))
+        largest_key = max(disk, key=lambda key: len(str(disk[key])))
         text = (
-            f"{step.node}'s disk holds {size:,} bytes, but only {allowed:,} are allowed. The "
-            f"largest key is {largest!r}"
+            f"{step.node}'s disk holds {size:,} bytes, but only {allowed_bytes:,} are allowed. The "
+            f"largest key is {largest_key!r}"
         )
         return Finding(text, [step.node], hint, diagnosis="too-large")
 
@@ -189,11 +191,11 @@ def traffic_limit(
         endpoints = dict.fromkeys((message.sender, message.receiver))
         for node in filter(of, endpoints):
             traffic[node] += message.size
-            allowed = limit(past) if callable(limit) else limit
-            if traffic[node] > allowed:
+            allowed_bytes = limit(past) if callable(limit) else limit
+            if traffic[node] > allowed_bytes:
                 text = (
                     f"the messages to and from {node} total {traffic[node]:,} bytes, but only "
-                    f"{allowed:,} are allowed"
+                    f"{allowed_bytes:,} are allowed"
                 )
                 return Finding(text, [node], hint, diagnosis="too-much")
         return None

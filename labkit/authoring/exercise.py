@@ -37,12 +37,12 @@ def builder(find: Callable[[str], Any], first: str) -> Build:
     return build
 
 
-def skipped(part: AnyPart, earlier: Iterable[PartResult]) -> PartResult | None:
+def skipped(part: AnyPart, earlier_results: Iterable[PartResult]) -> PartResult | None:
     """Return the result of a part that is skipped, or None if the part must be judged.
 
     Only the adversary is ever skipped, namely after an earlier part has found a violation.
     """
-    violations = [result for result in earlier if result.cause is not None]
+    violations = [result for result in earlier_results if result.cause is not None]
     if not violations or not isinstance(part, Adversary):
         return None
     message = (
@@ -140,8 +140,8 @@ class Exercise:
         Raises:
             CourseError: A name is unknown.
         """
-        chosen = {self.part(name).name for name in names}
-        return replace(self, parts=tuple(part for part in self.parts if part.name in chosen))
+        chosen_names = {self.part(name).name for name in names}
+        return replace(self, parts=tuple(part for part in self.parts if part.name in chosen_names))
 
     def scaled(self, total: float) -> Exercise:
         """Return a copy worth `total` points, divided among the parts in the same proportions."""

@@ -57,8 +57,8 @@ def client(
         timeout: The timeout of each request, in virtual seconds.
     """
     rng = s.rng(name)
-    numbers = count(1) if requests is None else range(1, requests + 1)
-    for number in numbers:
+    request_numbers = count(1) if requests is None else range(1, requests + 1)
+    for request_number in request_numbers:
         yield rng.uniform(0, pause)
 
         kind = rng.choice(mix)
@@ -67,13 +67,13 @@ def client(
         if kind == "Put" and is_empty:
             fields["value"] = ""
         elif kind != "Get":
-            fields["value"] = f"{name}{number} "
+            fields["value"] = f"{name}{request_number} "
 
         if callable(to):
             node = to()
         else:
-            running = [node_id for node_id in to if s.cluster.up(node_id)]
-            node = rng.choice(running or to)
+            running_nodes = [node_id for node_id in to if s.cluster.up(node_id)]
+            node = rng.choice(running_nodes or to)
         yield s.invoke(name, node, kind, timeout=timeout, **fields)
 
 
@@ -273,18 +273,20 @@ def classify(calls: Sequence[Call], call: Call) -> Anomaly | None:
     """
     assert call.reply is not None and call.end_seq is not None
     key = call.request["key"]
-    same_key = [other for other in calls if other.kind in REQUESTS and other.request["key"] == key]
-    writes = [other for other in same_key if other.kind != "Get" and other.seq < call.end_seq]
+    calls_on_key = [
+        other for other in calls if other.kind in REQUESTS and other.request["key"] == key
+    ]
+    writes = [other for other in calls_on_key if other.kind != "Get" and other.seq < call.end_seq]
 
-    if anomaly := _wrong_reply(call) or _surplus_word(call, writes):
+    if anomaly := _find_wrong_reply(call) or _find_surplus_word(call, writes):
         return anomaly
     for write in reversed(writes):
-        if anomaly := _ignored_write(call, write, writes, same_key):
+        if anomaly := _find_ignored_write(call, write, writes, calls_on_key):
             return anomaly
     return None
 
 
-def _wrong_reply(call: Call) -> Anomaly | None:
+def _find_wrong_reply(call: Call) -> Anomaly | None:
     """Detect a reply that contradicts its own request, whatever else has happened."""
     assert call.reply is not None
     if "answer" not in call.reply:
@@ -294,12 +296,12 @@ def _wrong_reply(call: Call) -> Anomaly | None:
     answer = call.reply["answer"]
     value = call.request["value"]
     if not isinstance(answer, str):
-        fits = False
+        is_possible_answer = False
     elif call.kind == "Put":
-        fits = answer == value
+        is_possible_answer = answer == value
     else:
-        fits = answer.endswith(value or "")
-    if fits:
+        is_possible_answer = answer.endswith(value or "")
+    if is_possible_answer:
         return None
     text = (
         f"{_describe_reply(call)}, which cannot be the key's value immediately after that request"
@@ -307,7 +309,7 @@ def _wrong_reply(call: Call) -> Anomaly | None:
     return Anomaly("wrong-reply", call, None, text)
 
 
-def _surplus_word(call: Call, writes: Sequence[Call]) -> Anomaly | None:
+def _find_surplus_word(call: Call, writes: Sequence[Call]) -> Anomaly | None:
     """Detect a word that occurs in the reply more often than it was written."""
     reply_text = _describe_reply(call)
     words = _words_in_reply(call)
@@ -322,8 +324,8 @@ def _surplus_word(call: Call, writes: Sequence[Call]) -> Anomaly | None:
     return None
 
 
-def _ignored_write(
-    call: Call, write: Call, writes: Sequence[Call], same_key: Sequence[Call]
+def _find_ignored_write(
+    call: Call, write: Call, writes: Sequence[Call], calls_on_key: Sequence[Call]
 ) -> Anomaly | None:
     """Detect that the reply ignores `write`, which had taken effect before the request was made."""
     assert call.end_seq is not None
@@ -331,8 +333,10 @@ def _ignored_write(
     words = _words_in_reply(call)
 
     # A write has certainly taken effect once it is acknowledged, or another reply has shown it.
-    finished = [other for other in same_key if _answered_before(other, call.seq)]
-    witnesses = [other for other in finished if other is write or word in _words_in_reply(other)]
+    finished_calls = [other for other in calls_on_key if _answered_before(other, call.seq)]
+    witnesses = [
+        other for other in finished_calls if other is write or word in _words_in_reply(other)
+    ]
     if not witnesses:
         return None
     witness = witnesses[0]
@@ -340,7 +344,7 @@ def _ignored_write(
     other_puts = [other for other in writes if other.kind == "Put" and other is not write]
     may_be_overwritten = not all(_answered_before(put, write.seq) for put in other_puts)
     if word and word not in words and not may_be_overwritten:
-        later_calls = [other for other in same_key if other.seq > call.end_seq]
+        later_calls = [other for other in calls_on_key if other.seq > call.end_seq]
         reappears = any(word in _words_in_reply(other) for other in later_calls)
         kind = "stale" if call.kind == "Get" and reappears else "lost"
         evidence = "acknowledged" if witness is write else f"returned to {witness.client}"
@@ -350,21 +354,21 @@ def _ignored_write(
         )
         return Anomaly(kind, call, write, text)
 
-    if write.kind == "Put" and (older := _overwritten_write(write, writes, words)):
+    if write.kind == "Put" and (older_write := _find_overwritten_write(write, writes, words)):
         text = (
             f"{_describe_reply(call)}, although {describe(write)} had overwritten "
-            f"{describe(older)} by {witness.ended:.3f} s"
+            f"{describe(older_write)} by {witness.ended:.3f} s"
         )
         return Anomaly("stale", call, write, text)
     return None
 
 
-def _overwritten_write(put: Call, writes: Sequence[Call], words: list[str]) -> Call | None:
+def _find_overwritten_write(put: Call, writes: Sequence[Call], words: list[str]) -> Call | None:
     """Return the first write that finished before `put` began and whose value is among `words`."""
-    for older in writes:
-        value = older.request["value"]
-        if _answered_before(older, put.seq) and value.strip() in words:
+    for older_write in writes:
+        value = older_write.request["value"]
+        if _answered_before(older_write, put.seq) and value.strip() in words:
             # If the value was written twice, the other write may be the one in the reply.
             times_written = sum(write.request["value"] == value for write in writes)
-            return older if times_written == 1 else None
+            return older_write if times_written == 1 else None
     return None

@@ -64,9 +64,9 @@ def version(name: str) -> str:
     for owner in with_imported(course, [*prerequisites, lab]):
         for file in public_files(owner):
             digest.update(file.name.encode() + b"\0" + file.read_bytes())
-    for earlier in prerequisites:
-        if earlier.solved.is_file():
-            digest.update(reference_source(earlier).encode())
+    for earlier_lab in prerequisites:
+        if earlier_lab.solved.is_file():
+            digest.update(reference_source(earlier_lab).encode())
     return digest.hexdigest()[:12]
 
 
@@ -74,10 +74,10 @@ def with_imported(course: Course, labs: Sequence[Lab]) -> list[Unit | Lab]:
     """Return these labs, and all labs and units that they may import, directly or indirectly."""
     owners: list[Unit | Lab] = list(labs)
     for owner in owners:  # a breadth-first search: the loop also visits what it appends
-        imported = _words_in_course_imports(owner)
+        imported_words = _words_in_course_imports(owner)
         for entry in course.entries:
             package_name = entry.package.rpartition(".")[2]
-            if package_name in imported and entry not in owners:
+            if package_name in imported_words and entry not in owners:
                 owners.append(entry)
     return owners
 
@@ -102,9 +102,9 @@ def place_in_lab(error: BaseException) -> str:
         frames += traceback.extract_tb(error.__traceback__)
 
     lab_frames = [frame for frame in frames if _is_lab_code(frame.filename)]
-    innermost = (lab_frames or frames)[-1]
-    short_path = "/".join(Path(innermost.filename).parts[-2:])
-    return f"{short_path}, line {innermost.lineno}"
+    innermost_frame = (lab_frames or frames)[-1]
+    short_path = "/".join(Path(innermost_frame.filename).parts[-2:])
+    return f"{short_path}, line {innermost_frame.lineno}"
 
 
 def _is_lab_code(filename: str) -> bool:

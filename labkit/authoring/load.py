@@ -84,30 +84,30 @@ class Load(Node):
     @on(StartLoad)
     async def begin(self, msg: StartLoad, sender: str) -> None:
         """Issue requests at a fixed rate, without waiting for earlier ones to complete."""
-        started = self.now
-        number = 0
+        start_time = self.now
+        request_number = 0
         requests: set[asyncio.Task[None]] = set()
-        while number < msg.rate * msg.seconds:
-            due = started + number / msg.rate
-            await self.sleep(due - self.now)
-            requests.add(asyncio.create_task(self.serve(number, started)))
-            number += 1
+        while request_number < msg.rate * msg.seconds:
+            due_time = start_time + request_number / msg.rate
+            await self.sleep(due_time - self.now)
+            requests.add(asyncio.create_task(self.serve(request_number, start_time)))
+            request_number += 1
         await asyncio.wait(requests)
         self.over = True
 
-    async def serve(self, number: int, started: float) -> None:
+    async def serve(self, request_number: int, start_time: float) -> None:
         """Make one request, and record it in the history.
 
         Args:
-            number: The request's number, counted from 0.
-            started: When the load began, in seconds. The history's times are relative to it.
+            request_number: The request's number, counted from 0.
+            start_time: When the load began, in seconds. The history's times are relative to it.
         """
-        f, key, value = self.choose(number)
+        f, key, value = self.choose(request_number)
 
         def record(event_type: str, **fields: Any) -> None:
-            request = {"process": number, "f": f, "key": key}
+            request = {"process": request_number, "f": f, "key": key}
             self.events.append(
-                {**request, "type": event_type, **fields, "time": self.now - started}
+                {**request, "type": event_type, **fields, "time": self.now - start_time}
             )
 
         record("invoke", value=value)

@@ -51,17 +51,17 @@ class Measure:
         """Return the feedback on these values: their mean, its ratio, and any threshold missed."""
         mean = fmean(values)
         if math.isinf(mean):
-            missing = sum(math.isinf(value) for value in values)
+            runs_without_event = sum(math.isinf(value) for value in values)
             return (
-                f"{self.name}: the event being measured never occurred in {missing} of "
+                f"{self.name}: the event being measured never occurred in {runs_without_event} of "
                 f"{len(values)} runs"
             )
 
         ratio = self.ratio(values)
-        rounded = float(f"{mean:.3g}")  # so that it is shown as 1530, not as 1.53e+03
-        runs = "run" if len(values) == 1 else "runs"
+        rounded_mean = float(f"{mean:.3g}")  # so that it is shown as 1530, not as 1.53e+03
+        noun = "run" if len(values) == 1 else "runs"
         feedback = (
-            f"{self.name}: {rounded:g} {self.unit} on average over {len(values)} {runs}, "
+            f"{self.name}: {rounded_mean:g} {self.unit} on average over {len(values)} {noun}, "
             f"{ratio:.2f} times the reference's {self.reference:.3g} {self.unit}"
         )
         if ratio <= self.full:

@@ -186,9 +186,9 @@ def _stand_in_class(
     attributes: dict[str, Any] = {}
     for attribute, kind, initial, domain, size in declarations:
         if kind not in kinds:
-            allowed = " and ".join(kinds)
+            allowed_kinds = " and ".join(kinds)
             raise WrongAnswer(
-                f"{name} declares {attribute}, a {kind}: this part allows only {allowed}"
+                f"{name} declares {attribute}, a {kind}: this part allows only {allowed_kinds}"
             )
         check_plain(initial, attribute)
 
@@ -264,8 +264,10 @@ def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
     for local_id, state in enumerate(table.records[1:], 1):
         if state.phase == DONE and table.critical_section_counts[local_id] != setting.rounds:
             process = table.owners[local_id][0]
-            entries = table.critical_section_counts[local_id]
-            raise WrongAnswer(f"p{process} stops after {entries} critical sections: {advice}")
+            critical_sections = table.critical_section_counts[local_id]
+            raise WrongAnswer(
+                f"p{process} stops after {critical_sections} critical sections: {advice}"
+            )
 
 
 def _describe_search(result: SearchResult, setting: ModelSetting) -> str:

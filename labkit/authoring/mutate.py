@@ -51,7 +51,7 @@ def mutations(source: str) -> list[Mutation]:
     """
     results = []
     for node in _nodes_in_functions(ast.parse(source)):
-        for operator, target, replacement in _changes(node):
+        for operator, target, replacement in _possible_mutations(node):
             results.append(_mutate(source, operator, target, replacement))
     return sorted(results, key=lambda mutation: mutation.line)
 
@@ -67,33 +67,35 @@ def _nodes_in_functions(tree: ast.Module) -> list[ast.AST]:
 
 def _mutate(source: str, operator: str, target: ast.expr | ast.stmt, replacement: str) -> Mutation:
     """Replace the text of one syntax node, and leave the rest of the source as it is."""
-    encoded = source.encode()  # the columns in a syntax tree count bytes
-    line_lengths = [len(line) for line in encoded.splitlines(keepends=True)]
+    source_bytes = source.encode()  # the columns in a syntax tree count bytes
+    line_lengths = [len(line) for line in source_bytes.splitlines(keepends=True)]
     assert target.end_lineno is not None and target.end_col_offset is not None
     start = sum(line_lengths[: target.lineno - 1]) + target.col_offset
     end = sum(line_lengths[: target.end_lineno - 1]) + target.end_col_offset
 
-    inserted = replacement if isinstance(target, ast.stmt) else f"({replacement})"
+    inserted_text = replacement if isinstance(target, ast.stmt) else f"({replacement})"
     return Mutation(
         operator=operator,
         line=target.lineno,
-        old=encoded[start:end].decode(),
+        old=source_bytes[start:end].decode(),
         new=replacement,
-        source=encoded[:start].decode() + inserted + encoded[end:].decode(),
+        source=source_bytes[:start].decode() + inserted_text + source_bytes[end:].decode(),
     )
 
 
-def _changes(node: ast.AST) -> Iterator[tuple[str, ast.expr | ast.stmt, str]]:
+def _possible_mutations(node: ast.AST) -> Iterator[tuple[str, ast.expr | ast.stmt, str]]:
     """Yield each operator that applies to a node, with the node to replace and its replacement."""
     match node:
         case ast.If(test=test) | ast.While(test=test) | ast.IfExp(test=test):
             if not isinstance(test, ast.Constant):
                 yield "negated condition", test, f"not ({ast.unparse(test)})"
         case ast.BoolOp(op=op, values=values):
-            for dropped in values:
-                rest = [value for value in values if value is not dropped]
-                shorter = ast.BoolOp(op, rest) if len(rest) > 1 else rest[0]
-                yield "dropped condition", node, ast.unparse(shorter)
+            for dropped_operand in values:
+                other_operands = [value for value in values if value is not dropped_operand]
+                shorter_condition = (
+                    ast.BoolOp(op, other_operands) if len(other_operands) > 1 else other_operands[0]
+                )
+                yield "dropped condition", node, ast.unparse(shorter_condition)
         case ast.stmt() if _is_worth_dropping(node):
             yield "dropped statement", node, "pass"
         case ast.Compare(ops=[op]) if type(op) in _OFF_BY_ONE_COMPARISON:
@@ -126,19 +128,22 @@ def report(suite: MutationSuite, sample: int, seed: int = 0) -> Iterator[tuple[s
         The lines of a report, each paired with whether it is good news.
     """
     lab = suite.exercise.name
-    generated = mutations(suite.solution)
-    chosen = random.Random(seed).sample(generated, min(sample, len(generated)))
-    chosen.sort(key=generated.index)
+    all_mutations = mutations(suite.solution)
+    sampled_mutations = random.Random(seed).sample(all_mutations, min(sample, len(all_mutations)))
+    sampled_mutations.sort(key=all_mutations.index)
 
-    survivors = 0
-    for mutation in chosen:
+    survivor_count = 0
+    for mutation in sampled_mutations:
         try:
             survives = suite.gets_full_marks(mutation.source)
         except ProgramFailsToLoad:
             continue
         if survives:
-            survivors += 1
+            survivor_count += 1
             yield f"{lab}: survivor at {mutation}", False
 
-    summary = f"{survivors} of {len(chosen)} mutants survive ({len(generated)} were generated)"
-    yield f"{lab}: {summary}", survivors == 0
+    summary = (
+        f"{survivor_count} of {len(sampled_mutations)} mutants survive ({len(all_mutations)} were "
+        "generated)"
+    )
+    yield f"{lab}: {summary}", survivor_count == 0

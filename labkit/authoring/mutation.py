@@ -85,9 +85,9 @@ class MutationSuite:
         cheats = list(read_variants(folder / "cheats", solution))
 
         _, stub = cells.sources(cells.for_students(notebook, lab.solved))
-        if earlier := cells.continued_lab(notebook):
+        if earlier_lab := cells.continued_lab(notebook):
             # The real stub loads the learner's answer to the earlier lab. Use the reference answer.
-            _, stub = cells.read_sources(course.lab(earlier).solved)
+            _, stub = cells.read_sources(course.lab(earlier_lab).solved)
 
         return cls(
             exercise, given, solution, correct=correct, mutants=mutants, cheats=cheats, stub=stub
@@ -129,9 +129,9 @@ class MutationSuite:
         names = self.namespace(program)
         if isinstance(program, str):
             names = dict(names)  # the program's functions keep their own globals
-            for name, given in self._given_names.items():
+            for name, given_value in self._given_names.items():
                 if name not in self.exercise.nodes:
-                    names[name] = given
+                    names[name] = given_value
 
         def find(name: str) -> Any:
             if name not in names:

@@ -188,42 +188,48 @@ class Part:
     def all_runs(self, build: Build, seeds: Iterable[int]) -> Iterator[Run]:
         """Yield `run(build, seed)` for each seed, with the garbage collector paused for speed."""
         with collector_paused():
-            for number, seed in enumerate(seeds, 1):
+            for run_count, seed in enumerate(seeds, 1):
                 yield self.run(build, seed)
-                if number % RUNS_PER_COLLECTION**2 == 0:
+                if run_count % RUNS_PER_COLLECTION**2 == 0:
                     gc.collect()  # only a full collection frees runs that survived an earlier one
-                elif number % RUNS_PER_COLLECTION == 0:
+                elif run_count % RUNS_PER_COLLECTION == 0:
                     gc.collect(generation=1)
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
         """Run the seeds until enough runs have failed, and shrink the shortest failure."""
-        failing: list[Run] = []
-        undecided: list[str] = []
+        failing_runs: list[Run] = []
+        undecided_reasons: list[str] = []
         measurements: list[float] = []
-        tried = 0
-        for tried, run in enumerate(self.all_runs(judge.build, seeds), 1):
-            judge.progress(self, tried, len(seeds))
+        runs_tried = 0
+        for runs_tried, run in enumerate(self.all_runs(judge.build, seeds), 1):
+            judge.progress(self, runs_tried, len(seeds))
             if run.violation is not None:
-                failing.append(run)
+                failing_runs.append(run)
                 judge.alert(run.violation)
-                if not _worth_another_failure(judge, failing):
+                if not _worth_another_failure(judge, failing_runs):
                     break
             elif run.undecided:
-                undecided.append(f"the run with seed {run.plan.seed} is undecided: {run.undecided}")
+                undecided_reasons.append(
+                    f"the run with seed {run.plan.seed} is undecided: {run.undecided}"
+                )
             elif self.measure is not None:
                 measurements.append(self.measure.of(run.trace))
 
-        if failing:
+        if failing_runs:
             # The full report is on an aborted run if there is one, and otherwise on the shortest.
-            shown = failing[-1] if failing[-1].ended == ENDLESS else min(failing, key=length)
-            return self.failed(judge, shown, tried)
-        if undecided:
-            return self.unscored(undecided[0], tried)
+            reported_run = (
+                failing_runs[-1]
+                if failing_runs[-1].ended == ENDLESS
+                else min(failing_runs, key=length)
+            )
+            return self.failed(judge, reported_run, runs_tried)
+        if undecided_reasons:
+            return self.unscored(undecided_reasons[0], runs_tried)
         if self.measure is None:
-            message = f"held in {_count_runs(tried)}"
+            message = f"held in {_format_run_count(runs_tried)}"
         else:
             message = self.measure.sentence(measurements)
-        return _part_result(self, self.earns(measurements), message, runs=tried)
+        return _part_result(self, self.earns(measurements), message, runs=runs_tried)
 
     def earns(self, measurements: Sequence[float]) -> float:
         """Return the points that a program earns if all of its runs pass.
@@ -235,13 +241,13 @@ class Part:
             return self.points
         return round(self.points * self.measure.share(measurements), 2)
 
-    def failed(self, judge: Judge, run: Run, tried: int) -> PartResult:
+    def failed(self, judge: Judge, run: Run, runs_tried: int) -> PartResult:
         """Return the result of a failure, with a counterexample unless its cause is known already.
 
         Args:
             judge: The program and the settings. The cause is added to those that it has reported.
             run: The failing run.
-            tried: The number of runs that were made.
+            runs_tried: The number of runs that were made.
         """
         violation = run.violation
         assert violation is not None
@@ -252,7 +258,7 @@ class Part:
                 f"{violation.property}: {violation.message}. An earlier part fails in the same "
                 f"way; seed {seed} reproduces it here"
             )
-            return _part_result(self, 0, message, runs=tried, repeated=seed, cause=cause)
+            return _part_result(self, 0, message, runs=runs_tried, repeated=seed, cause=cause)
 
         judge.reported_causes.add(cause)
         if run.ended == ENDLESS:
@@ -260,20 +266,20 @@ class Part:
         else:
             failure = shrunk_failure(self, judge, run)
         message = f"{failure.property}: {failure.message}"
-        return _part_result(self, 0, message, runs=tried, failure=failure, cause=cause)
+        return _part_result(self, 0, message, runs=runs_tried, failure=failure, cause=cause)
 
-    def unscored(self, reason: str, tried: int) -> PartResult:
+    def unscored(self, reason: str, runs_tried: int) -> PartResult:
         """Return the result of a part whose runs the checks could not decide.
 
         Args:
             reason: Why they could not, as part of a sentence.
-            tried: The number of runs that were made.
+            runs_tried: The number of runs that were made.
         """
         message = (
             f"No score: {reason}. This does not indicate a mistake in your program; please tell "
             "your instructor"
         )
-        return _part_result(self, 0, message, runs=tried, status="undecided")
+        return _part_result(self, 0, message, runs=runs_tried, status="undecided")
 
 
 class Adversary(Part):
@@ -332,31 +338,33 @@ class Adversary(Part):
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
         """Run the seeds until one fails. An undecided run is replaced by one with a new seed."""
-        passed = 0
+        runs_passed = 0
         undecided: list[str] = []
         spare_seeds = count(max(seeds) + 1)
         for run in self.all_runs(judge.build, chain(seeds, spare_seeds)):
             if run.violation is not None:
                 judge.alert(run.violation)
-                return self.failed(judge, run, passed + 1)
+                return self.failed(judge, run, runs_passed + 1)
 
             if run.undecided:
                 undecided.append(run.undecided)
             else:
-                passed += 1
-            judge.progress(self, passed, len(seeds))
+                runs_passed += 1
+            judge.progress(self, runs_passed, len(seeds))
 
             if len(undecided) > MAX_UNDECIDED_SHARE * len(seeds):
-                reason = f"{_count_runs(len(undecided))} could not be decided ({undecided[0]})"
-                return self.unscored(reason, passed)
-            if passed == len(seeds):
+                reason = (
+                    f"{_format_run_count(len(undecided))} could not be decided ({undecided[0]})"
+                )
+                return self.unscored(reason, runs_passed)
+            if runs_passed == len(seeds):
                 break
 
         message = (
-            f"no counterexample in {_count_runs(passed)}. Testing is not proof: a rarer bug may "
-            "remain"
+            f"no counterexample in {_format_run_count(runs_passed)}. Testing is not proof: a rarer "
+            "bug may remain"
         )
-        return _part_result(self, self.points, message, runs=passed)
+        return _part_result(self, self.points, message, runs=runs_passed)
 
 
 @dataclass(frozen=True)
@@ -403,13 +411,13 @@ def _part_result(
     )
 
 
-def _worth_another_failure(judge: Judge, failing: Sequence[Run]) -> bool:
+def _worth_another_failure(judge: Judge, failing_runs: Sequence[Run]) -> bool:
     """Return whether to try more seeds, in the hope of a shorter counterexample."""
-    latest = failing[-1]
-    assert latest.violation is not None
-    will_be_shrunk = judge.shrinking > 0 and latest.violation.cause not in judge.reported_causes
-    is_expensive = len(latest.trace) > LONG or latest.ended == ENDLESS
-    return will_be_shrunk and not is_expensive and len(failing) < MAX_FAILING_RUNS
+    latest_run = failing_runs[-1]
+    assert latest_run.violation is not None
+    will_be_shrunk = judge.shrinking > 0 and latest_run.violation.cause not in judge.reported_causes
+    is_expensive = len(latest_run.trace) > LONG or latest_run.ended == ENDLESS
+    return will_be_shrunk and not is_expensive and len(failing_runs) < MAX_FAILING_RUNS
 
 
 def _cluster_options(layout: Layout, latency: Any, bandwidth: float | None) -> dict[str, Any]:
@@ -436,5 +444,5 @@ def _cap_runs(runs: int) -> int:
     return max(1, min(runs, limit))
 
 
-def _count_runs(number: int) -> str:
+def _format_run_count(number: int) -> str:
     return "1 run" if number == 1 else f"{number:,} runs"

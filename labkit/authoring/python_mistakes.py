@@ -37,14 +37,14 @@ def find_mistake(texts: Sequence[str], failure: str) -> str:
         A sentence without its full stop that names the line, or "" if no mistake is found.
     """
     tree = _parse_cells(texts)
-    unwritten = _unwritten_methods(texts) if "NotImplementedError" in failure else ()
-    mistakes = chain(unwritten, _call_mistakes(tree), _shared_state(tree))
+    unwritten_methods = _unwritten_methods(texts) if "NotImplementedError" in failure else ()
+    mistakes = chain(unwritten_methods, _call_mistakes(tree), _shared_state_mistakes(tree))
     return next(mistakes, "")
 
 
 def find_shared_state(texts: Sequence[str]) -> str:
     """Like `find_mistake`, but look only for state in a class attribute or a global variable."""
-    return next(_shared_state(_parse_cells(texts)), "")
+    return next(_shared_state_mistakes(_parse_cells(texts)), "")
 
 
 def mutated_objects(nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
@@ -132,14 +132,14 @@ def _async_functions(tree: ast.Module) -> set[str]:
 
     A name that any class defines as a plain method is left out, to avoid false alarms.
     """
-    asynchronous = set(ASYNC_FUNCTIONS)
-    plain = set()
+    async_names = set(ASYNC_FUNCTIONS)
+    sync_names = set()
     for _, method in _methods(tree):
         if isinstance(method, ast.AsyncFunctionDef):
-            asynchronous.add(f"self.{method.name}")
+            async_names.add(f"self.{method.name}")
         else:
-            plain.add(f"self.{method.name}")
-    return asynchronous - plain
+            sync_names.add(f"self.{method.name}")
+    return async_names - sync_names
 
 
 def _is_not_awaited(call: ast.Call, parents: dict[ast.AST, ast.AST], method: Function) -> bool:
@@ -239,7 +239,7 @@ class _Accesses:
         return is_read and (changed_via_instance or changed_via_class)
 
 
-def _shared_state(tree: ast.Module) -> Iterator[str]:
+def _shared_state_mistakes(tree: ast.Module) -> Iterator[str]:
     """Report the global variables and class attributes that methods both change and read.
 
     State that is only written, such as a log for debugging, cannot affect a run.
@@ -247,15 +247,18 @@ def _shared_state(tree: ast.Module) -> Iterator[str]:
     accesses = _Accesses(tree)
     for name, assignment in _assignments(tree.body):
         if accesses.keeps_state_in_global(name):
-            yield f"{_cite_line(assignment)} keeps state in a global variable, {_advice(name)}"
+            yield (
+                f"{_cite_line(assignment)} keeps state in a global variable, "
+                f"{_shared_state_advice(name)}"
+            )
     for cls in _classes(tree):
         for name, assignment in _assignments(cls.body):
             if accesses.keeps_state_in_class(cls.name, name, assignment.value):
                 line = _cite_line(assignment, cls)
-                yield f"{line} keeps state in a class attribute, {_advice(name)}"
+                yield f"{line} keeps state in a class attribute, {_shared_state_advice(name)}"
 
 
-def _advice(name: str) -> str:
+def _shared_state_advice(name: str) -> str:
     return (
         f"which all nodes and runs in a notebook share: set `self.{name.lower()}` in `start` or "
         "`__init__` instead"

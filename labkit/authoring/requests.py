@@ -45,15 +45,17 @@ def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
     if not candidates:
         return _generated_class(name, tuple(fields))(**msgspec.to_builtins(fields))
 
-    closest = min(candidates, key=lambda cls: len(cls.__struct_fields__))
-    values = msgspec.to_builtins(fields) if issubclass(closest, StandIn) else fields
+    closest_class = min(candidates, key=lambda cls: len(cls.__struct_fields__))
+    values = msgspec.to_builtins(fields) if issubclass(closest_class, StandIn) else fields
     try:
-        return closest(**values)
+        return closest_class(**values)
     except TypeError:
-        added = ", ".join(field for field in closest.__struct_fields__ if field not in fields)
+        added_fields = ", ".join(
+            field for field in closest_class.__struct_fields__ if field not in fields
+        )
         raise RequestMismatch(
-            f"the lab's clients send {name} without the fields you added ({added}): give each "
-            "a default, as in `hops: int = 0`"
+            f"the lab's clients send {name} without the fields you added ({added_fields}): give "
+            "each a default, as in `hops: int = 0`"
         ) from None
 
 

@@ -33,8 +33,8 @@ def safety_violation(
     trace = cluster.trace
     rules = [rule for rule in properties if isinstance(rule, Rule) and rule.kind == "safety"]
     first_error = next(trace.select("error"), None)
-    end = len(trace) if first_error is None else first_error.seq
-    return first_violation(trace, rules, before=end)
+    end_seq = len(trace) if first_error is None else first_error.seq
+    return first_violation(trace, rules, before=end_seq)
 
 
 def runaway(cluster: Cluster) -> Violation:
@@ -71,10 +71,14 @@ def _locate_loop(traceback: str) -> str:
         except SyntaxError:
             continue
         loops = [node for node in ast.walk(tree) if isinstance(node, ast.While | ast.For)]
-        enclosing = [loop for loop in loops if loop.lineno <= int(line) <= (loop.end_lineno or 0)]
-        if enclosing:
+        enclosing_loops = [
+            loop for loop in loops if loop.lineno <= int(line) <= (loop.end_lineno or 0)
+        ]
+        if enclosing_loops:
             # A `for` loop is rarely endless, so prefer the outermost `while` loop.
-            culprit = min(enclosing, key=lambda loop: (isinstance(loop, ast.For), loop.lineno))
+            culprit = min(
+                enclosing_loops, key=lambda loop: (isinstance(loop, ast.For), loop.lineno)
+            )
             header = lines[culprit.lineno - 1].strip()
             return f" (line {culprit.lineno}, in {function}: `{header}`)"
 
@@ -86,10 +90,10 @@ def _locate_loop(traceback: str) -> str:
 
 def _multiplying_timer(cluster: Cluster) -> Violation | None:
     """Detect a timer that is set again and again while its earlier copies are still pending."""
-    pending: dict[str, dict[int | None, str]] = defaultdict(dict)  # node -> timer id -> name
+    pending_timers: dict[str, dict[int | None, str]] = defaultdict(dict)  # node -> timer id -> name
     for event in cluster.trace.select("set", "cancel", "timer", "start"):
         node = str(event.node)
-        timers = pending[node]
+        timers = pending_timers[node]
         if event.kind == "start":
             timers.clear()
         elif event.kind in ("cancel", "timer"):
@@ -114,18 +118,24 @@ def _timer_without_delay(cluster: Cluster) -> Violation | None:
     firings = list(cluster.trace.select("timer"))
     if not firings:
         return None
-    last = firings[-1]
-    recent = [event for event in firings if event.node == last.node][-TIMER_THRESHOLD:]
-    repeats = [event for event in recent if event.time == last.time and event.data == last.data]
+    last_firing = firings[-1]
+    recent_firings = [event for event in firings if event.node == last_firing.node][
+        -TIMER_THRESHOLD:
+    ]
+    repeats = [
+        event
+        for event in recent_firings
+        if event.time == last_firing.time and event.data == last_firing.data
+    ]
     if len(repeats) < TIMER_THRESHOLD:
         return None
 
-    node = str(last.node)
+    node = str(last_firing.node)
     message = (
-        f"{node} sets the timer {_cite_timer(cluster, node, str(last.data))} repeatedly with a "
-        "delay of 0, so time never advances: use a positive delay"
+        f"{node} sets the timer {_cite_timer(cluster, node, str(last_firing.data))} repeatedly "
+        "with a delay of 0, so time never advances: use a positive delay"
     )
-    return Violation(PROPERTY, message, last.seq, last.time, nodes=(node,))
+    return Violation(PROPERTY, message, last_firing.seq, last_firing.time, nodes=(node,))
 
 
 def _cite_timer(cluster: Cluster, node: str, name: str) -> str:
@@ -137,17 +147,19 @@ def _cite_timer(cluster: Cluster, node: str, name: str) -> str:
 
 def _message_storm(trace: Trace) -> Violation:
     """Blame the class of message that one node has sent most often."""
-    counts = Counter((str(event.node), type(event.data).__name__) for event in trace.select("send"))
-    if not counts:
+    send_counts = Counter(
+        (str(event.node), type(event.data).__name__) for event in trace.select("send")
+    )
+    if not send_counts:
         message = "the cluster runs endlessly without sending any messages"
         return Violation(PROPERTY, message, len(trace) - 1, trace.now)
 
-    (node, kind), total = counts.most_common(1)[0]
+    (node, kind), send_count = send_counts.most_common(1)[0]
     sends = [
         event for event in trace.select("send", node=node) if type(event.data).__name__ == kind
     ]
     event = sends[:STORM_THRESHOLD][-1]
-    message = f"{node} sent {total:,} {kind} messages within {trace.now:.2f} s"
+    message = f"{node} sent {send_count:,} {kind} messages within {trace.now:.2f} s"
     hint = (
         "Does each reply trigger another message? Does a loop send messages without `await "
         "self.sleep(...)`?"

@@ -48,7 +48,7 @@ Process = Generator["float | Operation | Until", Any, None]
 
 
 @dataclass(eq=False)
-class _Waiting:
+class _WaitingProcess:
     """A suspended process, which resumes at the time `due` or as soon as `condition` holds."""
 
     process: Process
@@ -88,7 +88,7 @@ class Scenario:
         self.name = name
         self.random = random.Random(f"{name}/{cluster.seed}")
         self.lost: set[str] = set()
-        self._waiting: list[_Waiting] = []
+        self._waiting: list[_WaitingProcess] = []
 
         # What `_read_new_events` has gathered from the trace so far.
         self._events_read = 0
@@ -140,8 +140,8 @@ class Scenario:
             among: The ids to choose from. By default all are considered.
         """
         candidates = self.cluster.ids if among is None else among
-        rest = [node for node in candidates if node not in nodes]
-        return self.random.sample(rest, len(rest))
+        other_nodes = [node for node in candidates if node not in nodes]
+        return self.random.sample(other_nodes, len(other_nodes))
 
     def state(self, node: str) -> Fields:
         """Return a node's public attributes. They are empty while it is down."""
@@ -174,8 +174,8 @@ class Scenario:
 
         if not leaders:
             return None
-        _, newest = max(leaders)
-        return newest
+        _, newest_leader = max(leaders)
+        return newest_leader
 
     def sends(
         self, kind: str | None = None, where: Callable[[Envelope], Any] = lambda message: True
@@ -219,8 +219,8 @@ class Scenario:
         """
         names = frozenset(attributes)
 
-        def match(node: str, changed: dict[str, Any]) -> str | None:
-            if not names.isdisjoint(changed) and (among is None or node in among):
+        def match(node: str, changed_attributes: dict[str, Any]) -> str | None:
+            if not names.isdisjoint(changed_attributes) and (among is None or node in among):
                 return node
             return None
 
@@ -259,9 +259,9 @@ class Scenario:
                     self._sends.append((seq, values[offset : offset + WIDTH]))
                 elif kind == "state":
                     node = values[offset + _NODE]
-                    changed = values[offset + _DATA]
-                    self._states[node] = Fields(self._states.get(node, {}) | changed)
-                    self._changes.append((node, changed))
+                    changed_attributes = values[offset + _DATA]
+                    self._states[node] = Fields(self._states.get(node, {}) | changed_attributes)
+                    self._changes.append((node, changed_attributes))
                 elif kind == "crash":
                     node = values[offset + _NODE]
                     self._states.pop(node, None)
@@ -281,7 +281,7 @@ class Scenario:
 
     def spawn(self, *processes: Process) -> list[Process]:
         """Start processes, and return them. They advance whenever the scenario waits."""
-        self._waiting += [_Waiting(process, due=self.now) for process in processes]
+        self._waiting += [_WaitingProcess(process, due=self.now) for process in processes]
         return list(processes)
 
     def join(self, processes: Collection[Process], timeout: float) -> bool:
@@ -363,18 +363,18 @@ class Scenario:
     ) -> Operation:
         """Like `invoke`, but run until the request is answered or times out."""
         operation = self.invoke(client, to, kind, timeout=timeout, **fields)
-        self.wait_until(_is_over(operation), math.inf)
+        self.wait_until(_completion_condition(operation), math.inf)
         return operation
 
     def idle_client(self) -> str:
         """Return the first of the client names c1, c2, ... that has no pending request."""
-        number = 1
+        client_number = 1
         while True:
-            name = f"c{number}"
+            name = f"c{client_number}"
             operations = self.cluster.client(name).operations
             if not operations or operations[-1].outcome != "pending":
                 return name
-            number += 1
+            client_number += 1
 
     # --- Faults
 
@@ -424,8 +424,8 @@ class Scenario:
         faults = list(self.cluster.faults)
         self._repair_links(faults)
         self._repair_nodes(faults)
-        down = [node for node in self.cluster.ids if not self.cluster.up(node)]
-        self.restart(*(node for node in down if node not in self.lost))
+        down_nodes = [node for node in self.cluster.ids if not self.cluster.up(node)]
+        self.restart(*(node for node in down_nodes if node not in self.lost))
 
     def _repair_links(self, faults: list[Fault]) -> None:
         settings = {name for fault in faults if fault.action == "link" for name in fault.options}
@@ -433,21 +433,23 @@ class Scenario:
         if settings & undone_by_heal or any(fault.action == "partition" for fault in faults):
             self.cluster.heal()
 
-        degraded = sorted(settings - undone_by_heal - set(links.SCOPE))
-        if degraded:
-            self.cluster.link(**{name: links.HEALTHY[name] for name in degraded})
+        degraded_settings = sorted(settings - undone_by_heal - set(links.SCOPE))
+        if degraded_settings:
+            self.cluster.link(**{name: links.HEALTHY[name] for name in degraded_settings})
 
     def _repair_nodes(self, faults: list[Fault]) -> None:
         cluster = self.cluster
-        undo: dict[str, Callable[[str], None]] = {
+        undo_by_action: dict[str, Callable[[str], None]] = {
             "pause": cluster.resume,
             "slow": lambda node: cluster.slow(node, None),
             "disk": lambda node: cluster.disk(node, **faulty_disk.HEALTHY),
             "clock": lambda node: cluster.clock(node, drift=0.0),
         }
-        to_undo = [(fault.action, fault.args[0]) for fault in faults if fault.action in undo]
+        to_undo = [
+            (fault.action, fault.args[0]) for fault in faults if fault.action in undo_by_action
+        ]
         for action, node in dict.fromkeys(to_undo):
-            undo[action](node)
+            undo_by_action[action](node)
 
     def attack(self, model: SystemModel, seconds: float) -> None:
         """Inject a random mix of the model's faults for `seconds`, and then `repair` them.
@@ -465,13 +467,13 @@ class Scenario:
 def _condition_and_timeout(awaited: float | Operation | Until) -> tuple[Condition | None, float]:
     """Interpret a value that a process has yielded."""
     if isinstance(awaited, Operation):
-        return _is_over(awaited), math.inf  # the operation has a timeout of its own
+        return _completion_condition(awaited), math.inf  # the operation has a timeout of its own
     if isinstance(awaited, Until):
         return awaited
     return None, awaited
 
 
-def _is_over(operation: Operation) -> Condition:
+def _completion_condition(operation: Operation) -> Condition:
     """Make a condition whose value is the operation, once that is no longer pending."""
     return lambda: None if operation.outcome == "pending" else operation
 

@@ -50,17 +50,17 @@ def _create_private_file(path: Path, text: str) -> None:
 
     If another process creates the file first, that file is kept.
     """
-    handle, draft = tempfile.mkstemp(dir=path.parent, prefix=".key-")
+    handle, draft_path = tempfile.mkstemp(dir=path.parent, prefix=".key-")
     try:
         with open(handle, "w") as file:
             file.write(text)
         try:
-            os.link(draft, path)
+            os.link(draft_path, path)
         except OSError:  # another process has created the file, or hard links are not supported
             if not path.exists():
-                os.replace(draft, path)
+                os.replace(draft_path, path)
     finally:
-        Path(draft).unlink(missing_ok=True)
+        Path(draft_path).unlink(missing_ok=True)
 
 
 @dataclass(frozen=True)

@@ -66,18 +66,18 @@ def outcomes(
 def _simulate(part: Part, build: Build, seeds: Sequence[int], model: SystemModel | None) -> Outcome:
     failures: dict[int, str] = {}
     measurements: dict[int, float] = {}
-    remaining = list(seeds)
+    remaining_seeds = list(seeds)
     # An exception ends `all_runs`, so it is restarted with the seeds that are left.
-    while remaining:
+    while remaining_seeds:
         try:
-            for run in part.all_runs(build, tuple(remaining)):
+            for run in part.all_runs(build, tuple(remaining_seeds)):
                 if problem := _problem_with(run, model):
                     failures[run.plan.seed] = problem
                 elif part.measure is not None:
                     measurements[run.plan.seed] = part.measure.of(run.trace)
-                del remaining[0]
+                del remaining_seeds[0]
         except Exception as error:
-            seed = remaining.pop(0)
+            seed = remaining_seeds.pop(0)
             exception = f"{type(error).__name__}: {error}{_location_in_lab(error)}"
             failures[seed] = f"the scenario or a rule raises {exception}"
 
@@ -94,9 +94,12 @@ def _problem_with(run: Run, model: SystemModel | None) -> str | None:
     if run.undecided:
         return f"undecided: {run.undecided}"
     if model is not None:
-        forbidden = {kind for fault in run.faults for kind in model.forbids(fault)}
-        if forbidden:
-            return f"the system model does not allow these faults: {', '.join(sorted(forbidden))}"
+        forbidden_kinds = {kind for fault in run.faults for kind in model.forbids(fault)}
+        if forbidden_kinds:
+            return (
+                f"the system model does not allow these faults: "
+                f"{', '.join(sorted(forbidden_kinds))}"
+            )
     return None
 
 
@@ -110,9 +113,9 @@ def _location_in_lab(error: BaseException) -> str:
 
 
 def _score_windows(
-    measure: Measure, measurements: dict[int, float], size: int
+    measure: Measure, measurements: dict[int, float], window_size: int
 ) -> tuple[dict[int, str], str]:
-    """Score every window of `size` consecutive runs, as if it were one student's grade.
+    """Score every window of `window_size` consecutive runs, as if it were one student's grade.
 
     The mean of all runs would hide an unlucky run that is enough to lower a grade.
 
@@ -122,8 +125,8 @@ def _score_windows(
     """
     seeds = list(measurements)
     values = list(measurements.values())
-    starts = range(len(values) - size + 1)
-    windows = {seeds[start]: values[start : start + size] for start in starts}
+    starts = range(len(values) - window_size + 1)
+    windows = {seeds[start]: values[start : start + window_size] for start in starts}
     if not windows:
         return {}, ""
 
@@ -131,8 +134,8 @@ def _score_windows(
     for seed, window in windows.items():
         if measure.share(window) < 1:
             low_scores[seed] = measure.sentence(window)
-    worst = max(measure.ratio(window) for window in windows.values())
-    margin = f"at worst {worst:.2f} times the reference value; the limit is {measure.full:g}"
+    worst_ratio = max(measure.ratio(window) for window in windows.values())
+    margin = f"at worst {worst_ratio:.2f} times the reference value; the limit is {measure.full:g}"
     return low_scores, margin
 
 
@@ -167,11 +170,11 @@ def false_negatives(suite: MutationSuite, classes: range) -> Iterator[tuple[str,
         The lines of a report as they become known, each paired with whether it is good news.
     """
     lab = suite.exercise.name
-    incorrect = suite.mutants | suite.cheats
+    incorrect_programs = suite.mutants | suite.cheats
     first_seeds = [(number + 1) * CLASS_SEED_STRIDE for number in classes]
 
     total_escapes = 0
-    for name, mutant in incorrect.items():
+    for name, mutant in incorrect_programs.items():
         escapes = sum(
             suite.gets_full_marks(mutant.program, first=seed, likely=mutant.loses)
             for seed in first_seeds
@@ -181,5 +184,5 @@ def false_negatives(suite: MutationSuite, classes: range) -> Iterator[tuple[str,
             share = f"{escapes} of {len(classes)} classes"
             yield f"{lab}: “{name}” gets full marks with the seeds of {share}", False
 
-    share = f"{total_escapes} of {len(incorrect) * len(classes)} incorrect submissions"
+    share = f"{total_escapes} of {len(incorrect_programs) * len(classes)} incorrect submissions"
     yield f"{lab}: {share} get full marks", total_escapes == 0

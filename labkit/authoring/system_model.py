@@ -103,12 +103,12 @@ class Attack:
         is_aimed = self.rng.random() < self.aim
         random_node = self.rng.choice(candidates)
 
-        prominent: str | None
+        prominent_node: str | None
         if changed and self.rng.random() < CHANGED_NODE_PROBABILITY:
-            prominent = changed
+            prominent_node = changed
         else:
-            prominent = self.model.leader(self.s)
-        return prominent if is_aimed and prominent in candidates else random_node
+            prominent_node = self.model.leader(self.s)
+        return prominent_node if is_aimed and prominent_node in candidates else random_node
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -178,11 +178,11 @@ class SystemModel:
         another would reveal (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", ISSTA 2012).
         """
         rng = s.rng(f"attack/{s.now}")
-        enabled = [nemesis for nemesis in self.faults if rng.random() < NEMESIS_PROBABILITY]
-        if not enabled:
-            enabled = list(self.faults)
+        enabled_nemeses = [nemesis for nemesis in self.faults if rng.random() < NEMESIS_PROBABILITY]
+        if not enabled_nemeses:
+            enabled_nemeses = list(self.faults)
 
-        for nemesis in enabled:
+        for nemesis in enabled_nemeses:
             pace = (end - s.now) * 10 ** rng.uniform(*PACE_EXPONENTS)
             aim = rng.choice(AIM_CHOICES)
             if nodes := s.nodes(*nemesis.of):
@@ -199,14 +199,14 @@ class SystemModel:
         )
         if self.asynchronous:
             sentences.append("Safety must not depend on timing.")
-        distinct = dict.fromkeys(sentences)
-        return [*distinct, *self.assumptions]
+        distinct_sentences = dict.fromkeys(sentences)
+        return [*distinct_sentences, *self.assumptions]
 
     def forbids(self, fault: Fault) -> set[str]:
         """Return the kinds of a fault that this model does not allow."""
         _, max_latency = self._latency_bounds()
-        allowed = {kind for nemesis in self.faults for kind in nemesis.kinds}
-        return fault_kinds(fault, max_latency) - allowed
+        allowed_kinds = {kind for nemesis in self.faults for kind in nemesis.kinds}
+        return fault_kinds(fault, max_latency) - allowed_kinds
 
     def _latency_bounds(self) -> tuple[float, float]:
         if isinstance(self.latency, tuple):
@@ -222,14 +222,14 @@ class SystemModel:
 
 def _describe_layouts(clusters: tuple[Layout, ...]) -> str:
     """Say how many nodes of each class there are, as in "1 Server node and 2 or 3 Client nodes"."""
-    counts = [_count_by_class(layout) for layout in clusters]
-    class_names = dict.fromkeys(name for count in counts for name in count)
+    layout_counts = [_count_by_class(layout) for layout in clusters]
+    class_names = dict.fromkeys(name for count_by_class in layout_counts for name in count_by_class)
 
     phrases = []
     for name in class_names:
-        numbers = sorted({count[name] for count in counts})
-        quantity = _join_words([str(number) for number in numbers], "or")
-        noun = "node" if numbers == [1] else "nodes"
+        node_counts = sorted({count_by_class[name] for count_by_class in layout_counts})
+        quantity = _join_words([str(number) for number in node_counts], "or")
+        noun = "node" if node_counts == [1] else "nodes"
         phrases.append(f"{quantity} {name} {noun}" if name else f"{quantity} {noun}")
     return _join_words(phrases, "and")
 
@@ -248,7 +248,7 @@ def _join_words(words: list[str], conjunction: str) -> str:
 
 
 # The kind of each action or link setting whose name is not itself a kind of fault.
-_KIND_OF = {
+_FAULT_KIND_OF = {
     "restart": "crash",
     "remove": "crash",
     "cut": "partition",
@@ -288,7 +288,7 @@ def fault_kinds(fault: Fault, max_latency: float = 0.0) -> set[str]:
         names = {"wipe"}
     else:
         names = {fault.action} - _HARMLESS_ACTIONS
-    return {_KIND_OF.get(name, name) for name in names}
+    return {_FAULT_KIND_OF.get(name, name) for name in names}
 
 
 def _upper_bound(latency: Any) -> float:

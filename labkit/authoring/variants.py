@@ -124,16 +124,18 @@ def patched(text: str, diff: str) -> str:
 
     lines = text.splitlines()
     shift = 0  # how far the previous hunks have moved the lines from their stated positions
-    for line_number, old, new in hunks:
+    for line_number, old_lines, new_lines in hunks:
         positions = range(len(lines) + 1)
-        matches = [start for start in positions if lines[start : start + len(old)] == old]
+        matches = [
+            start for start in positions if lines[start : start + len(old_lines)] == old_lines
+        ]
         if not matches:
             raise ValueError(f"the hunk at line {line_number} does not match the solution")
 
-        stated = line_number - 1
-        start = min(matches, key=lambda match: abs(match - (stated + shift)))
-        lines[start : start + len(old)] = new
-        shift = start - stated + len(new) - len(old)
+        stated_start = line_number - 1
+        start = min(matches, key=lambda match: abs(match - (stated_start + shift)))
+        lines[start : start + len(old_lines)] = new_lines
+        shift = start - stated_start + len(new_lines) - len(old_lines)
     return "\n".join(lines) + "\n"
 
 
@@ -144,7 +146,7 @@ def _parse_hunks(diff: str) -> list[tuple[int, list[str], list[str]]]:
     for line_number, body in zip(pieces[::2], pieces[1::2], strict=True):
         # Editors strip the leading space from a blank line of context.
         rows = [row or " " for row in body.rstrip("\n").splitlines()]
-        old = [row[1:] for row in rows if row[0] in " -"]
-        new = [row[1:] for row in rows if row[0] in " +"]
-        hunks.append((int(line_number), old, new))
+        old_lines = [row[1:] for row in rows if row[0] in " -"]
+        new_lines = [row[1:] for row in rows if row[0] in " +"]
+        hunks.append((int(line_number), old_lines, new_lines))
     return hunks

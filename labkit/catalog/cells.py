@@ -193,9 +193,9 @@ def role(cell: Any) -> str | None:
 
     If labkit's own metadata is missing, the role is inferred from nbgrader's.
     """
-    declared = _metadata(cell, "labkit").get("role")
-    if declared in ROLES:
-        return str(declared)
+    declared_role = _metadata(cell, "labkit").get("role")
+    if declared_role in ROLES:
+        return str(declared_role)
     nbgrader = _metadata(cell, "nbgrader")
     if nbgrader.get("solution"):
         return "solution"
@@ -243,43 +243,44 @@ def without_solution(source: str, errors: bool = True) -> str:
         CellError: The markers do not pair up, or the remaining text is not valid Python.
     """
     lines = source.splitlines()
-    regions = list(_regions(lines))
-    everywhere = set(regions)
+    regions = list(_solution_regions(lines))
+    all_regions = set(regions)
     if not errors:
-        return _replace_regions(lines, regions, everywhere, ELLIPSIS)
+        return _replace_regions(lines, regions, all_regions, ELLIPSIS)
 
-    in_functions = {region for region in regions if _in_function(source, line=region[0])}
-    stub = _replace_regions(lines, regions, in_functions)
+    function_regions = {region for region in regions if _in_function(source, line=region[0])}
+    stub = _replace_regions(lines, regions, function_regions)
     if _compiles(stub):
         return stub
-    if not _compiles(_replace_regions(lines, regions, everywhere)):
+    if not _compiles(_replace_regions(lines, regions, all_regions)):
         raise CellError(
             "what is left without the solution is not Python; let the marks stand around whole "
             "statements"
         )
 
     # Start with a `raise` everywhere, and drop each one that the syntax does not require.
-    raising = set(everywhere)
-    for region in sorted(everywhere - in_functions):
-        if _compiles(_replace_regions(lines, regions, raising - {region})):
-            raising.remove(region)
-    return _replace_regions(lines, regions, raising)
+    raising_regions = set(all_regions)
+    for region in sorted(all_regions - function_regions):
+        if _compiles(_replace_regions(lines, regions, raising_regions - {region})):
+            raising_regions.remove(region)
+    return _replace_regions(lines, regions, raising_regions)
 
 
-def _regions(lines: list[str]) -> Iterator[tuple[int, int]]:
+def _solution_regions(lines: list[str]) -> Iterator[tuple[int, int]]:
     """Yield the indexes of the BEGIN line and the END line of each solution."""
     begin: int | None = None
-    for number, line in enumerate(lines):
+    for line_index, line in enumerate(lines):
         if line.strip() == BEGIN:
             if begin is not None:
                 raise CellError(
-                    f"line {number + 1}: {BEGIN} inside a solution that began in line {begin + 1}"
+                    f"line {line_index + 1}: {BEGIN} inside a solution that began in line "
+                    f"{begin + 1}"
                 )
-            begin = number
+            begin = line_index
         elif line.strip() == END:
             if begin is None:
-                raise CellError(f"line {number + 1}: {END} without {BEGIN}")
-            yield begin, number
+                raise CellError(f"line {line_index + 1}: {END} without {BEGIN}")
+            yield begin, line_index
             begin = None
     if begin is not None:
         raise CellError(f"line {begin + 1}: {BEGIN} without {END}")
@@ -316,13 +317,13 @@ def _in_function(source: str, line: int) -> bool:
         tree = ast.parse(python_only(source))
     except SyntaxError as error:
         raise CellError(f"line {error.lineno}: {error.msg}") from None
-    innermost: ast.AST | None = None
+    innermost_definition: ast.AST | None = None
     for node in ast.walk(tree):  # outer definitions come before those inside them
         if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
             continue
         if node.lineno - 1 < line < (node.end_lineno or 0):
-            innermost = node
-    return isinstance(innermost, ast.FunctionDef | ast.AsyncFunctionDef)
+            innermost_definition = node
+    return isinstance(innermost_definition, ast.FunctionDef | ast.AsyncFunctionDef)
 
 
 def _compiles(source: str) -> bool:
@@ -385,8 +386,8 @@ def sources(notebook: Any) -> tuple[str, str]:
 
 
 def _code_of_role(notebook: Any, cell_role: str) -> str:
-    matching = [cell for cell in notebook["cells"] if _solved_role(cell) == cell_role]
-    return "\n\n".join(python_only(source_of(cell)) for cell in matching)
+    matching_cells = [cell for cell in notebook["cells"] if _solved_role(cell) == cell_role]
+    return "\n\n".join(python_only(source_of(cell)) for cell in matching_cells)
 
 
 def without_markers(source: str) -> str:
@@ -399,14 +400,14 @@ def without_markers(source: str) -> str:
 
 def mark_for_nbgrader(cell: Any, role: str) -> None:
     """Give the cell the metadata that nbgrader (schema 3) expects for this role."""
-    previous = _metadata(cell, "nbgrader")
+    old_metadata = _metadata(cell, "nbgrader")
     cell["metadata"]["nbgrader"] = {
         "schema_version": 3,
         "grade": False,
         "locked": role != "solution",
         "solution": role == "solution",
         "task": False,
-        "grade_id": previous.get("grade_id") or cell["id"],
+        "grade_id": old_metadata.get("grade_id") or cell["id"],
         "cell_type": cell["cell_type"],
     }
     # The checksum covers the fields above, so it is computed last.

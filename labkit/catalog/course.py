@@ -106,9 +106,9 @@ class Lab:
 
         A handout contains it only if the lab is released, or is built on in a self-study copy.
         """
-        hidden = self.root / HIDDEN_SOLUTIONS / self.folder.name / self.notebook.name
-        if hidden.is_file():
-            return hidden
+        hidden_path = self.root / HIDDEN_SOLUTIONS / self.folder.name / self.notebook.name
+        if hidden_path.is_file():
+            return hidden_path
         return self.root / "solutions" / self.folder.name / self.notebook.name
 
     @property
@@ -162,16 +162,16 @@ class Course:
 
     def prerequisites(self, lab: Lab) -> tuple[Lab, ...]:
         """Return the labs that `lab` builds on, directly or indirectly, in course order."""
-        needed = set(lab.builds_on)
+        needed_names = set(lab.builds_on)
         # A lab builds only on labs that are listed before it, so one backward pass finds them all.
-        for earlier in reversed(self.labs):
-            if earlier.name in needed:
-                needed.update(earlier.builds_on)
-        return tuple(earlier for earlier in self.labs if earlier.name in needed)
+        for earlier_lab in reversed(self.labs):
+            if earlier_lab.name in needed_names:
+                needed_names.update(earlier_lab.builds_on)
+        return tuple(earlier_lab for earlier_lab in self.labs if earlier_lab.name in needed_names)
 
     def is_prerequisite(self, lab: Lab) -> bool:
         """Return whether a later lab builds on this one."""
-        return any(lab.name in later.builds_on for later in self.labs)
+        return any(lab.name in later_lab.builds_on for later_lab in self.labs)
 
 
 def source_files(folder: Path) -> list[Path]:
@@ -265,10 +265,11 @@ def _build_course(root: Path, table: _CourseTable) -> Course:
     labs = _read_labs(root, table.labs, units)
 
     unit_numbers = {unit.number for unit in units} | {lab.unit for lab in labs}
-    for path, numbers in table.paths.items():
-        if missing := set(numbers) - unit_numbers:
+    for path, path_units in table.paths.items():
+        if missing_units := set(path_units) - unit_numbers:
             raise ValueError(
-                f"the path {path!r} includes unit {min(missing)}, which does not exist. Remove it."
+                f"the path {path!r} includes unit {min(missing_units)}, which does not exist. "
+                "Remove it."
             )
 
     return Course(
@@ -302,11 +303,11 @@ def _read_labs(
     for position, entry in enumerate(entries, start=1):
         lab = _validate_table(entry, _LabTable, f"lab {entry.get('name', position)!r}")
         _check_name("lab", lab.name, taken=labs)
-        for earlier in lab.builds_on:
-            if earlier not in labs:
-                suggestion = _suggestion(earlier, list(labs))
+        for prerequisite in lab.builds_on:
+            if prerequisite not in labs:
+                suggestion = _suggestion(prerequisite, list(labs))
                 raise ValueError(
-                    f"lab {lab.name!r} builds on {earlier!r}, which is not listed before it."
+                    f"lab {lab.name!r} builds on {prerequisite!r}, which is not listed before it."
                     f"{suggestion} List that lab first, or remove it from `builds_on`."
                 )
         labs[lab.name] = Lab(
@@ -361,7 +362,7 @@ def _check_name(kind: str, name: str, taken: dict[str, Any]) -> None:
         raise ValueError(f"the {kind} {name!r} is listed twice. Remove or rename one entry.")
 
 
-def _suggestion(name: str, known: list[str]) -> str:
+def _suggestion(name: str, known_names: list[str]) -> str:
     """Return a sentence that proposes the most similar known name, or "" if none is similar."""
-    similar = difflib.get_close_matches(name, known, n=1)
-    return f" Did you mean {similar[0]!r}?" if similar else ""
+    similar_names = difflib.get_close_matches(name, known_names, n=1)
+    return f" Did you mean {similar_names[0]!r}?" if similar_names else ""

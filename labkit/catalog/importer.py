@@ -35,7 +35,7 @@ def use_course(folder: str | Path) -> Course:
         CourseError: The folder has no valid `course.toml`.
     """
     path = Path(folder).resolve()
-    course = _read(path.parent if path.name == FILE else path)
+    course = _load_course(path.parent if path.name == FILE else path)
     os.environ[VARIABLE] = str(course.root)
     return current_course()
 
@@ -53,7 +53,7 @@ def find_course() -> Course | None:
     if root is None:
         return None
     _finder.mount(root)
-    return _read(root)
+    return _load_course(root)
 
 
 def current_course() -> Course:
@@ -69,23 +69,23 @@ def current_course() -> Course:
 
 
 def _find_root() -> Path | None:
-    if named := os.environ.get(VARIABLE):
-        return Path(named).resolve()
+    if named_folder := os.environ.get(VARIABLE):
+        return Path(named_folder).resolve()
 
-    starts = [Path.cwd()]
+    start_folders = [Path.cwd()]
     # A cell may have changed the working directory, so also try the path that Jupyter reports.
     notebook = Path(os.environ.get("JPY_SESSION_NAME", ""))
     if notebook.is_absolute():
-        starts.append(notebook.parent)
+        start_folders.append(notebook.parent)
 
-    for start in starts:
-        for folder in (start, *start.parents):
+    for start_folder in start_folders:
+        for folder in (start_folder, *start_folder.parents):
             if os.path.isfile(folder / FILE):
                 return folder
     return None
 
 
-def _read(root: Path) -> Course:
+def _load_course(root: Path) -> Course:
     try:
         return _read_cached(root, (root / FILE).read_bytes())
     except OSError:

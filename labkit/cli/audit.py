@@ -93,7 +93,7 @@ def command(
     """
     if sum([right, bool(wrong), mutates]) > 1:
         raise LabkitError("--right, --wrong and --mutate are separate searches: choose one of them")
-    suites = _suites(names)
+    suites = _load_suites(names)
     seed_range = range(first, first + seeds)
     if right:
         reports = (soak.false_positives(suite, seed_range, depth) for suite in suites)
@@ -106,7 +106,7 @@ def command(
     sys.exit(_print_report(chain.from_iterable(reports)))
 
 
-def _suites(names: tuple[str, ...]) -> Iterator[MutationSuite]:
+def _load_suites(names: tuple[str, ...]) -> Iterator[MutationSuite]:
     """Load the labs with these names, or all labs, one at a time."""
     course = current_course()
     if not (names or course.labs):
@@ -120,7 +120,7 @@ def _suites(names: tuple[str, ...]) -> Iterator[MutationSuite]:
 def _audit_all(suites: Iterable[MutationSuite], seeds: range, depth: float) -> int:
     """Print a table of the labs' audits, and then their problems. Return the exit status."""
     audits = [audit(suite, seeds, depth) for suite in suites]
-    click.echo(_table([TABLE_COLUMNS, *(result.row() for result in audits)]))
+    click.echo(_format_table([TABLE_COLUMNS, *(result.row() for result in audits)]))
     return _print_report(
         (f"{result.suite.exercise.name}: {problem}", False)
         for result in audits
@@ -138,11 +138,11 @@ def _print_report(lines: Iterable[tuple[str, bool]]) -> int:
     return status
 
 
-def _table(rows: list[tuple[str, ...]]) -> str:
+def _format_table(rows: list[tuple[str, ...]]) -> str:
     """Align the first column to the left, and the others to the right."""
     name_width, *widths = (max(map(len, column)) for column in zip(*rows, strict=True))
     lines = []
     for name, *cells in rows:
-        aligned = [cell.rjust(width) for cell, width in zip(cells, widths, strict=True)]
-        lines.append("  ".join([name.ljust(name_width), *aligned]))
+        aligned_cells = [cell.rjust(width) for cell, width in zip(cells, widths, strict=True)]
+        lines.append("  ".join([name.ljust(name_width), *aligned_cells]))
     return "\n".join(lines)

@@ -198,38 +198,40 @@ def _judge_transactions(
 
 
 def _reconsider_nil(
-    history: History, strict: Any, verdict_on: Callable[[History], Any]
+    history: History, strict_verdict: Any, verdict_on: Callable[[History], Any]
 ) -> tuple[History, Any]:
     """Check whether a violation depends on what a read of nil means.
 
     In Jepsen's files it means either that the register was empty, or that the result is unknown.
-    `strict` is the violation that follows from the first meaning.
+    `strict_verdict` is the violation that follows from the first meaning.
     """
     nil_reads = [
         op for op in history if op.type == "ok" and op.f in ("read", "get") and op.result is None
     ]
     if not nil_reads:
-        return history, strict
+        return history, strict_verdict
     lenient_history = history.with_unknown_nil()
-    lenient = verdict_on(lenient_history)
-    if lenient.outcome == VIOLATED:
-        return history, strict
+    lenient_verdict = verdict_on(lenient_history)
+    if lenient_verdict.outcome == VIOLATED:
+        return history, strict_verdict
 
-    blamed = getattr(strict, "operation", None)
-    read = next((op for op in nil_reads if op is blamed), nil_reads[0])
+    blamed_operation = getattr(strict_verdict, "operation", None)
+    read = next((op for op in nil_reads if op is blamed_operation), nil_reads[0])
     place = history.place(read.completed or 0)
     if history.initial is not None:  # a register with an initial value is never empty
         click.echo(
             f"labkit check: {place}: reads of nil count as unknown, as in Knossos (see --nil)",
             err=True,
         )
-        return lenient_history, lenient
+        return lenient_history, lenient_verdict
 
     explanation = (
         f"{place}: “{read}”. If nil means that the register was empty (--nil value), this is a "
         "violation. If it means that the result is unknown, as in Knossos (--nil unknown), the "
-        f"verdict is “{lenient.outcome}”."
+        f"verdict is “{lenient_verdict.outcome}”."
     )
-    # With --consistency all, `strict` is a table of verdicts.
-    verdict = strict if isinstance(strict, Verdict) else strict["linearizable"]
+    # With --consistency all, `strict_verdict` is a table of verdicts.
+    verdict = (
+        strict_verdict if isinstance(strict_verdict, Verdict) else strict_verdict["linearizable"]
+    )
     return history, Verdict(verdict.consistency, verdict.model, UNKNOWN, explanation)

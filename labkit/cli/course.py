@@ -37,9 +37,10 @@ def new_course(folder: Path, source: Path | None, stock: bool) -> None:
     """
     if stock and source:
         raise LabkitError("--stock and --from each name a course to copy: give one of them")
-    created = scaffold.new_course(folder, stock_folder() if stock else source)
+    created_course = scaffold.new_course(folder, stock_folder() if stock else source)
     click.echo(
-        f"Created {created.file} with {len(created.units)} units and {len(created.labs)} labs."
+        f"Created {created_course.file} with {len(created_course.units)} units and "
+        f"{len(created_course.labs)} labs."
     )
     click.echo(f"Next, in {folder}: `labkit lab new NAME` adds a lab.")
 
@@ -63,10 +64,10 @@ def new_lab(name: str, unit: int | None) -> None:
 
     No existing file is overwritten.
     """
-    added = scaffold.new_lab(current_course(), name, unit)
+    added_lab = scaffold.new_lab(current_course(), name, unit)
     click.echo(f"Added {name} to {current_course().file}.")
-    click.echo(f"  Write the task and its solution in {added.solved}")
-    click.echo(f"  Write the checks in {added.folder / 'checks.py'}")
+    click.echo(f"  Write the task and its solution in {added_lab.solved}")
+    click.echo(f"  Write the checks in {added_lab.folder / 'checks.py'}")
     click.echo(f"Then run `labkit release` and `labkit audit {name}`.")
 
 
@@ -109,12 +110,12 @@ def release(target: Path | None, week: int | None, self_study: bool, check: bool
         changes = handout.write(source, target, week=week, self_study=self_study, dry_run=check)
         for warning in handout.warnings(source, week=week, self_study=self_study):
             click.echo(f"Warning: {warning}", err=True)
-        handout_status = _report(target, changes, check)
-    course_status = _report(source.root, release_in_place(source, dry_run=check), check)
+        handout_status = _report_changes(target, changes, check)
+    course_status = _report_changes(source.root, release_in_place(source, dry_run=check), check)
     sys.exit(max(handout_status, course_status))
 
 
-def _report(folder: Path, changes: Changes, check: bool) -> int:
+def _report_changes(folder: Path, changes: Changes, check: bool) -> int:
     """Print the changes to a folder, or with `check` its stale files. Return the exit status."""
     for path in changes.conflicts:
         advice = "Move it elsewhere or delete it, then run this command again"

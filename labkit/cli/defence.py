@@ -43,12 +43,12 @@ def defence(submissions: Path, word: str, out: Path | None, exercise: str | None
     with Gradebook(out or course.root / "grades") as book:
         book.identify([submission for submission, _ in collected])
         for submission, notebook in collected:
-            marked = _mark_defence(submission, notebook, normalize_word(word), sandbox)
-            book.record_defence(marked)
-            if marked.asked:
-                outcome = f"{marked.correct} of {marked.asked}"
+            marked_defence = _mark_defence(submission, notebook, normalize_word(word), sandbox)
+            book.record_defence(marked_defence)
+            if marked_defence.asked:
+                outcome = f"{marked_defence.correct} of {marked_defence.asked}"
             else:
-                outcome = f"not marked: {marked.message}"
+                outcome = f"not marked: {marked_defence.message}"
             click.echo("\t".join(CONTROL.sub(" ", text) for text in (submission.student, outcome)))
 
         _, warnings = write_reports(book, course)

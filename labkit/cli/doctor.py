@@ -75,10 +75,10 @@ def examine() -> Iterator[Diagnosis]:
         check_engines,
         check_chromium,
     ):
-        yield from _guarded(check)
+        yield from _run_guarded(check)
 
 
-def _guarded(check: Callable[[], Iterator[Diagnosis]]) -> Iterator[Diagnosis]:
+def _run_guarded(check: Callable[[], Iterator[Diagnosis]]) -> Iterator[Diagnosis]:
     """Run a check, and report an exception in it as a problem."""
     try:
         yield from check()
@@ -297,10 +297,12 @@ def advice(findings: list[Diagnosis]) -> list[str]:
     else:
         lines = ["labkit will not work until these problems are fixed."]
     for status, heading in (("problem", "To fix them, run:"), ("note", "Optional:")):
-        fixable = [finding for finding in findings if finding.command and finding.status == status]
-        if fixable:
+        fixable_findings = [
+            finding for finding in findings if finding.command and finding.status == status
+        ]
+        if fixable_findings:
             lines.append(heading)
-            lines += [f"{finding.name}: {finding.command}" for finding in fixable]
+            lines += [f"{finding.name}: {finding.command}" for finding in fixable_findings]
     return lines
 
 

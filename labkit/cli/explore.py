@@ -160,11 +160,11 @@ def _callable_in(module: ModuleType, name: str, file: str) -> Any:
     value = getattr(module, name, None)
     if callable(value):
         return value
-    available = [
+    callable_names = [
         other
         for other, value in vars(module).items()
         if callable(value) and not other.startswith("_")
     ]
     raise LabkitError(
-        f"{file} has no class or function {name!r}; it has {', '.join(available) or 'none'}"
+        f"{file} has no class or function {name!r}; it has {', '.join(callable_names) or 'none'}"
     )

@@ -138,10 +138,10 @@ def grade(**arguments: Any) -> None:
         labs |= {attempt.submission.lab for attempt in earlier_attempts}
         # This is read now so that a mistake in it is reported before grading, not an hour later.
         read_adjustments(out / ADJUSTMENTS, sorted(labs))
-        seeds = _seeds(course, options, earlier_attempts)
-        attempts = _import(book, course, options)
+        seeds = _choose_seeds(course, options, earlier_attempts)
+        attempts = _import_submissions(book, course, options)
         tasks = stale(attempts, seeds, options.seeds)
-        finished = _grade(book, course, options, tasks)
+        finished = _grade_tasks(book, course, options, tasks)
         marks, warnings = write_reports(book, course)
 
     graded_labs = {attempt.submission.lab for attempt in attempts}
@@ -157,7 +157,7 @@ def grade(**arguments: Any) -> None:
     sys.exit(1 if work_undone else 0)
 
 
-def _seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> Seeds:
+def _choose_seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> Seeds:
     """Return the class's secret seeds, refusing to replace a lost key without being asked to."""
     if options.replay is not None:
         return recorded_seeds(options.replay)
@@ -175,7 +175,7 @@ def _seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> See
     return Seeds(read_key(file))
 
 
-def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
+def _import_submissions(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
     """Add the submissions, the roster and the deadline, and return the attempts to grade."""
     roster = None
     if options.roster is not None:
@@ -194,7 +194,7 @@ def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
     for lab in labs:
         earlier_answers(course.lab(lab))  # raises if an answer that the lab needs is missing
         if options.due is not None:
-            book.set_due(lab, _deadline(options.due))
+            book.set_due(lab, _parse_deadline(options.due))
         lab_submissions = [submission for submission in submissions if submission.lab == lab]
         _apply_roster(book, lab, lab_submissions, roster, options.column)
 
@@ -233,8 +233,8 @@ def _apply_roster(
     if roster:
         roster.check(submissions)
         book.set_roster(lab, roster, roster.column(lab, column))
-    elif stored := book.roster(lab):
-        stored_roster, _ = stored
+    elif roster_and_column := book.roster(lab):
+        stored_roster, _ = roster_and_column
         stored_roster.check(submissions)
 
 
@@ -246,15 +246,15 @@ def _attempts_to_grade(
     if not is_trial:
         return attempts
     # A trial with --seeds or --replay must not replace the grades of the rest of the class.
-    imported = {(submission.student, submission.lab) for submission in submissions}
+    imported_keys = {(submission.student, submission.lab) for submission in submissions}
     return [
         attempt
         for attempt in attempts
-        if (attempt.submission.student, attempt.submission.lab) in imported
+        if (attempt.submission.student, attempt.submission.lab) in imported_keys
     ]
 
 
-def _deadline(text: str) -> float:
+def _parse_deadline(text: str) -> float:
     """Return the timestamp of a deadline. A date without a time means the end of that day."""
     full_text = text if ":" in text else f"{text} 23:59:59"
     try:
@@ -265,7 +265,7 @@ def _deadline(text: str) -> float:
         ) from None
 
 
-def _grade(book: Gradebook, course: Course, options: Options, tasks: Sequence[Task]) -> bool:
+def _grade_tasks(book: Gradebook, course: Course, options: Options, tasks: Sequence[Task]) -> bool:
     """Grade with a progress bar. Returns False if that is interrupted."""
     if not tasks:
         return True
@@ -310,11 +310,11 @@ def _student_label(mark: Mark) -> str:
     return f"{mark.name} ({mark.student})"
 
 
-def _points(score: float | None) -> str:
+def _format_score(score: float | None) -> str:
     return "no score" if score is None else f"{score:g}"
 
 
-def _outcome(verdict: Verdict) -> str:
+def _format_outcome(verdict: Verdict) -> str:
     return verdict.status if verdict.score is None else f"{verdict.score:g}"
 
 
@@ -323,8 +323,10 @@ def _summarize(
 ) -> None:
     for lab in sorted({mark.lab for mark in marks}):
         lab_marks = [mark for mark in marks if mark.lab == lab]
-        counts = Counter(mark.verdict.status for mark in lab_marks)
-        statuses = ", ".join(f"{counts[status]} {status}" for status in STATUSES if counts[status])
+        status_counts = Counter(mark.verdict.status for mark in lab_marks)
+        statuses = ", ".join(
+            f"{status_counts[status]} {status}" for status in STATUSES if status_counts[status]
+        )
         _print(f"{lab}: {statuses}", bold=True)
         _print_changes(lab_marks, earlier_attempts)
         _print_special_cases(lab_marks)
@@ -333,39 +335,39 @@ def _summarize(
             if upload.exists():
                 _print(f"  to upload: {upload}")
 
-    graded, unchanged = _count_graded(marks, tasks)
-    _print(f"{graded} graded, {unchanged} unchanged. Overview: {out / 'class.html'}")
+    graded_count, unchanged_count = _count_graded(marks, tasks)
+    _print(f"{graded_count} graded, {unchanged_count} unchanged. Overview: {out / 'class.html'}")
 
 
 def _print_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -> None:
     """List the students whose outcome differs from the one before this command."""
-    earlier = {
+    earlier_attempt_of = {
         (attempt.submission.student, attempt.submission.lab): attempt
         for attempt in earlier_attempts
         if attempt.verdict or attempt.submission.error
     }
     for mark in marks:
-        old = earlier.get((mark.student, mark.lab))
-        if old is None or mark.attempt is None:
+        old_attempt = earlier_attempt_of.get((mark.student, mark.lab))
+        if old_attempt is None or mark.attempt is None:
             continue
-        before = _outcome(old.verdict or Verdict(status="unreadable"))
-        after = _outcome(mark.verdict)
-        if before != after:
-            cause = "regraded" if old.id == mark.attempt.id else "new submission"
-            _print(f"  changed: {_student_label(mark)}: {before} -> {after} ({cause})")
+        old_outcome = _format_outcome(old_attempt.verdict or Verdict(status="unreadable"))
+        new_outcome = _format_outcome(mark.verdict)
+        if old_outcome != new_outcome:
+            cause = "regraded" if old_attempt.id == mark.attempt.id else "new submission"
+            _print(f"  changed: {_student_label(mark)}: {old_outcome} -> {new_outcome} ({cause})")
 
 
 def _print_special_cases(marks: Sequence[Mark]) -> None:
-    to_review = [
+    review_lines = [
         f"{_student_label(mark)}: {'; '.join(mark.review)}" for mark in marks if mark.review
     ]
-    adjusted = [
-        f"{_student_label(mark)}: {_outcome(mark.verdict)} -> {_points(mark.score)}"
+    adjustment_lines = [
+        f"{_student_label(mark)}: {_format_outcome(mark.verdict)} -> {_format_score(mark.score)}"
         for mark in marks
         if mark.adjustments
     ]
-    _print_list("to review", to_review)
-    _print_list("adjusted", adjusted)
+    _print_list("to review", review_lines)
+    _print_list("adjusted", adjustment_lines)
     _print_list("late", [_student_label(mark) for mark in marks if mark.late])
     _print_list("missing", [_student_label(mark) for mark in marks if mark.attempt is None])
 
@@ -373,13 +375,13 @@ def _print_special_cases(marks: Sequence[Mark]) -> None:
 def _count_graded(marks: Sequence[Mark], tasks: Sequence[Task]) -> tuple[int, int]:
     """Return how many attempts this command has graded, and how many needed no grading."""
     task_ids = {task.attempt.id for task in tasks}
-    graded = 0
-    unchanged = 0
+    graded_count = 0
+    unchanged_count = 0
     for mark in marks:
         if mark.attempt is None or mark.submission.error:
             continue
         if mark.attempt.id not in task_ids:
-            unchanged += 1
+            unchanged_count += 1
         elif mark.verdict.status != "pending" and not mark.stale:
-            graded += 1
-    return graded, unchanged
+            graded_count += 1
+    return graded_count, unchanged_count

@@ -178,25 +178,25 @@ def _run(test: LoadTest) -> LoadResult:
 def status(test: LoadTest) -> str:
     """Return a line with recent throughput and latency, the backlog, and the servers' states."""
     now = test.now
-    recent = [
+    recent_answers = [
         op
         for op in test.result().history
         if op.type == "ok" and (op.end or 0.0) > now - STATUS_WINDOW
     ]
-    throughput = len(recent) / STATUS_WINDOW
-    if latencies := sorted(map(latency, recent)):
+    throughput = len(recent_answers) / STATUS_WINDOW
+    if latencies := sorted(map(latency, recent_answers)):
         median = format_duration(percentile(latencies, 0.5))
-        tail = format_duration(percentile(latencies, 0.99))
-        percentiles = f"p50 {median:>6}   p99 {tail:>6}"
+        p99 = format_duration(percentile(latencies, 0.99))
+        percentiles = f"p50 {median:>6}   p99 {p99:>6}"
     else:
         percentiles = "no answers"
 
-    invoked = sum(event["type"] == "invoke" for event in test.client_events)
-    completed = len(test.client_events) - invoked
+    invoked_count = sum(event["type"] == "invoke" for event in test.client_events)
+    completed_count = len(test.client_events) - invoked_count
     servers = "  ".join(_server_status(test, id) for id in test.service.load.servers)
     return (
         f"{now:5.1f} s   {throughput:4.0f} answers/s   {percentiles}   "
-        f"{invoked - completed:3} waiting   {servers}"
+        f"{invoked_count - completed_count:3} waiting   {servers}"
     )
 
 

@@ -42,15 +42,15 @@ def start(arguments: tuple[str, ...], no_lab: bool) -> None:
     if changes is not None and is_new:
         click.echo(f'Copied the course "{title}" into {folder}. Your work is saved there.')
     elif changes is not None:
-        _report(folder, changes)
+        _report_update(folder, changes)
     if not no_lab:
         click.echo(f"Opening JupyterLab in {folder}. To stop it, press Ctrl-C twice.")
         _open_lab(folder, lab_options)
 
 
-def _report(folder: Path, changes: Changes) -> None:
-    if updated := len(changes.written) + len(changes.removed):
-        click.echo(f"Updated {updated} of the files in {folder}.")
+def _report_update(folder: Path, changes: Changes) -> None:
+    if updated_count := len(changes.written) + len(changes.removed):
+        click.echo(f"Updated {updated_count} of the files in {folder}.")
     else:
         click.echo(f"No file in {folder} was replaced.")
     if changes.conflicts:
@@ -73,6 +73,8 @@ def _open_lab(folder: Path, options: tuple[str, ...]) -> None:
         "ServerApp.log_level": "WARN",
         "ServerApp.allow_root": True,  # a container usually runs as root
     }
-    overridden = {option.partition("=")[0].removeprefix("--") for option in options}
-    arguments = [f"--{name}={value}" for name, value in defaults.items() if name not in overridden]
+    overridden_settings = {option.partition("=")[0].removeprefix("--") for option in options}
+    arguments = [
+        f"--{name}={value}" for name, value in defaults.items() if name not in overridden_settings
+    ]
     LabApp.launch_instance([*arguments, *options])

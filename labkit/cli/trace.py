@@ -69,7 +69,7 @@ def trace(
         if story:
             click.echo(transcript(run))
         elif target is not None:
-            _convert(run, target, views, at)
+            _export_run(run, target, views, at)
         elif events:
             _print_events(run, node, kinds, until=at)
         else:
@@ -84,7 +84,7 @@ def trace(
         sys.exit(BAD_INPUT)
 
 
-def _convert(run: Trace, target: Path, views: str | None, at: float | None) -> None:
+def _export_run(run: Trace, target: Path, views: str | None, at: float | None) -> None:
     if target.suffix not in SUFFIXES:
         raise LabkitError(f"{target}: use a name that ends in {', '.join(SUFFIXES)}")
     if target.suffix == ".html":

@@ -43,9 +43,9 @@ def answer(
         CourseError: The answer is incomplete or does not run.
     """
     program = _executed_program(lab, names, notebook) if is_notebook(notebook) else Program()
-    if as_graded and (unavailable := unavailable_labs(program)):
+    if as_graded and (missing_labs := unavailable_labs(program)):
         raise CourseError(
-            f"A defence in class is marked with the reference solution to {unavailable[0]}, which "
+            f"A defence in class is marked with the reference solution to {missing_labs[0]}, which "
             "your copy of the course does not include. Ask your instructor to release it. You "
             f"can practise with defend({lab.name!r})."
         )
@@ -53,7 +53,7 @@ def answer(
     if program.cells:
         find = run_program(program, own_earlier_labs=not as_graded)
     else:
-        find = _finder(notebook)
+        find = _class_finder(notebook)
     for name in names:
         find(name)  # raises if the name is missing or is not a node class
     return find, program
@@ -74,22 +74,22 @@ def _executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any
     """
     executed = executed_cells(notebook)
     program, definitions = assemble(lab, names, executed, saved=False)
-    selected = definitions.select(names)
+    selected_statements = definitions.select(names)
 
     # A name that is read but defined nowhere may belong to a cell that does not compile.
-    read = {name for statement in selected for name in statement.reads}
-    undefined = {
-        name for name in read if name not in notebook and not definitions.positions_of(name)
+    read_names = {name for statement in selected_statements for name in statement.reads}
+    undefined_names = {
+        name for name in read_names if name not in notebook and not definitions.positions_of(name)
     }
-    bound = {name for statement in selected for name in statement.binds} - {"*"}
-    dependencies = sorted((bound | undefined) - set(names))
+    bound_names = {name for statement in selected_statements for name in statement.binds} - {"*"}
+    dependencies = sorted((bound_names | undefined_names) - set(names))
 
-    exempt = undefined.union(program.missing)
-    if problem := find_failed_cell([*names, *dependencies], executed, notebook, exempt):
+    exempt_names = undefined_names.union(program.missing)
+    if problem := find_failed_cell([*names, *dependencies], executed, notebook, exempt_names):
         raise CourseError(problem)
     if program.missing:
         raise CourseError(_explain_missing_name(lab, program, notebook))
-    if problem := find_outdated_class(selected, definitions):
+    if problem := find_outdated_class(selected_statements, definitions):
         raise CourseError(problem)
     if program.objections:
         raise CourseError(program.objections[0])
@@ -106,17 +106,17 @@ def _explain_missing_name(lab: Lab, program: Program, notebook: Mapping[str, Any
 
     subject = name if name[0].islower() else f"class {name}"
     # The cell may have failed because it needs an earlier lab that the learner has not passed.
-    for earlier in _labs_to_pass_first(lab, program):
-        if advice := advice_to_pass(current_course().lab(earlier)):
+    for earlier_lab in _labs_to_pass_first(lab, program):
+        if advice := advice_to_pass(current_course().lab(earlier_lab)):
             return f"This notebook has no {subject} yet. {advice}"
     return f"This notebook has no {subject} yet. Run the cell that defines it, then this one again."
 
 
 def _labs_to_pass_first(lab: Lab, program: Program) -> list[str]:
     if lab.builds_on and lab.notebook.is_file():
-        continued = cells.continued_lab(cells.read(lab.notebook))
-        if continued:
-            return [continued]
+        continued_lab_name = cells.continued_lab(cells.read(lab.notebook))
+        if continued_lab_name:
+            return [continued_lab_name]
     return unavailable_labs(program)
 
 
@@ -154,7 +154,7 @@ def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
 
     placeholders = {name: undefined_node(name) for name in program.missing}
     # The given names take precedence, so that a program cannot replace the lab's own nodes.
-    return _finder(namespace | given | placeholders)
+    return _class_finder(namespace | given | placeholders)
 
 
 def _explain_exception(error: Exception, program: Program) -> str:
@@ -174,7 +174,7 @@ def _explain_exception(error: Exception, program: Program) -> str:
     return f"{location} raises {type(error).__name__}: {str(error).rstrip('.')}. {advice}"
 
 
-def _finder(namespace: Mapping[str, Any]) -> Find:
+def _class_finder(namespace: Mapping[str, Any]) -> Find:
     @cache
     def find(name: str) -> type[Node]:
         if name not in namespace:

@@ -103,14 +103,14 @@ def _required_names(exercise: Exercise, notebook: Container[str]) -> Sequence[st
 
     A part without roles does not say which it needs, so it gets those that are defined so far.
     """
-    defined = [name for name in exercise.nodes if name in notebook]
-    required: set[str] = set()
+    defined_names = [name for name in exercise.nodes if name in notebook]
+    required_names: set[str] = set()
     for part in exercise.parts:
         if part.roles is None:
-            required.update(defined or exercise.nodes[:1])
+            required_names.update(defined_names or exercise.nodes[:1])
         else:
-            required.update(part.roles.values())
-    return [name for name in exercise.nodes if name in required]
+            required_names.update(part.roles.values())
+    return [name for name in exercise.nodes if name in required_names]
 
 
 def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
@@ -149,15 +149,16 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     result = _evaluate(exercise, find, program, seeds=None)
     lost_points = result.score < result.max
 
-    earlier = " and ".join(earlier_labs(program))
+    earlier_lab_names = " and ".join(earlier_labs(program))
     if uses_own_labs:
         notes.append(
-            f"this used your own solution to {earlier}, but the grader uses the reference solution"
+            f"this used your own solution to {earlier_lab_names}, but the grader uses the "
+            "reference solution"
         )
-    elif earlier and lost_points:
+    elif earlier_lab_names and lost_points:
         notes.append(
-            f"like the grader, this used the reference solution to {earlier}, whose attributes "
-            "may differ from yours"
+            f"like the grader, this used the reference solution to {earlier_lab_names}, whose "
+            "attributes may differ from yours"
         )
 
     short_path = path.relative_to(lab.root).as_posix() if path.is_relative_to(lab.root) else path
@@ -177,10 +178,12 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
 
 def _open_notebook_path(lab: Lab, notebook: Mapping[str, Any]) -> Path:
     """Return the running notebook's file as Jupyter or VS Code reports it, or else the lab's."""
-    reported = Path(notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
+    reported_path = Path(
+        notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", "")
+    )
     # Some servers report a path relative to their root, but a kernel starts in the notebook's
     # folder. Then only the bare file name leads to the file.
-    for path in (reported, Path(reported.name)):
+    for path in (reported_path, Path(reported_path.name)):
         if path.suffix == ".ipynb" and path.is_file():
             return path.resolve()
     return lab.solved if sealed.solved() else lab.notebook
@@ -201,8 +204,10 @@ def _read_submission(path: Path, lab: Lab) -> dict[str, Any]:
 
 def _has_unsaved_changes(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -> bool:
     """Return whether the answer that the kernel has executed differs from the saved one."""
-    executed, _ = assemble(lab, saved.names, executed_cells(notebook), saved=False)
-    return bool(executed.own) and _normalized_statements(executed) != _normalized_statements(saved)
+    executed_program, _ = assemble(lab, saved.names, executed_cells(notebook), saved=False)
+    return bool(executed_program.own) and _normalized_statements(
+        executed_program
+    ) != _normalized_statements(saved)
 
 
 def _normalized_statements(program: Program) -> set[str]:

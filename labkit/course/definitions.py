@@ -116,27 +116,27 @@ class Cell:
             return bool(re.search(definition, self.source, re.MULTILINE))
         return any(name in statement.binds for statement in self.statements)
 
-    def only(self, kept: Collection[Statement]) -> str:
+    def only(self, kept_statements: Collection[Statement]) -> str:
         """Return the source with all other statements blanked out, so line numbers are kept."""
-        blanked: set[int] = set()
+        blanked_lines: set[int] = set()
         for statement in self.statements:
-            if statement not in kept:
-                blanked.update(statement.lines)
+            if statement not in kept_statements:
+                blanked_lines.update(statement.lines)
 
         # A kept statement that shares a line with a dropped one, as in `a = 1; b = 2`, is blanked
         # too, and then written back by itself.
-        rewritten = [
+        rewritten_statements = [
             statement
             for statement in self.statements
-            if statement in kept and not blanked.isdisjoint(statement.lines)
+            if statement in kept_statements and not blanked_lines.isdisjoint(statement.lines)
         ]
-        for statement in rewritten:
-            blanked.update(statement.lines)
+        for statement in rewritten_statements:
+            blanked_lines.update(statement.lines)
 
         lines = self.source.split("\n")
-        for number in blanked:
-            lines[number] = ""
-        for statement in rewritten:
+        for line_index in blanked_lines:
+            lines[line_index] = ""
+        for statement in rewritten_statements:
             lines[statement.lines[0]] += f"{statement.text}; "
         return "\n".join(lines).rstrip()
 
@@ -162,7 +162,7 @@ def statements(text: str) -> list[Statement]:
     lines = text.split("\n")
     starts = [_first_line(node) for node in nodes] + [len(lines)]
 
-    analysed: list[Statement] = []
+    analysed_statements: list[Statement] = []
     previous_end = 0
     for index, node in enumerate(nodes):
         start = starts[index]
@@ -177,17 +177,19 @@ def statements(text: str) -> list[Statement]:
         previous_end = end
 
         reads = _global_reads(node)
-        evaluated = {inner.id for inner in _evaluated_nodes(node) if isinstance(inner, ast.Name)}
+        evaluated_names = {
+            inner.id for inner in _evaluated_nodes(node) if isinstance(inner, ast.Name)
+        }
         statement = Statement(
             code=node,
             text=source,
             lines=range(start, end),
             binds=_bound_names(node),
             reads=reads,
-            eager=reads & evaluated,
+            eager=reads & evaluated_names,
         )
-        analysed.append(statement)
-    return analysed
+        analysed_statements.append(statement)
+    return analysed_statements
 
 
 def _parse_statements(text: str) -> list[ast.stmt]:
@@ -216,15 +218,15 @@ def _first_line(node: ast.stmt) -> int:
 def _evaluated_nodes(node: ast.AST, enter_classes: bool = True) -> Iterator[ast.AST]:
     """Walk the syntax nodes that are evaluated when this one is, which excludes function bodies."""
     yield node
-    skipped: Sequence[ast.AST] = ()
+    skipped_nodes: Sequence[ast.AST] = ()
     if isinstance(node, Function) or (isinstance(node, ast.ClassDef) and not enter_classes):
-        skipped = node.body
+        skipped_nodes = node.body
     elif isinstance(node, ast.Lambda):
-        skipped = [node.body]
+        skipped_nodes = [node.body]
     elif isinstance(node, ast.comprehension):
-        skipped = [node.target]  # the loop variable is local to the comprehension
+        skipped_nodes = [node.target]  # the loop variable is local to the comprehension
     for child in ast.iter_child_nodes(node):
-        if child not in skipped:
+        if child not in skipped_nodes:
             yield from _evaluated_nodes(child, enter_classes)
 
 
@@ -318,26 +320,26 @@ class Definitions:
         known: Collection[str] = (),
     ):
         self.cell_of = {statement: cell for cell in cells for statement in cell.statements}
-        self._known = known
+        self._predefined_names = known
         self._statements: list[Statement] = []  # by position
         # For each name, the positions of the statements that bind it or change its object.
-        self._writers: dict[str, list[int]] = {}
+        self._writer_positions: dict[str, list[int]] = {}
         # The top-level functions that are currently defined, by name.
         self._functions: dict[str, Statement] = {}
         # For each cell, the cells that must run before it. `select` fills this in.
         self._cells_before: dict[Cell, list[Cell]] = {}
 
         # A name is tainted while its value comes from a trial run.
-        tainted = set(TRIAL_NAMES)
+        tainted_names = set(TRIAL_NAMES)
         for statement in self.cell_of:
-            if self._is_trial(statement, tainted):
-                tainted |= statement.binds | self._globals_mutated_by_classes()
+            if self._is_trial(statement, tainted_names):
+                tainted_names |= statement.binds | self._globals_mutated_by_classes()
             elif statement not in ignored:
                 # Importing `Cluster` is not a new definition that makes the name harmless.
                 imports_trial = isinstance(statement.code, Import) and statement.binds & TRIAL_NAMES
                 if not imports_trial:
-                    tainted -= statement.binds
-                self._add(statement)
+                    tainted_names -= statement.binds
+                self._add_statement(statement)
 
     def positions_of(self, name: str, before: int | None = None) -> list[int]:
         """Return the positions of a name's last definition and of the updates that follow it.
@@ -346,7 +348,7 @@ class Definitions:
             name: A global name.
             before: Consider only the statements before this position. By default all count.
         """
-        positions = self._writers.get(name, [])
+        positions = self._writer_positions.get(name, [])
         if before is not None:
             positions = positions[: bisect_left(positions, before)]
         for index in reversed(range(len(positions))):
@@ -363,16 +365,18 @@ class Definitions:
     def select(self, names: Iterable[str]) -> list[Statement]:
         """Return the statements that these names depend on, cell by cell in a runnable order."""
         self._cells_before = {}
-        pending = [position for name in names for position in self.positions_of(name)]
-        selected: set[int] = set()
-        while pending:
-            position = pending.pop()
-            if position not in selected:
-                selected.add(position)
-                pending += self._dependencies(position)
-        return self._in_runnable_order([self._statements[index] for index in sorted(selected)])
+        pending_positions = [position for name in names for position in self.positions_of(name)]
+        selected_positions: set[int] = set()
+        while pending_positions:
+            position = pending_positions.pop()
+            if position not in selected_positions:
+                selected_positions.add(position)
+                pending_positions += self._dependencies(position)
+        return self._in_runnable_order(
+            [self._statements[index] for index in sorted(selected_positions)]
+        )
 
-    def _is_trial(self, statement: Statement, tainted: set[str]) -> bool:
+    def _is_trial(self, statement: Statement, tainted_names: set[str]) -> bool:
         if isinstance(statement.code, FunctionOrClass | Import):
             return False
         if _awaits_at_top_level(statement.code):
@@ -381,50 +385,52 @@ class Definitions:
             if isinstance(node, ast.Attribute) and node.attr == "Cluster":  # as in `labkit.Cluster`
                 return True
 
-        used = set(statement.eager)
+        used_names = set(statement.eager)
         for function in self._called_functions(statement):
-            used |= function.reads
-        return not used.isdisjoint(tainted)
+            used_names |= function.reads
+        return not used_names.isdisjoint(tainted_names)
 
     def _called_functions(self, statement: Statement) -> set[Statement]:
         """Return the functions defined so far that a statement may call, directly or indirectly."""
-        called: set[Statement] = set()
-        pending = list(statement.eager)
-        while pending:
-            function = self._functions.get(pending.pop())
-            if function is not None and function not in called:
-                called.add(function)
-                pending += function.reads
-        return called
+        called_functions: set[Statement] = set()
+        pending_names = list(statement.eager)
+        while pending_names:
+            function = self._functions.get(pending_names.pop())
+            if function is not None and function not in called_functions:
+                called_functions.add(function)
+                pending_names += function.reads
+        return called_functions
 
     def _globals_mutated_by_classes(self) -> set[str]:
         """Return the global variables that a trial run may fill, such as a log for debugging."""
-        mutated: set[str] = set()
+        mutated_names: set[str] = set()
         class_names: set[str] = set()
         for statement in self._statements:
             if isinstance(statement.code, ast.ClassDef):
                 class_names |= statement.binds
-                mutated |= statement.mutates
+                mutated_names |= statement.mutates
                 for helper in statement.reads & self._functions.keys():
-                    mutated |= self._functions[helper].mutates
-        return mutated - class_names
+                    mutated_names |= self._functions[helper].mutates
+        return mutated_names - class_names
 
-    def _add(self, statement: Statement) -> None:
+    def _add_statement(self, statement: Statement) -> None:
         """Give a statement the next position, and record the names that it writes."""
-        assigned = set(statement.binds)
-        mutated = _mutated_names(_evaluated_nodes(statement.code)) & statement.eager
+        assigned_names = set(statement.binds)
+        mutated_names = _mutated_names(_evaluated_nodes(statement.code)) & statement.eager
         for function in self._called_functions(statement):
-            mutated |= function.mutates
+            mutated_names |= function.mutates
             if "setattr" in function.reads:
-                mutated |= statement.eager  # the helper may add methods to a class passed to it
+                mutated_names |= (
+                    statement.eager
+                )  # the helper may add methods to a class passed to it
             for node in ast.walk(function.code):
                 if isinstance(node, ast.Global):
-                    assigned.update(node.names)
+                    assigned_names.update(node.names)
 
         position = len(self._statements)
         self._statements.append(statement)
-        for name in assigned | (mutated & self._writers.keys()):
-            self._writers.setdefault(name, []).append(position)
+        for name in assigned_names | (mutated_names & self._writer_positions.keys()):
+            self._writer_positions.setdefault(name, []).append(position)
 
         for name in statement.binds:
             self._functions.pop(name, None)
@@ -448,7 +454,7 @@ class Definitions:
             yield from sources
 
     def _all_functions_and_classes(self) -> Iterator[int]:
-        for name in self._writers:
+        for name in self._writer_positions:
             definition = self.last(name)
             if definition is not None and isinstance(definition.code, FunctionOrClass):
                 yield from self.positions_of(name)
@@ -460,21 +466,22 @@ class Definitions:
         later, in a function's body, has its final value.
         """
         statement = self._statements[position]
-        earlier = self.positions_of(name, before=position)
+        earlier_positions = self.positions_of(name, before=position)
         if name not in statement.reads:
-            return earlier
+            return earlier_positions
 
         is_builtin = hasattr(builtins, name)
-        is_predefined = is_builtin or name in self._known
-        if name in statement.eager and (earlier or is_predefined):
-            return earlier
+        is_predefined = is_builtin or name in self._predefined_names
+        if name in statement.eager and (earlier_positions or is_predefined):
+            return earlier_positions
 
         definition = self.last(name)
         if definition is None:
             # A name that no statement defines may come from a star import.
-            return [] if is_predefined else list(self._writers.get("*", []))
+            return [] if is_predefined else list(self._writer_positions.get("*", []))
         if is_builtin and not isinstance(definition.code, FunctionOrClass | Import):
-            return earlier  # a scratch cell has used a name such as `id` or `max` for a variable
+            # a scratch cell has used a name such as `id` or `max` for a variable
+            return earlier_positions
         return self.positions_of(name)
 
     def _needed_by_calls(self, positions: Iterable[int], caller: int) -> list[int]:
@@ -484,36 +491,36 @@ class Definitions:
             positions: The positions of some statements. Those that are not functions are skipped.
             caller: The position of the statement that calls them.
         """
-        needed: list[int] = []
-        pending = list(positions)
-        while pending:
-            statement = self._statements[pending.pop()]
+        needed_positions: list[int] = []
+        pending_positions = list(positions)
+        while pending_positions:
+            statement = self._statements[pending_positions.pop()]
             if not isinstance(statement.code, Function):
                 continue
             sources: set[int] = set()
             for name in statement.reads:
                 sources.update(self.positions_of(name, before=caller) or self.positions_of(name))
-            new = sorted(sources - {*needed, caller})
-            needed += new
-            pending += new
-        return needed
+            new_positions = sorted(sources - {*needed_positions, caller})
+            needed_positions += new_positions
+            pending_positions += new_positions
+        return needed_positions
 
     def _in_runnable_order(self, selected: list[Statement]) -> list[Statement]:
         """Order statements so that each cell follows the cells whose names it reads as it runs.
 
         This is a depth-first topological sort, which otherwise keeps the cells' order.
         """
-        unvisited: dict[Cell, list[Statement]] = {}
+        unvisited_cells: dict[Cell, list[Statement]] = {}
         for statement in selected:
-            unvisited.setdefault(self.cell_of[statement], []).append(statement)
-        ordered: list[Statement] = []
+            unvisited_cells.setdefault(self.cell_of[statement], []).append(statement)
+        ordered_statements: list[Statement] = []
 
         def visit(cell: Cell) -> None:
-            if cell_statements := unvisited.pop(cell, None):
-                for earlier in self._cells_before.get(cell, ()):
-                    visit(earlier)
-                ordered.extend(cell_statements)
+            if cell_statements := unvisited_cells.pop(cell, None):
+                for earlier_cell in self._cells_before.get(cell, ()):
+                    visit(earlier_cell)
+                ordered_statements.extend(cell_statements)
 
-        for cell in list(unvisited):
+        for cell in list(unvisited_cells):
             visit(cell)
-        return ordered
+        return ordered_statements

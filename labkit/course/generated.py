@@ -64,27 +64,29 @@ def update(
     changes = Changes(written=[], removed=[], edited=[], conflicts=[])
     for name in sorted(names):
         path = folder / name
-        previous = digests.get(name)
-        wanted = _digest(files[name]) if name in files else None
-        current = _digest(path.read_bytes()) if path.exists() else None
+        previous_digest = digests.get(name)
+        wanted_digest = _digest(files[name]) if name in files else None
+        current_digest = _digest(path.read_bytes()) if path.exists() else None
 
-        if current == wanted:
-            digests[name] = wanted
-        elif current is None or current == previous:  # nobody's work can be lost
-            digests[name] = wanted
-            affected = changes.removed if wanted is None else changes.written
-            affected.append(name)
-        elif wanted == previous:
+        if current_digest == wanted_digest:
+            digests[name] = wanted_digest
+        elif (
+            current_digest is None or current_digest == previous_digest
+        ):  # nobody's work can be lost
+            digests[name] = wanted_digest
+            affected_names = changes.removed if wanted_digest is None else changes.written
+            affected_names.append(name)
+        elif wanted_digest == previous_digest:
             changes.edited.append(name)
         else:
             changes.conflicts.append(name)
 
     if not dry_run:
-        _apply(changes, folder, files, folder / manifest, digests)
+        _apply_changes(changes, folder, files, folder / manifest, digests)
     return changes
 
 
-def _apply(
+def _apply_changes(
     changes: Changes, folder: Path, files: Mapping[str, bytes], manifest: Path, digests: _Digests
 ) -> None:
     if not manifest.exists():
@@ -93,10 +95,12 @@ def _apply(
     for name in changes.written:
         _write_atomically(folder / name, files[name])
     for name in changes.removed:
-        _remove(folder, name)
+        _remove_file(folder, name)
 
-    remaining = {name: digest for name, digest in sorted(digests.items()) if digest is not None}
-    _write_atomically(manifest, json.dumps(remaining, indent=0).encode() + b"\n")
+    remaining_digests = {
+        name: digest for name, digest in sorted(digests.items()) if digest is not None
+    }
+    _write_atomically(manifest, json.dumps(remaining_digests, indent=0).encode() + b"\n")
 
 
 def _digest(content: bytes) -> str:
@@ -125,7 +129,7 @@ def _write_atomically(path: Path, content: bytes) -> None:
     os.replace(draft, path)
 
 
-def _remove(folder: Path, name: str) -> None:
+def _remove_file(folder: Path, name: str) -> None:
     """Remove a file, its compiled copies, and the folders that become empty."""
     path = folder / name
     for file in (path, *path.parent.glob(f"__pycache__/{path.stem}.*.pyc")):

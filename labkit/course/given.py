@@ -76,9 +76,11 @@ def given_messages(given: Iterable[Statement]) -> dict[str, GivenMessage]:
             case ast.ClassDef(name=name, bases=[base, *_], body=body) if (
                 ast.unparse(base) in fields_of
             ):
-                inherited = fields_of[ast.unparse(base)]
-                own = [ast.unparse(line.target) for line in body if isinstance(line, ast.AnnAssign)]
-                fields_of[name] = list(dict.fromkeys(inherited + own))
+                inherited_fields = fields_of[ast.unparse(base)]
+                own_fields = [
+                    ast.unparse(line.target) for line in body if isinstance(line, ast.AnnAssign)
+                ]
+                fields_of[name] = list(dict.fromkeys(inherited_fields + own_fields))
                 reads_of[name] = statement.reads
             case _:
                 used_by_code |= statement.reads

@@ -46,7 +46,7 @@ def write(
     """
     _check_target(course, target.resolve())
 
-    files = _read_public(course, [course.file, *included_files(course)])
+    files = _read_public_files(course, [course.file, *included_files(course)])
     files |= start_notebook(course)
     files |= extra or {}
     for owner in course.entries:
@@ -71,11 +71,15 @@ def warnings(course: Course, *, week: int | None = None, self_study: bool = Fals
     """Yield a warning for each lab in the handout that builds on an unreleased answer."""
     answers = _labs_with_answers(course, week, self_study)
     for lab in course.labs:
-        missing = [earlier.name for earlier in course.prerequisites(lab) if earlier not in answers]
-        if missing and _is_due(lab, week):
+        unreleased_labs = [
+            earlier_lab.name
+            for earlier_lab in course.prerequisites(lab)
+            if earlier_lab not in answers
+        ]
+        if unreleased_labs and _is_due(lab, week):
             yield (
-                f"{lab.name} builds on unreleased solutions ({', '.join(missing)}). Students must "
-                "pass those labs first, and grading uses your version of them, which they cannot "
+                f"{lab.name} builds on unreleased solutions ({', '.join(unreleased_labs)}). "
+                "Students must pass those labs first, and grading uses your version of them, which they cannot "
                 "test against. To release a solution, set `released = true` in course.toml."
             )
 
@@ -128,20 +132,22 @@ def _is_due(owner: Unit | Lab, week: int | None) -> bool:
 
 def _labs_with_answers(course: Course, week: int | None, self_study: bool) -> list[Lab]:
     """List the labs whose solved notebooks belong in the handout."""
-    due = [lab for lab in course.labs if _is_due(lab, week)]
-    built_on = {name for lab in due for name in lab.builds_on}
-    return [lab for lab in due if lab.released or (self_study and lab.name in built_on)]
+    due_labs = [lab for lab in course.labs if _is_due(lab, week)]
+    prerequisite_names = {name for lab in due_labs for name in lab.builds_on}
+    return [
+        lab for lab in due_labs if lab.released or (self_study and lab.name in prerequisite_names)
+    ]
 
 
 def _files_of(course: Course, owner: Unit | Lab) -> Files:
     """Return the files that students get for one unit or lab."""
-    files = _read_public(course, public_files(owner))
+    files = _read_public_files(course, public_files(owner))
     if course.root == PACKAGED:  # the course in a wheel has been released already
-        return files | _read_public(course, [owner.notebook])
+        return files | _read_public_files(course, [owner.notebook])
     return files | generated_files(course, owner)
 
 
-def _read_public(course: Course, paths: Iterable[Path]) -> Files:
+def _read_public_files(course: Course, paths: Iterable[Path]) -> Files:
     """Read files for the handout, and raise `CourseError` for one that holds a solution."""
     solutions = (course.root / "solutions").resolve()
     files: Files = {}
@@ -159,13 +165,13 @@ def _read_public(course: Course, paths: Iterable[Path]) -> Files:
 
 def _refuse_revealing_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
     """Raise `CourseError` if a lab's answer contains an earlier answer that is not handed out."""
-    if all(earlier in answers for earlier in course.prerequisites(lab)):
+    if all(earlier_lab in answers for earlier_lab in course.prerequisites(lab)):
         return
-    earlier = cells.continued_lab(cells.read(lab.solved))
-    if earlier and course.lab(earlier) not in answers:
+    earlier_lab = cells.continued_lab(cells.read(lab.solved))
+    if earlier_lab and course.lab(earlier_lab) not in answers:
         raise CourseError(
-            f"{course.file}: the solution to {lab.name} builds on the solution to {earlier}, and "
-            "reveals it. Release both or neither."
+            f"{course.file}: the solution to {lab.name} builds on the solution to {earlier_lab}, "
+            "and reveals it. Release both or neither."
         )
 
 

@@ -59,5 +59,10 @@ def _is_local(package: str) -> bool:
     spec = find_spec(package)
     if spec is None:
         return False
-    installed = (*site.getsitepackages(), site.getusersitepackages(), sys.prefix, sys.base_prefix)
-    return not (spec.origin or "").startswith(installed)
+    installation_folders = (
+        *site.getsitepackages(),
+        site.getusersitepackages(),
+        sys.prefix,
+        sys.base_prefix,
+    )
+    return not (spec.origin or "").startswith(installation_folders)

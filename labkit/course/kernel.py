@@ -103,15 +103,21 @@ def find_outdated_class(selected: Sequence[Statement], definitions: Definitions)
     for statement in selected:
         if not isinstance(statement.code, ast.ClassDef):
             continue
-        earlier = [other for other in selected if position[other] < position[statement]]
+        earlier_statements = [other for other in selected if position[other] < position[statement]]
         for name in sorted(statement.eager - statement.binds):
-            used = [other for other in earlier if name in other.binds]
-            latest = definitions.last(name)
-            if not used or latest is None or position[latest] <= position[statement]:
+            used_definitions = [other for other in earlier_statements if name in other.binds]
+            latest_definition = definitions.last(name)
+            if (
+                not used_definitions
+                or latest_definition is None
+                or position[latest_definition] <= position[statement]
+            ):
                 continue
             # A definition such as `class Raft(Raft)` extends the old value on purpose.
-            extends_old_value = name in latest.eager
-            if not extends_old_value and ast.dump(latest.code) != ast.dump(used[-1].code):
+            extends_old_value = name in latest_definition.eager
+            if not extends_old_value and ast.dump(latest_definition.code) != ast.dump(
+                used_definitions[-1].code
+            ):
                 return _ask_to_rerun(statement.code, name)
     return ""
 
@@ -128,16 +134,21 @@ def find_replaced_dependency(definition: Statement, notebook: Mapping[str, Any])
     if not isinstance(cls, type):
         return ""
 
-    for used in (*cls.__mro__[1:], *handlers.own(cls)):
-        current = notebook.get(used.__name__, used)
-        is_from_notebook = used.__module__ == cls.__module__
-        if is_from_notebook and isinstance(current, type) and not issubclass(current, used):
-            return _ask_to_rerun(definition.code, used.__name__)
+    for used_class in (*cls.__mro__[1:], *handlers.own(cls)):
+        current_class = notebook.get(used_class.__name__, used_class)
+        is_from_notebook = used_class.__module__ == cls.__module__
+        if (
+            is_from_notebook
+            and isinstance(current_class, type)
+            and not issubclass(current_class, used_class)
+        ):
+            return _ask_to_rerun(definition.code, used_class.__name__)
     return ""
 
 
-def _ask_to_rerun(outdated: FunctionOrClass, redefined: str) -> str:
+def _ask_to_rerun(outdated_definition: FunctionOrClass, redefined_name: str) -> str:
     return (
-        f"The cell that defines {redefined} has been rerun since you defined {outdated.name} (line "
-        f"{outdated.lineno}), which still uses the old {redefined}. Run your cell again."
+        f"The cell that defines {redefined_name} has been rerun since you defined "
+        f"{outdated_definition.name} (line {outdated_definition.lineno}), which still uses the old "
+        f"{redefined_name}. Run your cell again."
     )

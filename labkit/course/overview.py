@@ -149,8 +149,8 @@ def overview(path: str | None = None) -> Card:
     records = _load_records(PartScore, PassedStep, Answer)
     statuses = [_status(entry, records) for entry in entries if entry.notebook.is_file()]
     if not statuses:
-        empty = "This folder has no units or labs yet."
-        return Card(f"<p>{empty}</p>", empty)
+        empty_notice = "This folder has no units or labs yet."
+        return Card(f"<p>{empty_notice}</p>", empty_notice)
 
     upcoming = _next_to_work_on(statuses)
     prompt = _prompt(upcoming, statuses)
@@ -209,9 +209,9 @@ def _load_records(*kinds: type[Record]) -> list[Record]:
 def _entries_on_path(course: Course, path: str | None) -> list[Unit | Lab]:
     """List the units and labs on a path, or all of them for None, with each lab after its unit."""
     if path is None:
-        numbers = _all_unit_numbers(course)
+        unit_numbers = _all_unit_numbers(course)
     elif path in course.paths:
-        numbers = list(dict.fromkeys(course.paths[path]))
+        unit_numbers = list(dict.fromkeys(course.paths[path]))
     elif course.paths:
         paths = ", ".join(course.paths)
         raise CourseError(f"This course has no path {path!r}. Its paths are: {paths}.")
@@ -219,7 +219,7 @@ def _entries_on_path(course: Course, path: str | None) -> list[Unit | Lab]:
         raise CourseError(f"This course has no path {path!r}. Call overview() without one.")
 
     entries: list[Unit | Lab] = []
-    for number in numbers:
+    for number in unit_numbers:
         entries += [unit for unit in course.units if unit.number == number]
         entries += [lab for lab in course.labs if lab.unit == number]
     return entries
@@ -227,21 +227,21 @@ def _entries_on_path(course: Course, path: str | None) -> list[Unit | Lab]:
 
 def _all_unit_numbers(course: Course) -> list[int]:
     """List the units' numbers in course order, including the numbers that only labs have."""
-    numbers = [unit.number for unit in course.units]
+    unit_numbers = [unit.number for unit in course.units]
     for lab in course.labs:
-        if lab.unit not in numbers:
-            smaller = [number for number in numbers if number < lab.unit]
-            numbers.insert(len(smaller), lab.unit)
-    return numbers
+        if lab.unit not in unit_numbers:
+            smaller_numbers = [number for number in unit_numbers if number < lab.unit]
+            unit_numbers.insert(len(smaller_numbers), lab.unit)
+    return unit_numbers
 
 
 def _next_to_work_on(statuses: Sequence[Status]) -> Status | None:
     """Return the first incomplete entry from the latest work onwards, or else a skipped one."""
-    times = [status.updated for status in statuses]
-    latest = times.index(max(times))
+    update_times = [status.updated for status in statuses]
+    latest_index = update_times.index(max(update_times))
     # An entry without counts can never be completed, so the learner is not sent back to it.
-    skipped = [status for status in statuses[:latest] if status.counts]
-    for status in [*statuses[latest:], *skipped]:
+    skipped_statuses = [status for status in statuses[:latest_index] if status.counts]
+    for status in [*statuses[latest_index:], *skipped_statuses]:
         if not status.complete:
             return status
     return None
@@ -276,11 +276,11 @@ def _title(entry: Unit | Lab) -> str:
 def _unit_counts(unit: Unit, records: Sequence[Record]) -> dict[str, Count]:
     counts = {}
     if tasks := _first_arguments(unit, "step"):
-        passed = {record.name for record in records if isinstance(record, PassedStep)}
-        counts["tasks"] = Count(len(passed), len(tasks))
+        passed_tasks = {record.name for record in records if isinstance(record, PassedStep)}
+        counts["tasks"] = Count(len(passed_tasks), len(tasks))
     if questions := _first_arguments(unit, "predict"):
-        answered = {record.name for record in records if isinstance(record, Answer)}
-        counts["predictions"] = Count(len(answered), len(questions))
+        answered_questions = {record.name for record in records if isinstance(record, Answer)}
+        counts["predictions"] = Count(len(answered_questions), len(questions))
     return counts
 
 
@@ -321,8 +321,8 @@ def _first_arguments(entry: Unit | Lab, function: str) -> set[str]:
             continue
         for node in ast.walk(tree):
             match node:
-                case ast.Call(ast.Name(called), [ast.Constant(str(text)), *_]) if (
-                    called == function
+                case ast.Call(ast.Name(called_name), [ast.Constant(str(text)), *_]) if (
+                    called_name == function
                 ):
                     arguments.add(text)
     return arguments
@@ -343,8 +343,8 @@ def _totals(statuses: Sequence[Status]) -> str:
     for kind, noun in ((Unit, "units"), (Lab, "labs")):
         group = [status for status in statuses if isinstance(status.entry, kind)]
         if group:
-            completed = sum(status.complete for status in group)
-            totals.append(f"{completed} of {len(group)} {noun} complete")
+            completed_count = sum(status.complete for status in group)
+            totals.append(f"{completed_count} of {len(group)} {noun} complete")
 
     points = [status.counts["points"] for status in statuses if "points" in status.counts]
     if points:
@@ -355,11 +355,11 @@ def _totals(statuses: Sequence[Status]) -> str:
 
 
 def _notes(course: Course, entries: Sequence[Unit | Lab], path: str | None) -> Iterator[str]:
-    if later := [entry for entry in entries if not entry.notebook.is_file()]:
-        first_week = min(entry.week for entry in later)
+    if future_entries := [entry for entry in entries if not entry.notebook.is_file()]:
+        first_week = min(entry.week for entry in future_entries)
         yield (
-            f"Units and labs that are not in this folder yet: {len(later)}, from week {first_week} "
-            "onwards."
+            f"Units and labs that are not in this folder yet: {len(future_entries)}, from week "
+            f"{first_week} onwards."
         )
     if path is None and course.paths:
         calls = " or ".join(f'overview("{name}")' for name in course.paths)

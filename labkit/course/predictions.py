@@ -18,7 +18,7 @@ from labkit.view.kernel import main_loop
 from labkit.view.question import Question, QuestionPanel
 
 # The relative error up to which a typed number counts as close to the answer.
-CLOSE_ENOUGH = 0.1
+CLOSE_RELATIVE_ERROR = 0.1
 # Inserted into a figure's SVG. On a dark page it inverts the brightness and keeps the hues.
 _DARK_MODE_STYLE = (
     b"<style>@media (prefers-color-scheme:dark){svg{filter:invert(1) hue-rotate(180deg)}}</style>"
@@ -115,21 +115,21 @@ class Prediction:
         """The sealed explanation and the evidence, as HTML."""
         return sealed.rendered(sealed.explanation(self.question)) + self.evidence
 
-    def verdict(self, given: str) -> str:
+    def verdict(self, given_answer: str) -> str:
         """Return a sentence that compares the learner's answer with the correct one."""
-        truth = _format_answer(self.answer)
+        correct_answer = _format_answer(self.answer)
         if not self.is_numeric:
-            if given == str(self.answer):
-                return f"Correct: {truth}."
-            return f"You predicted “{given}”. The answer is “{truth}”."
+            if given_answer == str(self.answer):
+                return f"Correct: {correct_answer}."
+            return f"You predicted “{given_answer}”. The answer is “{correct_answer}”."
 
-        if float(given) == self.answer:
-            return f"Correct: {truth}."
-        comparison = f"You predicted {given}. The answer is {truth}"
-        error = abs(float(given) - self.answer)
+        if float(given_answer) == self.answer:
+            return f"Correct: {correct_answer}."
+        comparison = f"You predicted {given_answer}. The answer is {correct_answer}"
+        error = abs(float(given_answer) - self.answer)
         if self.options and error == min(abs(option - self.answer) for option in self.options):
             return f"{comparison}, so you chose the closest option."
-        if not self.options and error <= CLOSE_ENOUGH * abs(self.answer):
+        if not self.options and error <= CLOSE_RELATIVE_ERROR * abs(self.answer):
             return f"{comparison}, so you were close."
         return f"{comparison}."
 
@@ -157,8 +157,8 @@ class Prediction:
         if self.options:
             verdicts = {str(option): self.verdict(str(option)) for option in self.options}
         else:
-            truth = _format_answer(self.answer)
-            verdicts = {"Make a prediction, then click here": f"The answer is {truth}."}
+            correct_answer = _format_answer(self.answer)
+            verdicts = {"Make a prediction, then click here": f"The answer is {correct_answer}."}
         html = markup(_FOLDED_HTML, style=STYLE, verdicts=verdicts, explanation=self.explanation)
         return Card(str(html), self.text)
 
@@ -178,12 +178,12 @@ class _LivePrediction:
         self._show()
 
     def _show(self, warning: str = "") -> None:
-        saved = progress.load(progress.Answer, self._prediction.question, self._record_key)
-        if saved is None or not self._question.accepts(saved.given):
+        saved_answer = progress.load(progress.Answer, self._prediction.question, self._record_key)
+        if saved_answer is None or not self._question.accepts(saved_answer.given):
             self._panel.show([], self._question)
             return
 
-        cards = [self._prediction.revealed(saved.given)]
+        cards = [self._prediction.revealed(saved_answer.given)]
         if warning:
             cards.append(Card(str(markup("<p>{{ warning }}</p>", warning=warning)), warning))
         self._panel.show(cards, reset="Reset this prediction")

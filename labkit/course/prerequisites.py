@@ -57,8 +57,8 @@ def earlier(lab: str, *names: str) -> Any:
     else:
         raise CourseError(advice_to_pass(earlier_lab))
 
-    if missing := [name for name in names if name not in vars(module)]:
-        raise CourseError(f"the lab {lab!r} does not define {' or '.join(missing)}")
+    if missing_names := [name for name in names if name not in vars(module)]:
+        raise CourseError(f"the lab {lab!r} does not define {' or '.join(missing_names)}")
     if is_notebook(caller) and not sealed.solved():
         print(notice)
     values = tuple(vars(module)[name] for name in names)
@@ -132,9 +132,13 @@ def _extended_messages(lab: Lab, notebook: Mapping[str, Any]) -> set[str]:
     """
     given = given_messages(statements(given_source(lab)))
     own_module = f"passed.{lab.name}"
-    own = {name for name in given if getattr(notebook.get(name), "__module__", "") == own_module}
-    is_extended = any(list(notebook[name].__struct_fields__) != given[name].fields for name in own)
-    return own if is_extended else set()
+    own_messages = {
+        name for name in given if getattr(notebook.get(name), "__module__", "") == own_module
+    }
+    is_extended = any(
+        list(notebook[name].__struct_fields__) != given[name].fields for name in own_messages
+    )
+    return own_messages if is_extended else set()
 
 
 def _is_solution(statement: Statement, given: set[str]) -> bool:
@@ -190,8 +194,8 @@ def _solution_names(lab: Lab) -> list[str]:
 
 def as_module(names: Iterable[str], notebook: Mapping[str, Any]) -> str:
     """Return a standalone module with a notebook's definitions of these names and what they use."""
-    selected = Definitions(executed_cells(notebook)).select(names)
-    return "\n\n\n".join(statement.text for statement in selected) + "\n"
+    selected_statements = Definitions(executed_cells(notebook)).select(names)
+    return "\n\n\n".join(statement.text for statement in selected_statements) + "\n"
 
 
 def is_available(lab: Lab) -> bool:

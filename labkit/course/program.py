@@ -91,8 +91,10 @@ def assemble(
 
     definitions = Definitions(notebook, ignored, known=names_in_given)
     selected = definitions.select([*names, *extended_messages])
-    for cell, kept in groupby(selected, key=lambda statement: definitions.cell_of[statement]):
-        program.cells.append((cell.label, _source_to_run(cell, set(kept), notebook)))
+    for cell, kept_statements in groupby(
+        selected, key=lambda statement: definitions.cell_of[statement]
+    ):
+        program.cells.append((cell.label, _source_to_run(cell, set(kept_statements), notebook)))
     program.missing = [name for name in names if not definitions.positions_of(name)]
 
     if saved and (notes := list(_unused_candidates(notebook, selected, names, names_in_given))):
@@ -101,8 +103,8 @@ def assemble(
     return program, definitions
 
 
-def _source_to_run(cell: Cell, kept: set[Statement], notebook: Sequence[Cell]) -> str:
-    source = cell.only(kept)
+def _source_to_run(cell: Cell, kept_statements: set[Statement], notebook: Sequence[Cell]) -> str:
+    source = cell.only(kept_statements)
     # In IPython a `__future__` import also applies to all later cells.
     cells_so_far = notebook[: notebook.index(cell) + 1]
     if any(FUTURE_IMPORT in other.source for other in cells_so_far):
@@ -128,44 +130,52 @@ class _GivenCodeFilter:
         self._messages = given_messages(given)
         self._statements = [statement for cell in notebook for statement in cell.statements]
 
-        self._latest: dict[str, Statement] = {}  # the notebook's last definition of each name
+        self._latest_definitions: dict[
+            str, Statement
+        ] = {}  # the notebook's last definition of each name
         for statement in self._statements:
             if statement.replaces:
-                self._latest |= dict.fromkeys(statement.binds, statement)
+                self._latest_definitions |= dict.fromkeys(statement.binds, statement)
 
         given_trees = {ast.dump(statement.code) for statement in given}
-        self._copies = {
+        self._copies_of_given = {
             statement for statement in self._statements if ast.dump(statement.code) in given_trees
         }
-        self.ignored = set(self._copies)
+        self.ignored = set(self._copies_of_given)
 
     def ignore_undone_edits(self) -> None:
         """Ignore edits of given code that the learner has undone, but that the history retains."""
-        restored = {name for name, statement in self._latest.items() if statement in self._copies}
-        restored -= set(self._program.names)
+        restored_names = {
+            name
+            for name, statement in self._latest_definitions.items()
+            if statement in self._copies_of_given
+        }
+        restored_names -= set(self._program.names)
         for statement in self._statements:
-            if isinstance(statement.code, FunctionOrClass) and statement.binds <= restored:
+            if isinstance(statement.code, FunctionOrClass) and statement.binds <= restored_names:
                 self.ignored.add(statement)
 
     def ignore_redefinitions(self) -> None:
         """Ignore other versions of the given functions, constants and classes, except messages."""
-        protected = set()
+        protected_names = set()
         for statement in self._given:
             if isinstance(statement.code, _Definition) and "earlier" not in statement.eager:
-                protected |= statement.binds
-        protected -= {*self._program.names, *self._messages}
-        edited = sorted(name for name in protected if self._uses_learners_version(name))
+                protected_names |= statement.binds
+        protected_names -= {*self._program.names, *self._messages}
+        edited_names = sorted(name for name in protected_names if self._uses_learners_version(name))
 
         for statement in self._statements:
             extends_old_value = statement.binds & statement.eager  # as in `class Log(Log)`
-            if statement.replaces and statement.binds & protected and not extends_old_value:
+            if statement.replaces and statement.binds & protected_names and not extends_old_value:
                 self.ignored.add(statement)
 
-        if overridden := [name for name in edited if not self._uses_learners_version(name)]:
+        if overridden_names := [
+            name for name in edited_names if not self._uses_learners_version(name)
+        ]:
             self._program.ambiguous = True
             self._program.notes.append(
-                f"the lab provides {', '.join(overridden)}, so the course's version was used. The "
-                "notebook's version was edited, or is from an older release"
+                f"the lab provides {', '.join(overridden_names)}, so the course's version was "
+                "used. The notebook's version was edited, or is from an older release"
             )
 
     def review_messages(self) -> list[str]:
@@ -179,7 +189,7 @@ class _GivenCodeFilter:
         for name, message in self._messages.items():
             if not self._uses_learners_version(name):
                 continue
-            is_class = isinstance(self._latest[name].code, FunctionOrClass)
+            is_class = isinstance(self._latest_definitions[name].code, FunctionOrClass)
             objection = message.objection(versions[name].fields if is_class else ())
             if objection:
                 self._program.objections.append(objection)
@@ -191,12 +201,16 @@ class _GivenCodeFilter:
             return []
 
         # An unchanged message may contain an extended one, so its copy must be defined again too.
-        extensible = [name for name, message in self._messages.items() if not message.fixed]
-        self.ignored -= self._statements_binding(set(extensible)) & self._copies
-        return extensible
+        extensible_messages = [
+            name for name, message in self._messages.items() if not message.fixed
+        ]
+        self.ignored -= self._statements_binding(set(extensible_messages)) & self._copies_of_given
+        return extensible_messages
 
     def _uses_learners_version(self, name: str) -> bool:
-        return name in self._latest and self._latest[name] not in self.ignored
+        return (
+            name in self._latest_definitions and self._latest_definitions[name] not in self.ignored
+        )
 
     def _statements_binding(self, names: set[str]) -> set[Statement]:
         return {statement for statement in self._statements if statement.binds & names}
@@ -212,34 +226,36 @@ def _leftover_stubs(notebook: Sequence[Cell]) -> Iterator[Statement]:
         for statement in cell.statements:
             if not statement.replaces:
                 continue
-            gaps = len(PLACEHOLDER.findall(statement.text))
-            redefined = statement.binds - statement.eager
-            if any(gaps > fewest_gaps.get(name, gaps) for name in redefined):
+            gap_count = len(PLACEHOLDER.findall(statement.text))
+            redefined_names = statement.binds - statement.eager
+            if any(gap_count > fewest_gaps.get(name, gap_count) for name in redefined_names):
                 yield statement
             else:
-                fewest_gaps |= dict.fromkeys(statement.binds, gaps)
+                fewest_gaps |= dict.fromkeys(statement.binds, gap_count)
 
 
 def _unused_candidates(
     notebook: Sequence[Cell], selected: list[Statement], names: Sequence[str], given: set[str]
 ) -> Iterator[str]:
     """Yield a note for each cell that seems to hold a part of the answer but was not used."""
-    relevant = set(names)
-    chosen: dict[str, Statement] = {}  # the selected definition of each of the learner's names
+    relevant_names = set(names)
+    chosen_definitions: dict[
+        str, Statement
+    ] = {}  # the selected definition of each of the learner's names
     for statement in selected:
-        relevant |= statement.binds | statement.reads
+        relevant_names |= statement.binds | statement.reads
         if isinstance(statement.code, _Definition):
-            chosen |= dict.fromkeys(statement.binds - given, statement)
+            chosen_definitions |= dict.fromkeys(statement.binds - given, statement)
 
     for cell in notebook:
-        if cell.error and any(cell.defines(name) for name in relevant):
+        if cell.error and any(cell.defines(name) for name in relevant_names):
             yield f"{cell.label} does not compile and was not used: {cell.error}"
         for statement in cell.statements:
             is_unused = isinstance(statement.code, _Definition) and statement not in selected
             if not is_unused or PLACEHOLDER.search(statement.text):
                 continue
-            for name in statement.binds & chosen.keys():
-                if ast.dump(statement.code) != ast.dump(chosen[name].code):
+            for name in statement.binds & chosen_definitions.keys():
+                if ast.dump(statement.code) != ast.dump(chosen_definitions[name].code):
                     yield f"{name} is defined more than once; the one in {cell.label} was not used"
 
 
@@ -294,16 +310,16 @@ def saved_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> P
     """
     code_cells = []
     notes = []
-    for number, cell in enumerate(notebook["cells"], 1):
+    for cell_number, cell in enumerate(notebook["cells"], 1):
         is_code = cell.get("cell_type") == "code"
         if not is_code and cells.role(cell) != "solution":
             continue
         # JSON can hold lone surrogates, which Python cannot compile.
         text = cells.source_of(cell).encode(errors="replace").decode()
-        parsed = Cell.parse(f"cell {number}", text)
-        code_cells.append(parsed)
-        if not is_code and any(parsed.defines(name) for name in names):
-            notes.append(f"{parsed.label} is a Markdown or raw cell, and was read as code")
+        parsed_cell = Cell.parse(f"cell {cell_number}", text)
+        code_cells.append(parsed_cell)
+        if not is_code and any(parsed_cell.defines(name) for name in names):
+            notes.append(f"{parsed_cell.label} is a Markdown or raw cell, and was read as code")
 
     program, _ = assemble(lab, names, code_cells, saved=True)
     program.notes += notes

@@ -80,16 +80,16 @@ def record_lab(result: ExerciseResult, notebook: Container[str]) -> None:
     """Record the score of each part that was judged in the notebook with these globals."""
     for part in result.parts:
         share = part.points / part.max if part.max else 1.0
-        _record(PartScore(share, name=result.exercise, key=part.name), notebook)
+        _save_if_in_notebook(PartScore(share, name=result.exercise, key=part.name), notebook)
 
 
 def record_step(name: str, passed: bool, notebook: Container[str]) -> None:
     """Record the verdict on a step. A step that has passed once stays passed."""
     if passed:
-        _record(PassedStep(name=name), notebook)
+        _save_if_in_notebook(PassedStep(name=name), notebook)
 
 
-def _record(record: Record, namespace: Container[str]) -> None:
+def _save_if_in_notebook(record: Record, namespace: Container[str]) -> None:
     if not is_notebook(namespace):
         return  # an audit or a test is not a learner's progress
     if warning := save(record):
@@ -125,7 +125,7 @@ def save(record: Record) -> str:
 
 def load(kind: type[R], name: str, key: str = "") -> R | None:
     """Return the record of this class, name and key, or None if it is missing or damaged."""
-    return _read(kind, _folder(), _file_name(kind, name, key))
+    return _read_record(kind, _folder(), _file_name(kind, name, key))
 
 
 def load_all(kind: type[R]) -> list[R]:
@@ -137,7 +137,9 @@ def load_all(kind: type[R]) -> list[R]:
             file_names.update(os.listdir(folder))
 
     prefix = f"{kind.__name__}-"
-    records = [_read(kind, folder, name) for name in sorted(file_names) if name.startswith(prefix)]
+    records = [
+        _read_record(kind, folder, name) for name in sorted(file_names) if name.startswith(prefix)
+    ]
     return [record for record in records if record is not None]
 
 
@@ -165,7 +167,7 @@ def _file_name(kind: type[Record], name: str, key: str) -> str:
     return f"{kind.__name__}-{digest[:16]}.json"
 
 
-def _read(kind: type[R], folder: Path | None, file_name: str) -> R | None:
+def _read_record(kind: type[R], folder: Path | None, file_name: str) -> R | None:
     if folder is None or (folder, file_name) in _unsaved:
         record = _unsaved.get((folder, file_name))
         return record if isinstance(record, kind) else None

@@ -74,15 +74,15 @@ def _lab_files(course: Course, lab: Lab, solved: Any) -> dict[Path, str]:
 def _unit_files(unit: Unit, solved: Any) -> dict[Path, str]:
     notebook = cells.without_outputs(solved)
     try:
-        sealed = for_learners(notebook)
+        sealed_json = for_learners(notebook)
     except (cells.CellError, SyntaxError) as error:
         raise CourseError(f"{unit.solved}: {error}") from None
 
     texts = {}
-    if sealed:
-        for name in json.loads(sealed)["steps"]:
+    if sealed_json:
+        for name in json.loads(sealed_json)["steps"]:
             find_step(name)  # raises if the course has no check for the step
-        texts[unit.folder / "sealed.json"] = sealed
+        texts[unit.folder / "sealed.json"] = sealed_json
     texts[unit.notebook] = _serialize(notebook)
     return texts
 
@@ -103,10 +103,12 @@ def _validate_cells(lab: Lab, solved: Any) -> None:
             raise CourseError(
                 f"{where}: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}."
             )
-        checked = re.findall(r"""^(?:check|defend)\(\s*["']([^"']+)""", cell.source, re.MULTILINE)
-        if cell.cell_type == "code" and set(checked) - {lab.name}:
+        checked_labs = re.findall(
+            r"""^(?:check|defend)\(\s*["']([^"']+)""", cell.source, re.MULTILINE
+        )
+        if cell.cell_type == "code" and set(checked_labs) - {lab.name}:
             raise CourseError(
-                f"{where}: it checks the lab {checked[0]!r}. Change that name to {lab.name!r}."
+                f"{where}: it checks the lab {checked_labs[0]!r}. Change that name to {lab.name!r}."
             )
 
 
@@ -128,11 +130,11 @@ def _validate_code(course: Course, lab: Lab, solved: Any) -> None:
             )
 
     used_labs = labs_used_by(source)
-    if continued := cells.continued_lab(solved):
-        used_labs.append(continued)
-    declared = {earlier.name for earlier in course.prerequisites(lab)}
+    if continued_lab_name := cells.continued_lab(solved):
+        used_labs.append(continued_lab_name)
+    declared_labs = {earlier.name for earlier in course.prerequisites(lab)}
     for name in used_labs:
-        if name not in declared:
+        if name not in declared_labs:
             raise CourseError(
                 f"{lab.solved} uses the lab {name!r}. Add it to `builds_on` in {course.file}."
             )

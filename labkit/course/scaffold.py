@@ -38,9 +38,9 @@ def new_course(folder: Path, source: Path | None = None) -> Course:
         files = _files_to_copy(use_course(source))
 
     _refuse_existing(folder / name for name in files)
-    _create({folder / name: content for name, content in files.items()})
+    _create_files({folder / name: content for name, content in files.items()})
     if not (folder / ".gitignore").exists():
-        _create({folder / ".gitignore": GITIGNORE.encode()})
+        _create_files({folder / ".gitignore": GITIGNORE.encode()})
 
     course = use_course(folder)
     release.release(course)
@@ -77,21 +77,21 @@ def new_lab(course: Course, name: str, unit: int | None = None) -> Lab:
 
     # Parse the extended course.toml before changing it, so that an invalid entry leaves no trace.
     entry = f"\n[[labs]]\nname = {json.dumps(name)}\nunit = {unit}\nreleased = false\n"
-    extended = read_course(course.root, course.file.read_text(encoding="utf-8-sig") + entry)
-    lab = extended.lab(name)
+    extended_course = read_course(course.root, course.file.read_text(encoding="utf-8-sig") + entry)
+    lab = extended_course.lab(name)
     _refuse_existing([lab.folder, lab.solved.parent])
 
-    _create(_files_from_template(lab))
+    _create_files(_files_from_template(lab))
     with course.file.open("a", encoding="utf-8") as file:
         file.write(entry)
-    released = release.generated_files(extended, lab)
+    released = release.generated_files(extended_course, lab)
     generated.update(course.root, released, release.MANIFEST, prune=False)
     return lab
 
 
 def _next_unit_number(course: Course) -> int:
-    taken = [unit.number for unit in course.units] + [lab.unit for lab in course.labs]
-    return max(taken, default=0) + 1
+    taken_numbers = [unit.number for unit in course.units] + [lab.unit for lab in course.labs]
+    return max(taken_numbers, default=0) + 1
 
 
 def _files_from_template(lab: Lab) -> dict[Path, bytes]:
@@ -116,7 +116,7 @@ def _refuse_existing(paths: Iterable[Path]) -> None:
             )
 
 
-def _create(files: dict[Path, bytes]) -> None:
+def _create_files(files: dict[Path, bytes]) -> None:
     for path, content in files.items():
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(content)

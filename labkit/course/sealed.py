@@ -31,18 +31,18 @@ def _read_section(section: str) -> Mapping[str, Any]:
     if course is None:
         return {}
 
-    merged: dict[str, Any] = {}
+    merged_entries: dict[str, Any] = {}
     for unit in course.units:
         file = unit.folder / "sealed.json"
         if not file.exists():
             continue
         try:
-            merged |= json.loads(file.read_bytes())[section]
+            merged_entries |= json.loads(file.read_bytes())[section]
         except (ValueError, LookupError, TypeError):
             raise CourseError(
                 f"{file} is corrupt. Delete it and run `labkit release`, or download it again."
             ) from None
-    return merged
+    return merged_entries
 
 
 def explanation(question: str) -> str:

@@ -107,9 +107,9 @@ def step(name: str) -> Card:
     *earlier_steps, this_step = _steps_up_to(name)
     # This step may build on earlier ones that the learner has skipped.
     attempts = notebook.get(ATTEMPTS_VARIABLE, {})
-    for earlier in earlier_steps:
-        if earlier.name not in attempts and _is_unwritten(earlier, notebook):
-            _install_reference(earlier, notebook)
+    for earlier_step in earlier_steps:
+        if earlier_step.name not in attempts and _is_unwritten(earlier_step, notebook):
+            _install_reference(earlier_step, notebook)
     return check_step(this_step, notebook)
 
 
@@ -145,13 +145,15 @@ def check_step(check: StepCheck, notebook: dict[str, Any]) -> Card:
     attempts: dict[str, _Attempt] = notebook.setdefault(ATTEMPTS_VARIABLE, {})
 
     holds_reference = False
-    if previous := attempts.get(check.name):
-        in_place = [notebook.get(name) is value for name, value in previous.reference.items()]
+    if previous_attempt := attempts.get(check.name):
+        in_place = [
+            notebook.get(name) is value for name, value in previous_attempt.reference.items()
+        ]
         holds_reference = any(in_place)
-        if holds_reference and all(in_place) and cells == previous.cells:
+        if holds_reference and all(in_place) and cells == previous_attempt.cells:
             # The learner's cells are unchanged, and the reference code has replaced their objects,
             # so there is nothing new to check.
-            return previous.card
+            return previous_attempt.card
         del attempts[check.name]
 
     verdict = _verdict(check, notebook, holds_reference)
@@ -197,9 +199,11 @@ def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, 
         exec(compile(code, "<reference code>", "exec", dont_inherit=True), namespace)
     except Exception:
         return {}
-    defined = {name: value for name, value in namespace.items() if value is not notebook.get(name)}
-    notebook.update(defined)
-    return {name: defined[name] for name in check.writes if name in defined}
+    new_definitions = {
+        name: value for name, value in namespace.items() if value is not notebook.get(name)
+    }
+    notebook.update(new_definitions)
+    return {name: new_definitions[name] for name in check.writes if name in new_definitions}
 
 
 # --- Judging
@@ -266,13 +270,13 @@ def _python_mistake(check: StepCheck, notebook: Mapping[str, Any], failure: str)
     definitions = Definitions(executed_cells(notebook))
 
     # Search the learner's own cells, and the plain variables of other cells that they use.
-    searched = []
+    searched_statements = []
     for statement in definitions.select(check.writes):
         is_plain_variable = statement.replaces and statement.reads <= statement.eager
         if definitions.cell_of[statement] in own_cells or is_plain_variable:
-            searched.append(statement)
-    cells = dict.fromkeys(definitions.cell_of[statement] for statement in searched)
-    if mistake := find_mistake([cell.only(searched) for cell in cells], failure):
+            searched_statements.append(statement)
+    cells = dict.fromkeys(definitions.cell_of[statement] for statement in searched_statements)
+    if mistake := find_mistake([cell.only(searched_statements) for cell in cells], failure):
         return mistake
 
     for cell in own_cells:

@@ -108,7 +108,9 @@ def _first_argument(source: str, function: str) -> str:
     """
     for node in ast.walk(ast.parse(cells.python_only(source))):
         match node:
-            case ast.Call(func=ast.Name(id=called), args=[argument, *_]) if called == function:
+            case ast.Call(func=ast.Name(id=called_name), args=[argument, *_]) if (
+                called_name == function
+            ):
                 if isinstance(argument, ast.Constant) and isinstance(argument.value, str):
                     return argument.value
                 raise cells.CellError(

@@ -325,8 +325,8 @@ def _statement_by_line(source: str) -> dict[int, Any]:
     for node in ast.walk(tree):
         is_definition = isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef)
         if isinstance(node, _Statement) and not is_definition:
-            for number in _header_lines(node):
-                statements.setdefault(number, node)  # the outermost one wins
+            for line_number in _header_lines(node):
+                statements.setdefault(line_number, node)  # the outermost one wins
     return statements
 
 
@@ -339,9 +339,9 @@ def _header_nodes(statement: Any) -> list[Any]:
 def _header_lines(statement: Any) -> range:
     """Return the line numbers of a statement, without those of the statements nested in it."""
     start = statement.pattern if isinstance(statement, ast.match_case) else statement
-    ends = [getattr(node, "end_lineno", 0) for node in _header_nodes(statement)]
-    last = max([start.lineno, *ends])
-    return range(start.lineno, last + 1)
+    end_lines = [getattr(node, "end_lineno", 0) for node in _header_nodes(statement)]
+    last_line = max([start.lineno, *end_lines])
+    return range(start.lineno, last_line + 1)
 
 
 def _can_skip(branch: Any, line_number: int) -> bool:
@@ -370,12 +370,12 @@ def _values_read(header: list[Any], frame: FrameType) -> dict[str, str]:
     reads = [node for node in variables if isinstance(node.ctx, ast.Load) and node not in prefixes]
     reads.sort(key=lambda node: (node.lineno, node.col_offset))
 
-    rebound = _names_bound_in(header)
+    rebound_names = _names_bound_in(header)
     values = {}
     for node in reads:
         expression = ast.unparse(node)
         name, *path = expression.split(".")
-        if name in rebound or name not in frame.f_locals:
+        if name in rebound_names or name not in frame.f_locals:
             continue
         with suppress(AttributeError):
             text = readable(_follow_attributes(frame.f_locals[name], path))
@@ -417,10 +417,10 @@ def _follow_attributes(value: Any, path: list[str]) -> Any:
 def explanation(question: DefenceQuestion, execution: Execution) -> str:
     """Render the lines that decide the answer as an HTML table, in the order in which they ran."""
     lines = execution.lines
-    deciding = sorted(_deciding_lines(lines, question), key=lines.index)
+    deciding_lines = sorted(_deciding_lines(lines, question), key=lines.index)
     html = markup(
         _EXPLANATION_HTML,
-        rows=[_row(line, question) for line in deciding],
+        rows=[_table_row(line, question) for line in deciding_lines],
         remarks=_remarks(lines, question),
         cell_style=CELL_STYLE,
     )
@@ -463,21 +463,21 @@ def _deciding_lines(lines: list[Line], question: DefenceQuestion) -> list[Line]:
     conditions = [line.guard for line in effects if line.guard]
     if branches and (question.kind == "effects" or not effects):
         conditions.append(branches[0])  # the last branch may explain why nothing else happened
-    essential = [*effects, *conditions] or lines[-1:]
+    essential_lines = [*effects, *conditions] or lines[-1:]
 
     # If a loop repeats a line with the same outcome and effects, keep only the first repetition.
-    distinct = {}
-    for line in reversed(essential):
-        distinct[line.statement, line.outcome, *line.sent, *line.changed] = line
-    chosen = list(distinct.values())
+    distinct_lines = {}
+    for line in reversed(essential_lines):
+        distinct_lines[line.statement, line.outcome, *line.sent, *line.changed] = line
+    chosen_lines = list(distinct_lines.values())
 
     # A question about effects does not ask for values, so only the conditions' inputs matter.
-    inputs = _input_lines(conditions if question.kind == "effects" else essential)
+    inputs = _input_lines(conditions if question.kind == "effects" else essential_lines)
     for line in [*inputs, *branches]:
-        is_new = all(line.statement is not other.statement for other in chosen)
-        if is_new and len(chosen) < MAX_LINES:
-            chosen.append(line)
-    return chosen
+        is_new = all(line.statement is not other.statement for other in chosen_lines)
+        if is_new and len(chosen_lines) < MAX_LINES:
+            chosen_lines.append(line)
+    return chosen_lines
 
 
 def _effect_lines(lines: list[Line], question: DefenceQuestion) -> list[Line]:
@@ -523,7 +523,7 @@ def _is_informative(line: Line) -> bool:
     return bool(line.values) and not isinstance(line.statement.value, ast.Name | ast.Attribute)
 
 
-def _row(line: Line, question: DefenceQuestion) -> dict[str, str]:
+def _table_row(line: Line, question: DefenceQuestion) -> dict[str, str]:
     """Return the texts of one row of `_EXPLANATION_HTML`."""
     remarks = [line.outcome] if line.outcome else []
     if sent := set(line.sent) & set(question.sent):

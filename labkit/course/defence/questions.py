@@ -80,42 +80,48 @@ def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQu
         word: Seeds all choices. The same program and word give the same questions.
     """
     rng = random.Random(f"{exercise.name}/{word}")
-    remaining = collect_cases(exercise, build, rng)
-    penalty = {handler: _penalty(handler, cases, rng) for handler, cases in remaining.items()}
-    topic = {handler: _topic(handler, cases[0]) for handler, cases in remaining.items()}
+    remaining_cases = collect_cases(exercise, build, rng)
+    penalty = {
+        handler: _handler_penalty(handler, cases, rng) for handler, cases in remaining_cases.items()
+    }
+    topic = {handler: _topic(handler, cases[0]) for handler, cases in remaining_cases.items()}
 
     times_asked: Counter[Hashable] = Counter()
     asked_texts: set[str] = set()
-    kinds: list[Ask] = [_ask_effects, _ask_value]
-    while remaining:
-        handler = min(remaining, key=lambda handler: times_asked[topic[handler]] + penalty[handler])
+    question_kinds: list[Ask] = [_ask_effects, _ask_value]
+    while remaining_cases:
+        handler = min(
+            remaining_cases, key=lambda handler: times_asked[topic[handler]] + penalty[handler]
+        )
         is_restart = handler.cause == "boot"
-        attempts: list[Ask] = [_ask_restart] if is_restart else kinds * ATTEMPTS_PER_KIND
+        attempts: list[Ask] = [_ask_restart] if is_restart else question_kinds * ATTEMPTS_PER_KIND
         for ask in attempts:
-            question = ask(handler, remaining[handler], rng)
+            question = ask(handler, remaining_cases[handler], rng)
             if question is not None and question.text not in asked_texts:
                 break
         else:
-            del remaining[handler]
+            del remaining_cases[handler]
             continue
 
         times_asked[topic[handler]] += 1
         asked_texts.add(question.text)
-        kinds.reverse()  # the kinds take turns at being tried first
+        question_kinds.reverse()  # the kinds take turns at being tried first
         yield question
 
         # No step is asked about twice, and each class gets at most one question about restarts.
-        remaining[handler] = [case for case in remaining[handler] if case is not question.case]
-        if is_restart or not remaining[handler]:
-            del remaining[handler]
+        remaining_cases[handler] = [
+            case for case in remaining_cases[handler] if case is not question.case
+        ]
+        if is_restart or not remaining_cases[handler]:
+            del remaining_cases[handler]
 
 
-def _penalty(handler: Handler, cases: Sequence[Case], rng: random.Random) -> float:
+def _handler_penalty(handler: Handler, cases: Sequence[Case], rng: random.Random) -> float:
     """Return a number that is lower for handlers that make better questions."""
     penalty = 0.0
     if handler.cause == "boot":
         penalty += RESTART_PENALTY
-    elif len({_effects(case.step) for case in cases}) <= 2:
+    elif len({_describe_effects(case.step) for case in cases}) <= 2:
         penalty += FEW_OUTCOMES_PENALTY
     if "." in handler.name:
         penalty += PART_PENALTY
@@ -140,7 +146,7 @@ def _ask_effects(
     handler: Handler, cases: Sequence[Case], rng: random.Random
 ) -> DefenceQuestion | None:
     """Ask what a node sends and changes in a step."""
-    cases_by_outcome = _group_by(cases, lambda case: _effects(case.step))
+    cases_by_outcome = _group_by(cases, lambda case: _describe_effects(case.step))
     # Try twice as many outcomes as are needed, because some have no step that is easy to read.
     examples = {}
     for outcome in _shuffled(cases_by_outcome, rng)[: 2 * MAX_OPTIONS]:
@@ -154,8 +160,10 @@ def _ask_effects(
     outcomes = list(examples)
     sends = [sent for sent, _ in outcomes]
     changes = [changed for _, changed in outcomes]
-    recombined = _shuffled(product(sends, changes), rng)
-    candidates = dict.fromkeys([*outcomes, *recombined, ("sends nothing", "changes nothing")])
+    recombined_outcomes = _shuffled(product(sends, changes), rng)
+    candidates = dict.fromkeys(
+        [*outcomes, *recombined_outcomes, ("sends nothing", "changes nothing")]
+    )
     options = ["; ".join(outcome) for outcome in candidates][:MAX_OPTIONS]
 
     case = examples[outcomes[0]]
@@ -173,7 +181,7 @@ def _ask_effects(
     )
 
 
-def _effects(step: Step) -> tuple[str, str]:
+def _describe_effects(step: Step) -> tuple[str, str]:
     """Describe a step's outcome, as in ("sends Vote(granted=True)", "changes term")."""
     sent = [_kind_with_flags(envelope) for envelope in step.sent]
     return f"sends {join_names(sent)}", f"changes {join_names(step.changed)}"
@@ -221,15 +229,15 @@ class Variable(NamedTuple):
 
         if not values or any(value != values[0] for value in values):
             return None
-        if any(type(item) is float for item in _walk(values[0])):
+        if any(type(item) is float for item in _nested_values(values[0])):
             return None
-        text = _format(values[0])
+        text = _format_value(values[0])
         return text if len(text) <= MAX_OPTION_LENGTH else None
 
     def sources(self, step: Step) -> frozenset[str]:
         """Return the step's inputs that already held the value, so that it may be a mere copy."""
         value = self.value(step)
-        return frozenset(name for name, text in _inputs(step).items() if text == value)
+        return frozenset(name for name, text in _step_inputs(step).items() if text == value)
 
 
 def _ask_value(
@@ -279,8 +287,8 @@ def _pick_computing_step(
     variable: Variable, cases: Sequence[Case], rng: random.Random
 ) -> Case | None:
     """Pick a step in which to ask for a variable, or return None if its value is trivial."""
-    usable = [case for case in cases if variable.value(case.step) is not None]
-    values = {str(variable.value(case.step)) for case in usable}
+    usable_cases = [case for case in cases if variable.value(case.step) is not None]
+    values = {str(variable.value(case.step)) for case in usable_cases}
     if len(values) < 2:
         return None  # it is constant
 
@@ -289,16 +297,18 @@ def _pick_computing_step(
     if is_sent_by_timer and all(value.startswith("'") for value in values):
         return None
 
-    by_sources = _group_by(usable, lambda case: variable.sources(case.step))
-    if frozenset.intersection(*by_sources):
+    cases_by_sources = _group_by(usable_cases, lambda case: variable.sources(case.step))
+    if frozenset.intersection(*cases_by_sources):
         return None  # it is always copied from the same input
 
     old_value = f"self.{variable.name}"
-    changing = [group for sources, group in by_sources.items() if old_value not in sources]
-    if changing and rng.random() < CHANGED_VALUE_SHARE:
-        group = rng.choice(changing)
+    changing_groups = [
+        group for sources, group in cases_by_sources.items() if old_value not in sources
+    ]
+    if changing_groups and rng.random() < CHANGED_VALUE_SHARE:
+        group = rng.choice(changing_groups)
     else:
-        group = rng.choice(list(by_sources.values()))
+        group = rng.choice(list(cases_by_sources.values()))
     return _pick_readable(group, rng)
 
 
@@ -320,12 +330,16 @@ def _value_options(
     nearest_values = [value for value in values if value]
     answer = nearest_values[0]  # the nearest step is the case itself
 
-    inputs = _inputs(case.step)
-    same_name = [text for name, text in inputs.items() if name.rpartition(".")[2] == variable.name]
-    copied = [text for text in nearest_values if text in inputs.values() and text != answer]
-    adjacent = _adjacent_integers(int(answer), rng) if answer.isdigit() else []
+    inputs = _step_inputs(case.step)
+    same_name_values = [
+        text for name, text in inputs.items() if name.rpartition(".")[2] == variable.name
+    ]
+    copied_values = [text for text in nearest_values if text in inputs.values() and text != answer]
+    adjacent_values = _adjacent_integers(int(answer), rng) if answer.isdigit() else []
 
-    options = dict.fromkeys([answer, *same_name, *copied[:1], *adjacent, *nearest_values])
+    options = dict.fromkeys(
+        [answer, *same_name_values, *copied_values[:1], *adjacent_values, *nearest_values]
+    )
     return [option for option in options if len(option) <= MAX_OPTION_LENGTH][:MAX_OPTIONS]
 
 
@@ -339,18 +353,18 @@ def _adjacent_integers(answer: int, rng: random.Random) -> list[str]:
     return [str(number) for number in numbers]
 
 
-def _inputs(step: Step) -> dict[str, str]:
+def _step_inputs(step: Step) -> dict[str, str]:
     """Return the values that a step starts from as text, by names such as "self.term"."""
-    inputs = {f"self.{name}": _format(value) for name, value in step.before.items()}
+    inputs = {f"self.{name}": _format_value(value) for name, value in step.before.items()}
     inputs["self.id"] = repr(step.node)
     if step.message is None:
         return inputs
 
-    for message in filter(_is_message, _walk(step.message.fields)):
+    for message in filter(_is_message, _nested_values(step.message.fields)):
         for name, value in message.items():
-            inputs[f"{message['$']}.{name}"] = _format(value)
+            inputs[f"{message['$']}.{name}"] = _format_value(value)
     inputs["sender"] = repr(step.message.sender)
-    inputs["message"] = _format(step.message.fields)
+    inputs["message"] = _format_value(step.message.fields)
     return inputs
 
 
@@ -366,12 +380,14 @@ def _ask_restart(
     without the contents of the disk.
     """
     restarts = _survival_by_restart(cases)
-    observed = {observation for _, survives in restarts for observation in survives.items()}
+    observations = {observation for _, survives in restarts for observation in survives.items()}
 
     pairs_by_outcome: dict[tuple[bool, bool], list[tuple[Case, str, str]]] = defaultdict(list)
     for case, survives in restarts:
-        consistent = [name for name in survives if (name, not survives[name]) not in observed]
-        for first, second in combinations(consistent, 2):
+        consistent_names = [
+            name for name in survives if (name, not survives[name]) not in observations
+        ]
+        for first, second in combinations(consistent_names, 2):
             pairs_by_outcome[survives[first], survives[second]].append((case, first, second))
     if not pairs_by_outcome:
         return None
@@ -409,10 +425,10 @@ def _survival_by_restart(boots: Sequence[Case]) -> list[tuple[Case, dict[str, bo
     restarts = []
     for case in boots:
         before = case.step.before
-        initial = initial_states.get((case.run, case.step.node), before)
+        initial_state = initial_states.get((case.run, case.step.node), before)
         survives = {}
         for name in sorted(before):
-            if before[name] != initial[name] and _is_reliable(name, before):
+            if before[name] != initial_state[name] and _is_reliable(name, before):
                 survives[name] = before[name] == case.step.after[name]
         restarts.append((case, survives))
     return restarts
@@ -425,7 +441,7 @@ def _describe_event(step: Step) -> str:
     if step.message is None:
         return f"At {step.time:.3f} s, the timer `{step.timer}` fires on {step.node}."
     return (
-        f"At {step.time:.3f} s, {step.node} receives `{_format(step.message.fields)}` from "
+        f"At {step.time:.3f} s, {step.node} receives `{_format_value(step.message.fields)}` from "
         f"{step.message.sender}."
     )
 
@@ -443,14 +459,16 @@ def _is_reliable(name: str, state: Fields) -> bool:
 def _pick_readable(cases: Sequence[Case], rng: random.Random) -> Case | None:
     """Pick a random step with a short message, preferably of a node with little state."""
     sample = _shuffled(cases, rng)[:READABILITY_SAMPLE_SIZE]
-    readable = [case for case in sample if len(_describe_event(case.step)) <= MAX_EVENT_LENGTH]
-    if not readable:
+    readable_cases = [
+        case for case in sample if len(_describe_event(case.step)) <= MAX_EVENT_LENGTH
+    ]
+    if not readable_cases:
         return None
 
     def excess_state(case: Case) -> int:
-        return max(0, len(_format(case.step.before)) - COMFORTABLE_STATE_LENGTH)
+        return max(0, len(_format_value(case.step.before)) - COMFORTABLE_STATE_LENGTH)
 
-    case = min(readable, key=excess_state)
+    case = min(readable_cases, key=excess_state)
     return None if is_unused_reply(case) else case
 
 
@@ -459,28 +477,28 @@ def _is_message(value: Any) -> bool:
     return isinstance(value, dict) and "$" in value
 
 
-def _format(value: Any) -> str:
+def _format_value(value: Any) -> str:
     """Write plain data in Python's notation."""
     if isinstance(value, list):
-        return "[" + ", ".join(_format(item) for item in value) + "]"
+        return "[" + ", ".join(_format_value(item) for item in value) + "]"
     if _is_message(value):
-        fields = [f"{name}={_format(item)}" for name, item in value.items() if name != "$"]
+        fields = [f"{name}={_format_value(item)}" for name, item in value.items() if name != "$"]
         return f"{value['$']}({', '.join(fields)})"
     if isinstance(value, dict):
         # The keys are sorted, because their order may depend on the hash seed.
-        items = [f"{key!r}: {_format(value[key])}" for key in sorted(value)]
+        items = [f"{key!r}: {_format_value(value[key])}" for key in sorted(value)]
         return "{" + ", ".join(items) + "}"
     return repr(value)
 
 
-def _walk(value: Any) -> Iterator[Any]:
+def _nested_values(value: Any) -> Iterator[Any]:
     """Yield plain data and every value that is nested in it."""
     yield value
     if isinstance(value, dict):
         value = list(value.values())
     if isinstance(value, list):
         for item in value:
-            yield from _walk(item)
+            yield from _nested_values(item)
 
 
 def _group_by(cases: Iterable[Case], key: Callable[[Case], T]) -> dict[T, list[Case]]:

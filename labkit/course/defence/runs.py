@@ -109,7 +109,7 @@ def collect_cases(
     shuffled_parts = rng.sample(parts, len(parts))
 
     cases: dict[Handler, list[Case]] = defaultdict(list)
-    events = 0
+    event_count = 0
     for part in islice(cycle(shuffled_parts), MAX_RUNS):
         run = _run_quietly(part, build, seed=rng.randrange(1 << 30))
         roles = part.roles or dict.fromkeys(run.trace.nodes, exercise.nodes[0])
@@ -117,8 +117,8 @@ def collect_cases(
         for handler, case in _cases_in(run, learner_roles):
             cases[handler].append(case)
 
-        events += len(run.trace)
-        if events > MAX_EVENTS:
+        event_count += len(run.trace)
+        if event_count > MAX_EVENTS:
             break
     return cases
 
@@ -143,13 +143,13 @@ def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler,
         roles: The class name of each node to consider, by id.
     """
     first_error = next(run.trace.select("error"), None)
-    end = len(run.trace) if first_error is None else first_error.seq
+    end_seq = len(run.trace) if first_error is None else first_error.seq
 
     roles = dict(roles)
     crashed_mid_step: set[str] = set()
     clean_crashes: dict[str, int] = {}  # the seq of each node's crash, if it came between steps
     for step in read_steps(run.trace):
-        if step.seq >= end:
+        if step.seq >= end_seq:
             return
         node = str(step.node)
 
@@ -165,8 +165,8 @@ def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler,
         elif node in roles and step.cause == "boot":
             is_first_boot = not step.before
             if is_first_boot or node in clean_crashes:
-                begins = clean_crashes.pop(node, step.first)
-                yield Handler(roles[node], "boot", ""), Case(run, step, begins)
+                first_seq = clean_crashes.pop(node, step.first)
+                yield Handler(roles[node], "boot", ""), Case(run, step, first_seq)
         elif node in roles and _has_named_cause(step):
             name = step.timer if step.message is None else step.message.kind
             yield Handler(roles[node], step.cause, name), Case(run, step, step.first)
@@ -191,5 +191,5 @@ def is_unused_reply(case: Case) -> bool:
     except LabkitError:  # the program is not deterministic
         return True
     delivery = case.run.trace[step.first]
-    delivered = [message for message in messages if message.id == delivery.id]
-    return all(message.envelope.reply is not None for message in delivered)
+    delivered_messages = [message for message in messages if message.id == delivery.id]
+    return all(message.envelope.reply is not None for message in delivered_messages)

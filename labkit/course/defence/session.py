@@ -120,56 +120,63 @@ class Defence:
         self._build = build
         self._loop = loop
         self._panel = QuestionPanel(loop, self._on_answer, self._on_reset)
-        self._asked: list[DefenceQuestion] = []
+        self._asked_questions: list[DefenceQuestion] = []
         self._answers: list[str] = []
         self._cards: list[Card] = []
 
     def resume(self, letters: str = "") -> None:
         """Go on to the first question that neither `letters` nor a recorded answer covers."""
-        saved = progress.load(progress.DefenceState, self.exercise.name, self._record_key)
+        saved_state = progress.load(progress.DefenceState, self.exercise.name, self._record_key)
         is_practice = self.word is None
-        if saved is None or (saved.finished and is_practice and not letters):
-            saved = progress.DefenceState(seed=secrets.token_hex(8), name=self.exercise.name)
+        if saved_state is None or (saved_state.finished and is_practice and not letters):
+            saved_state = progress.DefenceState(seed=secrets.token_hex(8), name=self.exercise.name)
 
-        self._seed = self.word or saved.seed
-        self._remaining = islice(questions(self.exercise, self._build, self._seed), QUESTION_COUNT)
-        self._asked = []
+        self._seed = self.word or saved_state.seed
+        self._remaining_questions = islice(
+            questions(self.exercise, self._build, self._seed), QUESTION_COUNT
+        )
+        self._asked_questions = []
         self._answers = []
         self._cards = []
         self._show_waiting()
 
-        for index, question in enumerate(self._remaining):
-            self._asked.append(question)
+        for index, question in enumerate(self._remaining_questions):
+            self._asked_questions.append(question)
             answer = None
             if index < len(letters):
                 answer = _options_by_letter(question).get(letters[index])
-            elif index < len(saved.codes):
-                answer = _decode_answer(question, saved.codes[index])
+            elif index < len(saved_state.codes):
+                answer = _decode_answer(question, saved_state.codes[index])
             if answer is None:
                 break
-            self._accept(answer)
+            self._accept_answer(answer)
         self._save_and_show()
 
-        answered = len(self._answers)
-        if answered < len(letters) and answered < len(self._asked):
-            raise CourseError(f"Question {len(self._asked)} has no option {letters[answered]}.")
+        answer_count = len(self._answers)
+        if answer_count < len(letters) and answer_count < len(self._asked_questions):
+            raise CourseError(
+                f"Question {len(self._asked_questions)} has no option {letters[answer_count]}."
+            )
 
     def result(self) -> Card:
         """Return the score or, if there is a word, the code to hand in."""
         if self.word is not None:
-            code = answer_code(self._asked, self._answers)
+            code = answer_code(self._asked_questions, self._answers)
             return _card(f"Defence of {self.exercise.name}, {self.word}: {code}", _CODE_HTML)
 
-        missed = []
-        for question, given in zip(self._asked, self._answers, strict=True):
-            if given != question.answer:
-                missed.append(question.about)
-        score = f"{len(self._asked) - len(missed)} of {len(self._asked)} answers are correct."
-        to_review = [sealed.rendered(handler) for handler in dict.fromkeys(missed)]
+        missed_topics = []
+        for question, given_answer in zip(self._asked_questions, self._answers, strict=True):
+            if given_answer != question.answer:
+                missed_topics.append(question.about)
+        score = (
+            f"{len(self._asked_questions) - len(missed_topics)} of {len(self._asked_questions)} "
+            "answers are correct."
+        )
+        to_review = [sealed.rendered(handler) for handler in dict.fromkeys(missed_topics)]
         return _card(score, _SCORE_HTML, to_review=to_review)
 
-    def _accept(self, answer: str) -> None:
-        question = self._asked[-1]
+    def _accept_answer(self, answer: str) -> None:
+        question = self._asked_questions[-1]
         self._answers.append(answer)
         if self.word is None:
             card = revealed(question, answer)
@@ -179,15 +186,15 @@ class Defence:
         self._cards.append(card)
 
     def _on_answer(self, answer: str) -> None:
-        self._accept(answer)
+        self._accept_answer(answer)
         self._show_waiting()
         # Finding the next question takes a while, so let the verdict appear first.
         self._loop.call_soon(self._ask_next)
 
     def _ask_next(self) -> None:
-        question = next(self._remaining, None)
+        question = next(self._remaining_questions, None)
         if question is not None:
-            self._asked.append(question)
+            self._asked_questions.append(question)
         self._save_and_show()
 
     def _on_reset(self) -> None:
@@ -202,17 +209,20 @@ class Defence:
 
     def _save_and_show(self) -> None:
         """Record the answers so far, and show them with the open question or the result."""
-        if not self._asked:
+        if not self._asked_questions:
             self._panel.show([_no_questions(self.exercise)])
             return
 
-        finished = len(self._answers) == len(self._asked)
-        answered = zip(self._asked, self._answers, strict=False)
+        finished = len(self._answers) == len(self._asked_questions)
+        answered_questions = zip(self._asked_questions, self._answers, strict=False)
         state = progress.DefenceState(
             name=self.exercise.name,
             key=self._record_key,
             seed=self._seed,
-            codes=tuple(answer_code([question], [given]) for question, given in answered),
+            codes=tuple(
+                answer_code([question], [given_answer])
+                for question, given_answer in answered_questions
+            ),
             finished=finished,
         )
         if warning := progress.save(state):
@@ -231,16 +241,18 @@ class Defence:
             self._panel.show(self._cards, self._open_question(), reset=reset_label)
 
     def _open_question(self) -> Question:
-        question = self._asked[-1]
-        html = question_html(question, number=len(self._asked))
+        question = self._asked_questions[-1]
+        html = question_html(question, number=len(self._asked_questions))
         return Question(html, question.options, self._static_options(question))
 
     def _static_options(self, question: DefenceQuestion) -> Card:
         """Return the options for a page without widgets, with the call that answers by letter."""
         arguments = [self.exercise.name] if self.word is None else [self.exercise.name, self.word]
-        quoted = ", ".join(json.dumps(argument, ensure_ascii=False) for argument in arguments)
-        letters_so_far = _letters(self._asked[:-1], self._answers)
-        call = f'defend({quoted}, answers="{letters_so_far}?")'
+        quoted_arguments = ", ".join(
+            json.dumps(argument, ensure_ascii=False) for argument in arguments
+        )
+        letters_so_far = _answer_letters(self._asked_questions[:-1], self._answers)
+        call = f'defend({quoted_arguments}, answers="{letters_so_far}?")'
 
         options = [f"{letter}. {option}" for letter, option in _options_by_letter(question).items()]
         advice = "To answer, replace the question mark with your letter, and run:"
@@ -263,7 +275,7 @@ def answer_code(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str
     """
     texts = "\n".join("\n".join([question.text, *question.options]) for question in asked)
     digest = hashlib.sha256(texts.encode()).hexdigest()
-    return f"{_letters(asked, answers)}-{digest[:4]}"
+    return f"{_answer_letters(asked, answers)}-{digest[:4]}"
 
 
 def _decode_answer(question: DefenceQuestion, code: str) -> str | None:
@@ -277,9 +289,12 @@ def _decode_answer(question: DefenceQuestion, code: str) -> str | None:
     return None
 
 
-def _letters(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str:
-    answered = zip(asked, answers, strict=True)
-    return "".join(LETTERS[question.options.index(given)] for question, given in answered)
+def _answer_letters(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str:
+    answered_questions = zip(asked, answers, strict=True)
+    return "".join(
+        LETTERS[question.options.index(given_answer)]
+        for question, given_answer in answered_questions
+    )
 
 
 def _options_by_letter(question: DefenceQuestion) -> dict[str, str]:
@@ -315,8 +330,10 @@ def revealed(question: DefenceQuestion, given: str | None) -> Card:
         given: The learner's answer, or None in a solved notebook.
     """
     if given is None:
-        others = " / ".join(option for option in question.options if option != question.answer)
-        verdict = f"Correct answer: {question.answer}. (Other options: {others}.)"
+        other_options = " / ".join(
+            option for option in question.options if option != question.answer
+        )
+        verdict = f"Correct answer: {question.answer}. (Other options: {other_options}.)"
     elif given == question.answer:
         verdict = f"Correct: {given}."
     else:

@@ -67,7 +67,7 @@ def replayed_state(case: Case) -> str:
     for prefix, node in node_and_parts(cluster, case.step.node).items():
         rows += [(prefix + name, readable(value)) for name, value in _attributes(node)]
     if case.step.cause == "boot":
-        return _table(case, rows)  # the disk would give away what survives the restart
+        return _state_table(case, rows)  # the disk would give away what survives the restart
 
     rows += _disk_rows(process, rows)
     rows.append(("peers", readable(process.peers)))
@@ -77,16 +77,16 @@ def replayed_state(case: Case) -> str:
     else:
         rows += _reply_rows(case, cluster, process)
     rows += _coroutine_rows(process)
-    return _table(case, rows)
+    return _state_table(case, rows)
 
 
 def recorded_state(case: Case) -> str:
     """Render the public attributes before the step as HTML. This needs only the trace."""
     rows = [(name, brief(value, MAX_VALUE_LENGTH)) for name, value in case.step.before.items()]
-    return _table(case, rows)
+    return _state_table(case, rows)
 
 
-def _table(case: Case, rows: Iterable[Row]) -> str:
+def _state_table(case: Case, rows: Iterable[Row]) -> str:
     node = case.step.node
     html = markup(
         _STATE_HTML,
@@ -123,14 +123,14 @@ def readable(value: Any) -> str:
     """Format a value on one line. Return "" for a function, a node or a random generator."""
     if callable(value) or isinstance(value, Node | Random):
         return ""
-    text = _format(value, MAX_DEPTH)
+    text = _format_value(value, MAX_DEPTH)
     if len(text) <= MAX_VALUE_LENGTH:
         return text
     half = MAX_VALUE_LENGTH // 2
     return f"{text[:half]} … {text[-half:]}"
 
 
-def _format(value: Any, depth: int) -> str:
+def _format_value(value: Any, depth: int) -> str:
     """Like `repr`, but with rounded floats, sorted sets, and the attributes of plain objects."""
     cls = type(value)
     if isinstance(value, Timer):
@@ -143,7 +143,8 @@ def _format(value: Any, depth: int) -> str:
 
     if depth and isinstance(value, dict):
         pairs = [
-            f"{_format(key, depth - 1)}: {_format(item, depth - 1)}" for key, item in value.items()
+            f"{_format_value(key, depth - 1)}: {_format_value(item, depth - 1)}"
+            for key, item in value.items()
         ]
         return "{" + ", ".join(pairs) + "}"
     if depth and cls in BRACKETS and value:
@@ -151,7 +152,7 @@ def _format(value: Any, depth: int) -> str:
     if cls.__repr__ is not object.__repr__ and not callable(value):
         return without_addresses(repr(value))
     if depth and _is_plain_object(value):
-        fields = [f"{name}={_format(item, depth - 1)}" for name, item in vars(value).items()]
+        fields = [f"{name}={_format_value(item, depth - 1)}" for name, item in vars(value).items()]
         return f"{cls.__name__}({', '.join(fields)})"
     return f"<{cls.__name__}>"
 
@@ -159,7 +160,7 @@ def _format(value: Any, depth: int) -> str:
 def _format_collection(collection: Any, depth: int) -> str:
     """Format a list, a tuple or a set that is not empty."""
     items = in_order(collection) if isinstance(collection, set) else collection
-    text = ", ".join(_format(item, depth - 1) for item in items)
+    text = ", ".join(_format_value(item, depth - 1) for item in items)
     if isinstance(collection, tuple) and len(collection) == 1:
         text += ","
     brackets = BRACKETS[type(collection)]
@@ -186,14 +187,16 @@ def _attributes(node: Node) -> Iterator[tuple[str, Any]]:
 
 def _disk_rows(process: Process, attribute_rows: list[Row]) -> list[Row]:
     """List the disk's contents, except long values that the attributes show already."""
-    shown = {text for _, text in attribute_rows}
+    shown_texts = {text for _, text in attribute_rows}
     for value in vars(process.node).values():
         if _is_plain_object(value):
-            shown.add(readable(vars(value)))
+            shown_texts.add(readable(vars(value)))
 
     rows = [(f"disk[{key!r}]", readable(value)) for key, value in process.disk.items()]
     return [
-        (name, text) for name, text in rows if len(text) <= MAX_REPEATED_LENGTH or text not in shown
+        (name, text)
+        for name, text in rows
+        if len(text) <= MAX_REPEATED_LENGTH or text not in shown_texts
     ]
 
 
@@ -211,8 +214,10 @@ def _timer_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]
 def _reply_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]:
     """Yield a row if the arriving message answers a pending `call`, which the trace omits."""
     event = case.run.trace[case.step.first]
-    arriving = [message for message in in_flight(cluster.network) if message.id == event.id]
-    call = arriving[0].envelope.reply if arriving else None
+    arriving_messages = [
+        message for message in in_flight(cluster.network) if message.id == event.id
+    ]
+    call = arriving_messages[0].envelope.reply if arriving_messages else None
     if call is None or not process.awaits_reply(call):
         return
 

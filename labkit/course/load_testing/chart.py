@@ -77,15 +77,18 @@ def draw(history: History, outages: Sequence[Outage], rate: float, seconds: floa
         seconds: How long requests were sent.
     """
     operations = [op for op in history if op.time is not None]
-    answered = [op for op in operations if op.type == "ok"]
-    window = max(MIN_WINDOW_SECONDS, seconds / MAX_WINDOWS)
-    by_request_time = _latencies_by_window(answered, window, time_of=lambda op: op.time)
-    by_reply_time = _latencies_by_window(answered, window, time_of=lambda op: op.end)
-    throughputs = {number: len(replies) / window for number, replies in by_reply_time.items()}
+    answered_ops = [op for op in operations if op.type == "ok"]
+    window_seconds = max(MIN_WINDOW_SECONDS, seconds / MAX_WINDOWS)
+    by_request_time = _latencies_by_window(answered_ops, window_seconds, time_of=lambda op: op.time)
+    by_reply_time = _latencies_by_window(answered_ops, window_seconds, time_of=lambda op: op.end)
+    throughputs = {
+        window_index: len(replies) / window_seconds
+        for window_index, replies in by_reply_time.items()
+    }
 
-    max_time = max([seconds, *(op.end or 0.0 for op in answered)])
+    max_time = max([seconds, *(op.end or 0.0 for op in answered_ops)])
     max_throughput = max([rate, *throughputs.values()]) * THROUGHPUT_HEADROOM
-    max_latency = max([MIN_LATENCY_RANGE, *(latency(op) for op in answered)])
+    max_latency = max([MIN_LATENCY_RANGE, *(latency(op) for op in answered_ops)])
     time_scale = _Scale(max_time, start=PLOT_LEFT, end=PLOT_RIGHT)
     throughput_scale = _Scale(max_throughput, start=THROUGHPUT_BOTTOM, end=THROUGHPUT_TOP)
     latency_scale = _Scale(
@@ -93,15 +96,15 @@ def draw(history: History, outages: Sequence[Outage], rate: float, seconds: floa
     )
 
     elements = [
-        *(_outage(outage, time_scale) for outage in outages),
-        *_axis(throughput_scale, "replies per second"),
-        *_axis(latency_scale, "latency"),
+        *(_draw_outage(outage, time_scale) for outage in outages),
+        *_draw_axis(throughput_scale, "replies per second"),
+        *_draw_axis(latency_scale, "latency"),
         *_latency_grid(latency_scale),
         *_time_ticks(time_scale),
-        *_throughput_bars(throughputs, window, time_scale, throughput_scale),
+        *_throughput_bars(throughputs, window_seconds, time_scale, throughput_scale),
         *_offered_load(rate, throughput_scale),
         *_request_dots(operations, time_scale, latency_scale),
-        *_percentile_curves(by_request_time, window, time_scale, latency_scale),
+        *_percentile_curves(by_request_time, window_seconds, time_scale, latency_scale),
         *_legend(),
     ]
     return (
@@ -113,13 +116,13 @@ def draw(history: History, outages: Sequence[Outage], rate: float, seconds: floa
 
 
 def _latencies_by_window(
-    answered: Iterable[Op], window: float, time_of: Callable[[Op], float | None]
+    answered_ops: Iterable[Op], window_seconds: float, time_of: Callable[[Op], float | None]
 ) -> dict[int, list[float]]:
     """Group the latencies by the number of the window that contains `time_of(op)`."""
     latencies: dict[int, list[float]] = defaultdict(list)
-    for op in answered:
-        number = int((time_of(op) or 0.0) / window)
-        latencies[number].append(latency(op))
+    for op in answered_ops:
+        window_index = int((time_of(op) or 0.0) / window_seconds)
+        latencies[window_index].append(latency(op))
     return latencies
 
 
@@ -136,7 +139,7 @@ def _round_up(value: float, factors: Sequence[float] = (1, 2, 5)) -> float:
 # --- The parts of the chart
 
 
-def _outage(outage: Outage, time_scale: _Scale) -> str:
+def _draw_outage(outage: Outage, time_scale: _Scale) -> str:
     """Shade the time in which a server was down, and label its start."""
     left = time_scale(outage.start)
     right = time_scale(outage.end)
@@ -145,16 +148,16 @@ def _outage(outage: Outage, time_scale: _Scale) -> str:
         f'<rect x="{left:.1f}" y="{top:.0f}" width="{right - left:.1f}" '
         f'height="{LATENCY_BOTTOM - top:.0f}" opacity=".6" {ink(fill="fault-soft")}/>'
     )
-    edge = _line((left, top), (left, LATENCY_BOTTOM), "fault", 'stroke-width="1.5"')
+    edge = _svg_line((left, top), (left, LATENCY_BOTTOM), "fault", 'stroke-width="1.5"')
 
     label = f"✗ {outage.server}, the leader" if outage.was_leader else f"✗ {outage.server}"
     anchor = 'text-anchor="end"' if left > WIDTH - OUTAGE_LABEL_WIDTH else ""
-    return shade + edge + _text(left, top - 6, label, "fault", f'font-weight="600" {anchor}')
+    return shade + edge + _svg_text(left, top - 6, label, "fault", f'font-weight="600" {anchor}')
 
 
-def _axis(scale: _Scale, title: str) -> Iterator[str]:
+def _draw_axis(scale: _Scale, title: str) -> Iterator[str]:
     yield _horizontal_line(scale.start, "line")
-    yield _text(6, scale.end - 6, title)
+    yield _svg_text(6, scale.end - 6, title)
 
 
 def _latency_grid(scale: _Scale) -> Iterator[str]:
@@ -162,25 +165,28 @@ def _latency_grid(scale: _Scale) -> Iterator[str]:
     for value, label_offset in ((scale.maximum / 2, 4), (scale.maximum, 10)):
         y = scale(value)
         yield _horizontal_line(y, "line", 'opacity=".35"')
-        yield _text(
+        yield _svg_text(
             PLOT_LEFT - 6, y + label_offset, format_duration(value), attributes='text-anchor="end"'
         )
 
 
 def _time_ticks(scale: _Scale) -> Iterator[str]:
     interval = _round_up(scale.maximum / MAX_TIME_TICKS)
-    for number in range(int(scale.maximum / interval) + 1):
-        time = number * interval
+    for tick_index in range(int(scale.maximum / interval) + 1):
+        time = tick_index * interval
         label = f"{time:g} s"
-        yield _text(scale(time), LATENCY_BOTTOM + 16, label, attributes='text-anchor="middle"')
+        yield _svg_text(scale(time), LATENCY_BOTTOM + 16, label, attributes='text-anchor="middle"')
 
 
 def _throughput_bars(
-    throughputs: dict[int, float], window: float, time_scale: _Scale, throughput_scale: _Scale
+    throughputs: dict[int, float],
+    window_seconds: float,
+    time_scale: _Scale,
+    throughput_scale: _Scale,
 ) -> Iterator[str]:
-    for number, throughput in throughputs.items():
-        left = time_scale(number * window)
-        right = time_scale((number + 1) * window)
+    for window_index, throughput in throughputs.items():
+        left = time_scale(window_index * window_seconds)
+        right = time_scale((window_index + 1) * window_seconds)
         width = max(right - left - 1, 0.5)  # a gap of one pixel separates the bars
         top = throughput_scale(throughput)
         yield (
@@ -192,7 +198,7 @@ def _throughput_bars(
 def _offered_load(rate: float, throughput_scale: _Scale) -> Iterator[str]:
     y = throughput_scale(rate)
     yield _horizontal_line(y, "text", 'stroke-dasharray="2 3"')
-    yield _text(PLOT_LEFT - 6, y + 4, f"{rate:g}", attributes='text-anchor="end"')
+    yield _svg_text(PLOT_LEFT - 6, y + 4, f"{rate:g}", attributes='text-anchor="end"')
 
 
 def _request_dots(
@@ -205,16 +211,19 @@ def _request_dots(
             y = latency_scale(latency(op))
             yield f'<circle cx="{x:.1f}" cy="{y:.1f}" r="1.8" opacity=".55" {ink(fill="blue")}/>'
         else:
-            yield _text(x, LATENCY_TOP + 8, "×", "fault", 'text-anchor="middle"')
+            yield _svg_text(x, LATENCY_TOP + 8, "×", "fault", 'text-anchor="middle"')
 
 
 def _percentile_curves(
-    latencies: dict[int, list[float]], window: float, time_scale: _Scale, latency_scale: _Scale
+    latencies: dict[int, list[float]],
+    window_seconds: float,
+    time_scale: _Scale,
+    latency_scale: _Scale,
 ) -> Iterator[str]:
     for curve in (P99, MEDIAN):
         points = []
-        for number, values in sorted(latencies.items()):
-            x = time_scale((number + 0.5) * window)
+        for window_index, values in sorted(latencies.items()):
+            x = time_scale((window_index + 0.5) * window_seconds)
             y = latency_scale(percentile(sorted(values), curve.share))
             points.append(f"{x:.1f},{y:.1f}")
         style = f"{curve.attributes} {ink(stroke=curve.colour)}"
@@ -224,17 +233,17 @@ def _percentile_curves(
 def _legend() -> Iterator[str]:
     symbol_y = LEGEND_BASELINE - 4
     yield f'<circle cx="{PLOT_LEFT + 4}" cy="{symbol_y}" r="2.5" {ink(fill="blue")}/>'
-    yield _text(PLOT_LEFT + 14, LEGEND_BASELINE, "one request")
+    yield _svg_text(PLOT_LEFT + 14, LEGEND_BASELINE, "one request")
     for curve, x in ((MEDIAN, PLOT_LEFT + 110), (P99, PLOT_LEFT + 290)):
-        yield _line((x, symbol_y), (x + 26, symbol_y), curve.colour, curve.attributes)
-        yield _text(x + 34, LEGEND_BASELINE, curve.label)
-    yield _text(PLOT_LEFT + 506, LEGEND_BASELINE, "× no reply", "fault")
+        yield _svg_line((x, symbol_y), (x + 26, symbol_y), curve.colour, curve.attributes)
+        yield _svg_text(x + 34, LEGEND_BASELINE, curve.label)
+    yield _svg_text(PLOT_LEFT + 506, LEGEND_BASELINE, "× no reply", "fault")
 
 
 # --- SVG elements
 
 
-def _text(x: float, y: float, text: str, colour: str = "muted", attributes: str = "") -> str:
+def _svg_text(x: float, y: float, text: str, colour: str = "muted", attributes: str = "") -> str:
     svg = markup(
         _TEXT_SVG,
         x=f"{x:.1f}",
@@ -246,7 +255,7 @@ def _text(x: float, y: float, text: str, colour: str = "muted", attributes: str 
     return str(svg)
 
 
-def _line(
+def _svg_line(
     start: tuple[float, float], end: tuple[float, float], colour: str, attributes: str = ""
 ) -> str:
     x1, y1 = start
@@ -256,4 +265,4 @@ def _line(
 
 
 def _horizontal_line(y: float, colour: str, attributes: str = "") -> str:
-    return _line((PLOT_LEFT, y), (PLOT_RIGHT, y), colour, attributes)
+    return _svg_line((PLOT_LEFT, y), (PLOT_RIGHT, y), colour, attributes)

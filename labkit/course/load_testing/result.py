@@ -72,9 +72,9 @@ class LoadResult(Displayable):
             if fault["f"] != "kill":
                 continue
             server = fault["value"]
-            later = [other for other in faults[index:] if other["value"] == server]
-            restarts = [other["time"] for other in later if other["f"] == "start"]
-            end = restarts[0] if restarts else math.inf
+            later_faults = [other for other in faults[index:] if other["value"] == server]
+            restart_times = [other["time"] for other in later_faults if other["f"] == "start"]
+            end = restart_times[0] if restart_times else math.inf
             outages.append(Outage(server, was_leader="role" in fault, start=fault["time"], end=end))
         return outages
 
@@ -106,35 +106,40 @@ class LoadResult(Displayable):
         return image(svg, description)
 
     def _describe_requests(self) -> str:
-        total = len(self.history)
+        request_count = len(self.history)
         if not self.answered:
-            return f"{total} requests, none of them answered."
+            return f"{request_count} requests, none of them answered."
 
-        unanswered = total - len(self.answered)
-        outcome = f"{unanswered} of them unanswered" if unanswered else "all of them answered"
+        unanswered_count = request_count - len(self.answered)
+        outcome = (
+            f"{unanswered_count} of them unanswered" if unanswered_count else "all of them answered"
+        )
         p50 = format_duration(self.percentile(0.5))
         p99 = format_duration(self.percentile(0.99))
         maximum = format_duration(self.latencies[-1])
-        return f"{total} requests, {outcome}. Latency: p50 {p50}, p99 {p99}, maximum {maximum}."
+        return (
+            f"{request_count} requests, {outcome}. Latency: p50 {p50}, p99 {p99}, maximum "
+            f"{maximum}."
+        )
 
     def _describe_outage(self, outage: Outage) -> str:
         is_numbered = outage.server[-1].isdecimal()  # "n2 was killed", but "The master was killed"
         subject = outage.server if is_numbered else f"The {outage.server}"
         if outage.was_leader:
             subject += ", the leader,"
-        kill = f"{subject} was killed at {outage.start:.1f} s"
+        kill_sentence = f"{subject} was killed at {outage.start:.1f} s"
         if math.isfinite(outage.end):
-            kill += f" and restarted at {outage.end:.1f} s"
+            kill_sentence += f" and restarted at {outage.end:.1f} s"
 
         gap = self._longest_gap_after(outage.start)
         usual_gap = self._longest_gap_after(0.0)  # before the first kill
         if math.isinf(gap):
-            return f"{kill}. No request was served after that."
+            return f"{kill_sentence}. No request was served after that."
         if gap > max(NOTICEABLE_GAP, SIGNIFICANT_RATIO * usual_gap):
-            return f"{kill}. The service was unavailable for {gap:.2f} s."
+            return f"{kill_sentence}. The service was unavailable for {gap:.2f} s."
         return (
-            f"{kill}. The service stayed available: the longest gap between two replies was "
-            f"{format_duration(gap)}."
+            f"{kill_sentence}. The service stayed available: the longest gap between two replies "
+            f"was {format_duration(gap)}."
         )
 
     def _longest_gap_after(self, time: float) -> float:

@@ -77,8 +77,10 @@ class LoadTest:
         self.over = False
         self._fault_events: list[Event] = []
         self._down_since: dict[str, float] = {}
-        self._restarting: set[str] = set()  # the servers that run again but do not listen yet
-        self._last_fetch = 0.0
+        self._restarting_servers: set[str] = (
+            set()
+        )  # the servers that run again but do not listen yet
+        self._last_fetch_time = 0.0
 
     def __enter__(self) -> LoadTest:
         self.processes = self.service.processes(self.fsync)
@@ -87,7 +89,7 @@ class LoadTest:
             self._generator = self.processes.connect(GENERATOR_ID)
             self._wait_for_leader()
             self._generator.send(StartLoad(self.rate, self.seconds))
-            self._started = time.monotonic()
+            self._start_time = time.monotonic()
         except BaseException:
             self.processes.close()
             raise
@@ -100,7 +102,7 @@ class LoadTest:
     @property
     def now(self) -> float:
         """The seconds since the first request."""
-        return time.monotonic() - self._started
+        return time.monotonic() - self._start_time
 
     @property
     def leader(self) -> str | None:
@@ -124,8 +126,8 @@ class LoadTest:
             self._supervise(server)
         while self.planned_kills and self._is_due(self.planned_kills[0]):
             self.kill(self.planned_kills.pop(0).victim)
-        if self.now >= self._last_fetch + FETCH_INTERVAL:
-            self._last_fetch = self.now
+        if self.now >= self._last_fetch_time + FETCH_INTERVAL:
+            self._last_fetch_time = self.now
             self._fetch_events()
 
     def result(self) -> LoadResult:
@@ -148,19 +150,19 @@ class LoadTest:
 
     def _supervise(self, server: str) -> None:
         """Notice that a server has died or is back, and restart it when its time has come."""
-        if server in self._restarting:
+        if server in self._restarting_servers:
             if self.processes.listens(server):
                 self._record_restart(server)
         elif server in self._down_since:
             if self.now >= self._down_since[server] + self.back:
                 self.processes.start(server)
-                self._restarting.add(server)
+                self._restarting_servers.add(server)
         elif not self.processes.runs(server):
             self._record_kill(server, was_leader=False)  # it has crashed, or was killed by hand
 
     def _record_kill(self, server: str, was_leader: bool) -> None:
         self._down_since[server] = self.now
-        self._restarting.discard(server)
+        self._restarting_servers.discard(server)
         event = self._fault_event("kill", server)
         if was_leader:
             event["role"] = "leader"
@@ -168,7 +170,7 @@ class LoadTest:
 
     def _record_restart(self, server: str) -> None:
         del self._down_since[server]
-        self._restarting.discard(server)
+        self._restarting_servers.discard(server)
         self._fault_events.append(self._fault_event("start", server))
 
     def _fault_event(self, action: str, server: str) -> Event:
@@ -213,12 +215,13 @@ def _default_kills(service: Service, seconds: float) -> list[Kill]:
 
 def _validated_kills(service: Service, kills: Sequence[tuple[str, float]]) -> list[Kill]:
     """Return the kills in order of time, or raise `LabkitError` if a victim cannot be killed."""
-    allowed = list(service.load.servers)
+    allowed_victims = list(service.load.servers)
     if service.load.role:
-        allowed.append("leader")
+        allowed_victims.append("leader")
     for victim, _ in kills:
-        if victim not in allowed:
+        if victim not in allowed_victims:
             raise LabkitError(
-                f"{victim!r} cannot be killed in {service.name}: choose one of {', '.join(allowed)}"
+                f"{victim!r} cannot be killed in {service.name}: choose one of "
+                f"{', '.join(allowed_victims)}"
             )
     return sorted((Kill(*pair) for pair in kills), key=lambda kill: kill.time)

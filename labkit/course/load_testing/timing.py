@@ -30,17 +30,17 @@ def latency(op: Op) -> float:
     return (op.end or 0.0) - (op.time or 0.0)
 
 
-def percentile(ordered: Sequence[float], share: float) -> float:
+def percentile(sorted_values: Sequence[float], share: float) -> float:
     """Return a nearest-rank percentile of sorted values, or NaN if there are none.
 
     Args:
-        ordered: The values, in ascending order.
+        sorted_values: The values, in ascending order.
         share: Which percentile, from 0 to 1.
     """
-    if not ordered:
+    if not sorted_values:
         return math.nan
-    rank = max(1, math.ceil(share * len(ordered)))
-    return ordered[rank - 1]
+    rank = max(1, math.ceil(share * len(sorted_values)))
+    return sorted_values[rank - 1]
 
 
 def format_duration(seconds: float) -> str:
