@@ -107,7 +107,7 @@ class Client:
     def __init__(self, cluster: ClientHost, id: str, prepare: PrepareRequest):
         self.id = id
         self._cluster = cluster
-        self._prepare = prepare
+        self._prepare_client_process = prepare
         self.operations: list[Operation] = []
         self._pending: Operation | None = None
 
@@ -131,7 +131,7 @@ class Client:
                 f"{self.id} is still waiting for a reply from {self._pending.to}; run the cluster "
                 "for longer, or use another client"
             )
-        process = self._prepare(self.id, to, msg, timeout)
+        process = self._prepare_client_process(self.id, to, msg, timeout)
         operation = Operation(self.id, len(self.operations) + 1, to, msg, self._cluster.now)
         self.operations.append(operation)
         self._pending = operation

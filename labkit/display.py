@@ -25,16 +25,20 @@ COLOURS = {
     "soft": ("i", "#e4eef6", "#1f3242"),
     "fault-soft": ("w", "#fbe6dc", "#46291c"),
 }
-_LIGHT = ";".join(f"--{variable}:{light}" for variable, light, _ in COLOURS.values())
-_DARK = ";".join(f"--{variable}:{dark}" for variable, _, dark in COLOURS.values())
-SVG_STYLE = f"<style>svg{{{_LIGHT}}}@media(prefers-color-scheme:dark){{svg{{{_DARK}}}}}</style>"
+_LIGHT_CSS = ";".join(f"--{variable}:{light}" for variable, light, _ in COLOURS.values())
+_DARK_CSS = ";".join(f"--{variable}:{dark}" for variable, _, dark in COLOURS.values())
+SVG_STYLE = (
+    f"<style>svg{{{_LIGHT_CSS}}}@media(prefers-color-scheme:dark){{svg{{{_DARK_CSS}}}}}</style>"
+)
 
 # Selectors that several rules share. `[class][class]` matches the same elements, but raises the
 # specificity above that of the notebook's own rules for tables.
-_WITH_TABLE = ":is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report)[class][class]"
-_PICTURE = ":is(.labkit-poster,.labkit-still)"
-_JUDGEMENT = ":is(.labkit-verdict,.labkit-report,.labkit-result)"
-_REPORT_OR_STILL = ":is(.labkit-report,.labkit-still)"
+_TABLE_OWNER_SELECTOR = (
+    ":is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report)[class][class]"
+)
+_PICTURE_SELECTOR = ":is(.labkit-poster,.labkit-still)"
+_JUDGEMENT_SELECTOR = ":is(.labkit-verdict,.labkit-report,.labkit-result)"
+_REPORT_OR_STILL_SELECTOR = ":is(.labkit-report,.labkit-still)"
 
 # The style sheet, as (selector, declarations). Pictures are <img> elements, because even an
 # untrusted notebook shows those. The SVG inside follows the `color-scheme` of its <img>.
@@ -43,7 +47,7 @@ _RULES = [
         ":is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report,.labkit-result)",
         "font:14px/1.5 system-ui,sans-serif; max-width:60rem",
     ),
-    (_PICTURE, "font-size:13px;line-height:1.4"),
+    (_PICTURE_SELECTOR, "font-size:13px;line-height:1.4"),
     (
         ":is(.labkit-poster,.labkit-still,.labkit-verdict) img",
         "display:block;max-width:100%;height:auto;border-radius:8px",
@@ -60,28 +64,31 @@ _RULES = [
         ),
         "color-scheme:dark",
     ),
-    (f"{_WITH_TABLE} table", "border-collapse:collapse; margin:.4em 0;font-size:12.5px"),
-    (f"{_WITH_TABLE} tr", "background:none"),
+    (f"{_TABLE_OWNER_SELECTOR} table", "border-collapse:collapse; margin:.4em 0;font-size:12.5px"),
+    (f"{_TABLE_OWNER_SELECTOR} tr", "background:none"),
     (
-        f"{_WITH_TABLE} :is(th,td)",
+        f"{_TABLE_OWNER_SELECTOR} :is(th,td)",
         (
             "text-align:left; padding:2px 12px 2px 0;border:0;border-bottom:1px solid #8884;"
             "font-weight:400;vertical-align:top;background:none"
         ),
     ),
-    (f"{_PICTURE}[class][class] tbody th", "font-weight:650"),
+    (f"{_PICTURE_SELECTOR}[class][class] tbody th", "font-weight:650"),
     (
-        f"{_PICTURE}[class][class] td.changed",
+        f"{_PICTURE_SELECTOR}[class][class] td.changed",
         "background:#e6ac0044;border-bottom:2px solid #b87a00",
     ),
-    (f"{_PICTURE} p", "margin:.3em 0"),
+    (f"{_PICTURE_SELECTOR} p", "margin:.3em 0"),
     (
         ".labkit-poster .alarm",
         "border:1px solid #b84300;border-radius:6px;padding:4px 10px;margin:4px 0",
     ),
-    (f"{_JUDGEMENT} .said", "border-left:4px solid #767676;padding:.15em .8em; margin:.3em 0"),
-    (f"{_JUDGEMENT} .holds", "border-color:#009e73"),
-    (f"{_JUDGEMENT} .violated", "border-color:#d55e00"),
+    (
+        f"{_JUDGEMENT_SELECTOR} .said",
+        "border-left:4px solid #767676;padding:.15em .8em; margin:.3em 0",
+    ),
+    (f"{_JUDGEMENT_SELECTOR} .holds", "border-color:#009e73"),
+    (f"{_JUDGEMENT_SELECTOR} .violated", "border-color:#d55e00"),
     (".labkit-result .partly", "border-color:#e69f00"),
     (".labkit-result h4", "margin:.2em 0 .6em;font-size:1.05em"),
     (".labkit-result .points", "float:right;font-variant-numeric:tabular-nums"),
@@ -99,8 +106,8 @@ _RULES = [
     ('.labkit-result .scores span[class=""]', "border-color:#767676"),
     (".labkit-result .why", "margin:.25em 0"),
     (".labkit-verdict[class][class] :is(th,td:first-child)", "white-space:nowrap"),
-    (f"{_REPORT_OR_STILL} .more", "font-size:13px;margin:.2em 0"),
-    (f"{_REPORT_OR_STILL} .when", "font-variant-numeric:tabular-nums;white-space:nowrap"),
+    (f"{_REPORT_OR_STILL_SELECTOR} .more", "font-size:13px;margin:.2em 0"),
+    (f"{_REPORT_OR_STILL_SELECTOR} .when", "font-variant-numeric:tabular-nums;white-space:nowrap"),
     (
         ".labkit-report[class][class] td:first-child",
         "font-variant-numeric:tabular-nums;text-align:right;white-space:nowrap",
@@ -111,7 +118,7 @@ _RULES = [
         'body[data-jp-theme-light="false"] .labkit-report[class][class] tr.fault td',
         "color:var(--jp-error-color1,#ff8a4c)",
     ),
-    (f"{_REPORT_OR_STILL} code", "background:none;padding:0;color:inherit"),
+    (f"{_REPORT_OR_STILL_SELECTOR} code", "background:none;padding:0;color:inherit"),
     (
         ":is(.labkit-report,.labkit-still,.labkit-result) pre",
         (
@@ -156,8 +163,8 @@ def markup(template: str, /, **values: Any) -> Markup:
 def _compile(template: str) -> Template:
     import jinja2  # A late import keeps `import labkit` fast.
 
-    joined = "".join(line.strip() for line in template.splitlines())
-    return jinja2.Template(joined, autoescape=True, undefined=jinja2.StrictUndefined)
+    one_line_template = "".join(line.strip() for line in template.splitlines())
+    return jinja2.Template(one_line_template, autoescape=True, undefined=jinja2.StrictUndefined)
 
 
 def ink(**colours: str) -> str:

@@ -156,35 +156,35 @@ def _compile_flatness_test(kind: type[Message], hints: dict[str, Any]) -> Callab
     conditions = []
     namespace: dict[str, Any] = {}
     for index, field in enumerate(kind.__struct_fields__):
-        allowed = _allowed_scalars(hints.get(field))
-        if not allowed:
+        allowed_types = _allowed_scalars(hints.get(field))
+        if not allowed_types:
             return lambda message: False
 
-        value = f"message.{field}"
-        is_union = len(allowed) > 1
+        field_source = f"message.{field}"
+        is_union = len(allowed_types) > 1
         if is_union:
-            namespace[f"types_{index}"] = allowed
-            conditions.append(f"type({value}) in types_{index}")
+            namespace[f"types_{index}"] = allowed_types
+            conditions.append(f"type({field_source}) in types_{index}")
         else:
-            namespace[f"type_{index}"] = allowed[0]
-            conditions.append(f"type({value}) is type_{index}")
+            namespace[f"type_{index}"] = allowed_types[0]
+            conditions.append(f"type({field_source}) is type_{index}")
 
-        for scalar in allowed:
-            if is_small := _size_condition(scalar, value):
+        for scalar in allowed_types:
+            if size_test := _size_condition(scalar, field_source):
                 if is_union:
-                    is_small = f"(type({value}) is not {scalar.__name__} or {is_small})"
-                conditions.append(is_small)
+                    size_test = f"(type({field_source}) is not {scalar.__name__} or {size_test})"
+                conditions.append(size_test)
 
     expression = " and ".join(conditions) or "True"
     return eval(f"lambda message: {expression}", namespace)  # type: ignore[no-any-return]
 
 
-def _size_condition(scalar: type, value: str) -> str | None:
-    """Return source code that tests whether `value` is small, or None if its type always is."""
+def _size_condition(scalar: type, field_source: str) -> str | None:
+    """Return source code that tests whether `field_source` is small, or None if its type always is."""
     if scalar is int:
-        return f"{MIN_INT} <= {value} <= {MAX_INT}"
+        return f"{MIN_INT} <= {field_source} <= {MAX_INT}"
     if scalar in (str, bytes):
-        return f"len({value}) <= {_MAX_UNCHECKED_LENGTH}"
+        return f"len({field_source}) <= {_MAX_UNCHECKED_LENGTH}"
     return None
 
 
@@ -206,7 +206,7 @@ def _validated_copy(message: Message) -> Message:
         encoded = _encode(message)
         copy = _decoders[kind](encoded)
     except Exception as error:
-        raise MessageError(_explain(message, error)) from None
+        raise MessageError(_explain_unsendable(message, error)) from None
 
     if len(encoded) > MAX_MESSAGE_BYTES:
         raise MessageError(
@@ -227,7 +227,7 @@ def _validated_copy(message: Message) -> Message:
     return copy
 
 
-def _explain(message: Message, error: Exception) -> str:
+def _explain_unsendable(message: Message, error: Exception) -> str:
     """Return an error text that says which field of a message cannot be sent, and why."""
     kind = type(message)
     hints = typing.get_type_hints(kind)

@@ -172,16 +172,16 @@ class FaultInjection:
                 more group. A node in several groups is a bridge between them.
             one_way: Whether messages still pass from a later group to an earlier one.
         """
-        sides = [sorted(_as_ids(group), key=self._position) for group in groups]
-        named = {id for side in sides for id in side}
-        others = [id for id in self.ids if id not in named]
-        if named and others:
-            sides.append(others)
+        sides = [sorted(_as_ids(group), key=self._node_position) for group in groups]
+        named_ids = {id for side in sides for id in side}
+        other_ids = [id for id in self.ids if id not in named_ids]
+        if named_ids and other_ids:
+            sides.append(other_ids)
 
         options = {"one_way": True} if one_way else {}
         self.do(Fault(self._injection_time(), "partition", *sides, **options))
 
-    def _position(self, id: str) -> int:
+    def _node_position(self, id: str) -> int:
         return self.ids.index(self.check_id(id))
 
     def heal(self) -> None:
@@ -291,8 +291,8 @@ class FaultInjection:
         fault = Fault(self._injection_time(), action, *message, **options)
 
         if not self.scripted and find_pending(self.network, *message) is None:
-            pending = in_flight(self.network)[:_MAX_LISTED_MESSAGES]
-            listing = ", ".join(map(str, pending)) or "none"
+            pending_deliveries = in_flight(self.network)[:_MAX_LISTED_MESSAGES]
+            listing = ", ".join(map(str, pending_deliveries)) or "none"
             raise LabkitError(
                 f"no such message is in flight at {round(fault.time, 9):g} s; in flight: {listing}"
             )

@@ -66,28 +66,28 @@ def replay(
     original: Replayable, fork: Replayable, at: int | float | None, faults: Iterable[Fault]
 ) -> None:
     """Bring the new cluster `fork` to the point `at` of the original run. See `Cluster.fork`."""
-    time, events = _fork_point(original, at)
+    time, event_count = _fork_point(original, at)
     fork.scripted = original.scripted
 
     # The additional faults are scheduled after the original's setup, and before the nodes boot.
     for entry in original.inputs:
         if not entry.started:
-            _repeat(fork, entry)
-    _inject_additional(fork, Faults(faults), time)
+            _repeat_input(fork, entry)
+    _inject_additional_faults(fork, Faults(faults), time)
 
     for entry in original.inputs:
         if not entry.started:
             continue
-        if entry.time > time or (events is not None and entry.events >= events):
+        if entry.time > time or (event_count is not None and entry.events >= event_count):
             break
-        _advance_to(fork, entry)
-        _repeat(fork, entry)
+        _advance_to_input(fork, entry)
+        _repeat_input(fork, entry)
 
     if original.started:
-        if events is None:
+        if event_count is None:
             fork.advance(time)
         else:
-            fork.advance(time, lambda: len(fork.trace) >= events)
+            fork.advance(time, lambda: len(fork.trace) >= event_count)
     fork.scripted = False
     fork.forget_errors()
     _check_same_prefix(original, fork)
@@ -118,7 +118,7 @@ def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int
     return at, None
 
 
-def _inject_additional(fork: Replayable, faults: Faults, fork_time: float) -> None:
+def _inject_additional_faults(fork: Replayable, faults: Faults, fork_time: float) -> None:
     for fault in faults:
         # A fault that waits for an event number may be armed early.
         if fault.time < fork_time and not isinstance(fault.when, int):
@@ -127,7 +127,7 @@ def _inject_additional(fork: Replayable, faults: Faults, fork_time: float) -> No
         fork.inject(faults)
 
 
-def _advance_to(fork: Replayable, entry: Input) -> None:
+def _advance_to_input(fork: Replayable, entry: Input) -> None:
     """Run a fork up to the exact step at which the original received an input."""
     loop = fork.loop
     fork.start()
@@ -143,7 +143,7 @@ def _advance_to(fork: Replayable, entry: Input) -> None:
     loop.now = max(loop.now, entry.time)
 
 
-def _repeat(fork: Replayable, entry: Input) -> None:
+def _repeat_input(fork: Replayable, entry: Input) -> None:
     fork.forget_errors()  # The original has already printed them.
     if entry.action == "fault":
         fork.do(*entry.args)
@@ -158,10 +158,10 @@ def _repeat(fork: Replayable, entry: Input) -> None:
 
 def _check_same_prefix(original: Replayable, fork: Replayable) -> None:
     """Raise LabkitError with the first difference, if the replay differs from the original."""
-    length = len(fork.trace)
-    if have_same_prefix(fork.trace, original.trace, length):
+    prefix_length = len(fork.trace)
+    if have_same_prefix(fork.trace, original.trace, prefix_length):
         return
-    difference = first_difference(itertools.islice(rows(original.trace), length), fork.trace)
+    difference = first_difference(itertools.islice(rows(original.trace), prefix_length), fork.trace)
     raise LabkitError(
         f"this run cannot be forked: replaying it gives a different trace.\n{difference}\nEither "
         "the code is not deterministic (it reads the clock, uses random instead of self.random, "

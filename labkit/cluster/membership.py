@@ -152,11 +152,11 @@ def neighbourhoods(
             yield id, ids[:index] + ids[index + 1 :], None
         return
 
-    reachable = {id: {id} for id in ids}
+    reach_by_id = {id: {id} for id in ids}
     for start, end in edges:
-        reachable[start].add(end)
-        reachable[end].add(start)
-    for id, reach in reachable.items():
+        reach_by_id[start].add(end)
+        reach_by_id[end].add(start)
+    for id, reach in reach_by_id.items():
         peers = tuple(other for other in ids if other in reach and other != id)
         yield id, peers, frozenset(reach)
 
@@ -191,8 +191,8 @@ def _check_drawn(name: str, drawn: Any) -> None:
         if key == "says":
             _check_caption_templates(name, value)
         elif key not in DRAWN:
-            similar = difflib.get_close_matches(str(key), DRAWN, n=1)
-            suggestion = f" Did you mean {similar[0]!r}?" if similar else ""
+            similar_keys = difflib.get_close_matches(str(key), DRAWN, n=1)
+            suggestion = f" Did you mean {similar_keys[0]!r}?" if similar_keys else ""
             raise LabkitError(
                 f"{name} has the unknown key {key!r}.{suggestion} The valid keys are "
                 f"{', '.join(DRAWN)}, says"

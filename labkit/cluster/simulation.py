@@ -169,7 +169,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.network = self._make_network(seed, latency, self.trace if trace else None)
         self.network.links.set_default_bandwidth(bandwidth)
         self.network.on_failure = self._handle_node_error
-        self._triggers = FaultTriggers(self.network, self.trace, self._apply)
+        self._triggers = FaultTriggers(self.network, self.trace, self._apply_fault)
         for id, peers, reach in neighbourhoods(self.ids, edges):
             self.network.add(id, peers, reach)
         self.inject(faults or ())
@@ -314,12 +314,12 @@ class Cluster(FaultInjection, display.Displayable):
 
     def _print_errors(self) -> None:
         """Print the nodes' new exceptions, each distinct traceback only once."""
-        by_traceback: dict[str, list[_NodeError]] = {}
+        errors_by_traceback: dict[str, list[_NodeError]] = {}
         for error in self._unreported_errors:
-            by_traceback.setdefault(error.traceback, []).append(error)
+            errors_by_traceback.setdefault(error.traceback, []).append(error)
         self._unreported_errors.clear()
 
-        for traceback, (first, *others) in by_traceback.items():
+        for traceback, (first, *others) in errors_by_traceback.items():
             heading = f"{first.node} crashed at {first.time:.3f} s"
             if others:
                 heading += f" (and {len(others)} more with the same error)"
@@ -348,9 +348,9 @@ class Cluster(FaultInjection, display.Displayable):
             self._log_input("inject", faults)
         for fault in faults:
             if fault.time == 0:
-                self._activate(fault)
+                self._activate_fault(fault)
             else:
-                self.loop.push_last(fault.time, self._activate, fault)
+                self.loop.push_last(fault.time, self._activate_fault, fault)
 
     def _check_schedulable(self, fault: Fault, future_ids: Collection[str]) -> None:
         for id in fault.nodes:
@@ -368,10 +368,10 @@ class Cluster(FaultInjection, display.Displayable):
             return
         self._log_input("fault", fault)
         if self.loop.is_running():
-            self._activate(fault)
+            self._activate_fault(fault)
         else:
             with self.loop.running():  # A restart runs the node's code.
-                self._activate(fault)
+                self._activate_fault(fault)
         self._print_errors()
         self._notify_watchers()
 
@@ -410,15 +410,15 @@ class Cluster(FaultInjection, display.Displayable):
         self.loop.now = max(self.now, _FIRST_INSTANT)
         return self.now
 
-    def _activate(self, fault: Fault) -> None:
+    def _activate_fault(self, fault: Fault) -> None:
         """Apply a fault whose time has come, or arm it if it has a trigger."""
         self.faults.append(fault)
         if fault.when is None:
-            self._apply(fault)
+            self._apply_fault(fault)
         else:
             self._triggers.arm(fault)
 
-    def _apply(self, fault: Fault) -> None:
+    def _apply_fault(self, fault: Fault) -> None:
         has_absent_target = any(id not in self.ids for id in fault.nodes)
         if has_absent_target and fault.action not in ("add", "partition"):
             return  # The node was removed, or has not joined yet.
@@ -426,15 +426,15 @@ class Cluster(FaultInjection, display.Displayable):
         machines = self.network.machines
         match fault.action:
             case "add":
-                self._add(fault.args[0], **fault.options)
+                self._add_node(fault.args[0], **fault.options)
             case "twin":
-                self._add(str(fault.creates), like=fault.args[0], is_twin=True)
+                self._add_node(str(fault.creates), like=fault.args[0], is_twin=True)
             case "crash":
                 self._crash(machines[fault.args[0]], "fault")
             case "restart":
                 self._restart(machines[fault.args[0]], **fault.options)
             case "remove":
-                self._remove(machines[fault.args[0]])
+                self._remove_node(machines[fault.args[0]])
             case _:
                 fault_effects.apply(self.network, fault)
 
@@ -454,11 +454,11 @@ class Cluster(FaultInjection, display.Displayable):
             self._record("crash", machine.id, data=reason)
             machine.store.crash(rng)
         else:
-            survivors = machine.store.crash(rng)
-            if survivors and self.network.traced:
+            surviving_writes = machine.store.crash(rng)
+            if surviving_writes and self.network.traced:
                 # Bypass `network.record`, so that this event cannot trigger a fault.
                 self.trace.record(
-                    (self.now, "disk", machine.id, None, None, None, plain(survivors))
+                    (self.now, "disk", machine.id, None, None, None, plain(surviving_writes))
                 )
             self._record("crash", machine.id, data=reason)
 
@@ -475,13 +475,13 @@ class Cluster(FaultInjection, display.Displayable):
         else:
             machine.boots = 0  # Undo a crash before the start, so that `start` boots the machine.
 
-    def _remove(self, machine: Machine) -> None:
+    def _remove_node(self, machine: Machine) -> None:
         self._crash(machine, "removed")
         machine.removed = True
         self.ids = tuple(id for id in self.ids if id != machine.id)
         self._record("remove", machine.id)
 
-    def _add(
+    def _add_node(
         self, id: str, like: str | None = None, peers: Iterable[str] = (), is_twin: bool = False
     ) -> None:
         like = like or next(iter(self.programs))
@@ -626,9 +626,9 @@ class Cluster(FaultInjection, display.Displayable):
 
     def __repr__(self) -> str:
         text = f"Cluster of {len(self.ids)} {self.title}, {self.now:g} s, seed {self.seed}"
-        down = [id for id in self.ids if not self.up(id)]
-        if self.started and down:
-            text += f", down: {', '.join(down)}"
+        down_ids = [id for id in self.ids if not self.up(id)]
+        if self.started and down_ids:
+            text += f", down: {', '.join(down_ids)}"
         return f"<{text}>"
 
     # --- ids
@@ -653,15 +653,15 @@ class Cluster(FaultInjection, display.Displayable):
             message += ", and a client exists only after cluster.client(...) has been called"
         raise UnknownNode(message)
 
-    def _check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
-        """Raise LabkitError if a node `id` cannot be added after those with the `expected` ids."""
+    def _check_new_id(self, id: Any, future_ids: Collection[str] = ()) -> None:
+        """Raise LabkitError if a node `id` cannot be added after those in `future_ids`."""
         if self.trace.edges is not None:
             raise LabkitError(
                 f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed"
             )
         if str(id).endswith("''"):
             raise LabkitError(f"{id[:-1]} cannot have a twin, because its name marks it as one")
-        if id in self.programs or id in self._clients or id in expected:
+        if id in self.programs or id in self._clients or id in future_ids:
             raise LabkitError(
                 f"{id} cannot join: the name has already been used in this run; choose a new one"
             )

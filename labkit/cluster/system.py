@@ -112,7 +112,7 @@ class DistributedSystem:
             UnknownNode: There is no such node.
         """
         self.cluster.run(0)
-        for node_id in self._selected(id):
+        for node_id in self._selected_ids(id):
             if not self.cluster.up(node_id):
                 self.cluster.restart(node_id)
 
@@ -122,14 +122,14 @@ class DistributedSystem:
         Raises:
             UnknownNode: There is no such node.
         """
-        for node_id in self._selected(id):
+        for node_id in self._selected_ids(id):
             self.cluster.crash(node_id)
 
     def run(self, seconds: float) -> None:
         """Run the system for `seconds` of virtual time."""
         self.cluster.run(seconds)
 
-    def _selected(self, id: str | None) -> Sequence[str]:
+    def _selected_ids(self, id: str | None) -> Sequence[str]:
         return self.cluster.ids if id is None else [id]
 
     def _check_not_started(self, action: str) -> None:

@@ -40,11 +40,11 @@ def mix(old: Any, new: Any, rng: random.Random) -> Any:
     if type(new) not in (str, bytes, list, tuple, dict):
         return None
 
-    cut = rng.randint(0, len(new))
+    tear_position = rng.randint(0, len(new))
     if isinstance(new, dict):
-        written = dict(list(new.items())[:cut])
-        return old | written
-    return new[:cut] + old[cut:]
+        written_items = dict(list(new.items())[:tear_position])
+        return old | written_items
+    return new[:tear_position] + old[tear_position:]
 
 
 def _scalars(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
@@ -84,8 +84,8 @@ def _flip(scalar: Any, rng: random.Random) -> Any:
         return not scalar
     if isinstance(scalar, int):
         # Flip one of the low bits that the number uses, so that the result stays plausible.
-        bits = max(2, abs(scalar).bit_length())
-        return scalar ^ (1 << rng.randrange(bits))
+        bit_count = max(2, abs(scalar).bit_length())
+        return scalar ^ (1 << rng.randrange(bit_count))
     if isinstance(scalar, float):
         if not scalar or not math.isfinite(scalar):
             return 1.0

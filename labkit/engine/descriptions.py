@@ -131,19 +131,19 @@ def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:
 
     A group of more than `most` nodes is shown by its size.
     """
-    texts = []
+    group_texts = []
     for group in groups:
         ids = list(group)
-        texts.append(f"{len(ids)} nodes" if len(ids) > most else " ".join(ids))
-    return " | ".join(texts)
+        group_texts.append(f"{len(ids)} nodes" if len(ids) > most else " ".join(ids))
+    return " | ".join(group_texts)
 
 
 def id_list(ids: Sequence[str], most: int = 6) -> str:
     """Join node ids as "n1, n2", abbreviating a list of more than `most`."""
     if len(ids) <= most:
         return ", ".join(ids)
-    listed = ids[: most - 1]
-    return f"{', '.join(listed)} and {len(ids) - len(listed)} more"
+    listed_ids = ids[: most - 1]
+    return f"{', '.join(listed_ids)} and {len(ids) - len(listed_ids)} more"
 
 
 def _message_text(event: Event, trace: Trace | None) -> str:

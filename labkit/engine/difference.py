@@ -44,16 +44,16 @@ class Difference:
         return [row for row in (self.first, self.second) if row is not None]
 
     def __str__(self) -> str:
-        first = describe(self.first)
-        second = describe(self.second)
-        if first == second:  # Rounding or abbreviating has hidden the difference.
-            first = json.dumps(self.first)
-            second = json.dumps(self.second)
-        where = f" on {' and '.join(self.nodes)}" if self.nodes else ""
+        first_text = describe(self.first)
+        second_text = describe(self.second)
+        if first_text == second_text:  # Rounding or abbreviating has hidden the difference.
+            first_text = json.dumps(self.first)
+            second_text = json.dumps(self.second)
+        location_text = f" on {' and '.join(self.nodes)}" if self.nodes else ""
         return (
-            f"event {self.seq}, at {self.time:.6g} s{where}\n"
-            f"  one run:     {first}\n"
-            f"  the other:   {second}"
+            f"event {self.seq}, at {self.time:.6g} s{location_text}\n"
+            f"  one run:     {first_text}\n"
+            f"  the other:   {second_text}"
         )
 
 

@@ -46,16 +46,16 @@ class Store:
         Returns:
             The changes for the trace: the new value of each key, or None if it was deleted.
         """
-        changed: dict[Any, Any] = {}
+        changes: dict[Any, Any] = {}
         for key, value, deleted in self.pending:
             if deleted:
                 self.durable.pop(key, None)
-                changed[key] = None
+                changes[key] = None
             else:
                 self.durable[key] = value
-                changed[key] = value
+                changes[key] = value
         self.pending.clear()
-        return changed
+        return changes
 
     def wipe(self) -> list[Any]:
         """Erase all contents, and return the keys that were lost."""
@@ -68,8 +68,8 @@ class Store:
         """Keep a prefix of the pending writes and lose the rest. Return changes as `sync` does."""
         if not self.pending:
             return {}
-        survivors = rng.randint(0, len(self.pending))
-        del self.pending[survivors:]
+        survivor_count = rng.randint(0, len(self.pending))
+        del self.pending[survivor_count:]
         return self.sync()
 
 
@@ -102,7 +102,7 @@ class Disk(MutableMapping[Any, Any]):
     def __init__(self, process: Process, stored: dict[Any, Any]):
         self._process = process
         self._data = dict(stored)
-        self._broken: set[Any] = set()
+        self._broken_keys: set[Any] = set()
         self._prefix = ""  # On the disk of a part, all keys are stored with this prefix.
         self._part_prefixes: tuple[str, ...] = ()  # Keys with these prefixes belong to parts.
         self.autosync = True
@@ -154,10 +154,10 @@ class CorruptDisk(Disk):
 
     def __init__(self, process: Process, stored: dict[Any, Any], broken: Collection[Any]):
         super().__init__(process, stored | dict.fromkeys(broken))
-        self._broken = set(broken)
+        self._broken_keys = set(broken)
 
     def __getitem__(self, key: Any) -> Any:
-        if key in self._broken:
+        if key in self._broken_keys:
             raise OSError(errno.EIO, f"disk[{key!r}] cannot be read: its checksum does not match")
         return super().__getitem__(key)
 
@@ -166,7 +166,7 @@ class CorruptDisk(Disk):
 
     def _write(self, key: Any, value: Any, deleted: bool) -> None:
         super()._write(key, value, deleted)
-        self._broken.discard(key)
+        self._broken_keys.discard(key)
 
 
 def open_disk(process: Process, stored: dict[Any, Any], broken: Collection[Any]) -> Disk:
@@ -177,17 +177,17 @@ def open_disk(process: Process, stored: dict[Any, Any], broken: Collection[Any])
 def split_off_part(disk: Disk, name: str) -> Disk:
     """Return the disk of the part `name`, which takes over all keys with its prefix from `disk`."""
     prefix = f"{name}."
-    stored = {}
-    broken = []
+    part_data = {}
+    broken_keys = []
     for key in list(disk._data):
         if _has_prefix(key, prefix):
             part_key = _without_prefix(key, prefix)
-            stored[part_key] = disk._data.pop(key)
-            if key in disk._broken:
-                broken.append(part_key)
+            part_data[part_key] = disk._data.pop(key)
+            if key in disk._broken_keys:
+                broken_keys.append(part_key)
     disk._part_prefixes = (*disk._part_prefixes, prefix)
 
-    part_disk = open_disk(disk._process, stored, broken)
+    part_disk = open_disk(disk._process, part_data, broken_keys)
     part_disk._prefix = disk._prefix + prefix
     return part_disk
 

@@ -36,7 +36,7 @@ def _heal(network: Network, fault: Fault) -> None:
     network.links.heal()
 
 
-def _link(network: Network, fault: Fault) -> None:
+def _change_link(network: Network, fault: Fault) -> None:
     src, to = (*fault.args, None, None)[:2]  # A missing end matches every node.
     network.record((network.now, "link", src, to, None, None, plain(fault.options)))
 
@@ -48,28 +48,28 @@ def _link(network: Network, fault: Fault) -> None:
 
 
 def _pause(network: Network, fault: Fault) -> None:
-    machine = _machine(network, fault)
+    machine = _target_machine(network, fault)
     network.record((network.now, "pause", machine.id, None, None, None, None))
     network.gate(machine).pause()
 
 
 def _resume(network: Network, fault: Fault) -> None:
-    machine = _machine(network, fault)
+    machine = _target_machine(network, fault)
     network.record((network.now, "resume", machine.id, None, None, None, None))
     if machine.gate is not None:
         machine.gate.resume()
 
 
-def _slow(network: Network, fault: Fault) -> None:
-    machine = _machine(network, fault)
+def _slow_down(network: Network, fault: Fault) -> None:
+    machine = _target_machine(network, fault)
     seconds = fault.options.get("seconds")
     network.record((network.now, "slow", machine.id, None, None, None, {"seconds": plain(seconds)}))
     network.gate(machine).slow(seconds)
 
 
-def _clock(network: Network, fault: Fault) -> None:
+def _change_clock(network: Network, fault: Fault) -> None:
     """Set a clock, or adjust it. A jump moves its reading, and a drift changes only its rate."""
-    machine = _machine(network, fault)
+    machine = _target_machine(network, fault)
     options = fault.options
     clock = machine.clock
     if "jump" in options or "drift" in options:
@@ -87,26 +87,26 @@ def _clock(network: Network, fault: Fault) -> None:
     network.record((network.now, "clock", machine.id, None, None, None, data))
 
 
-def _disk(network: Network, fault: Fault) -> None:
-    machine = _machine(network, fault)
+def _change_disk(network: Network, fault: Fault) -> None:
+    machine = _target_machine(network, fault)
     network.record((network.now, "faulty", machine.id, None, None, None, plain(fault.options)))
     if not isinstance(machine.store, FaultyStore):
         machine.store = FaultyStore(network, machine)
     machine.store.set(fault.options)
 
 
-def _machine(network: Network, fault: Fault) -> Machine:
+def _target_machine(network: Network, fault: Fault) -> Machine:
     return network.machines[fault.args[0]]
 
 
 _EFFECTS: dict[str, Callable[[Network, Fault], None]] = {
     "partition": _partition,
     "heal": _heal,
-    "link": _link,
+    "link": _change_link,
     "pause": _pause,
     "resume": _resume,
-    "slow": _slow,
-    "clock": _clock,
-    "disk": _disk,
+    "slow": _slow_down,
+    "clock": _change_clock,
+    "disk": _change_disk,
     **dict.fromkeys(MESSAGE_ACTIONS, message_faults.interfere),
 }

@@ -228,8 +228,8 @@ class Faults(Displayable, list[Fault]):
         """
         for action in actions:
             _check_action(action)
-        wanted = actions or ACTIONS
-        return Faults(fault for fault in self if fault.action in wanted and where(fault))
+        wanted_actions = actions or ACTIONS
+        return Faults(fault for fault in self if fault.action in wanted_actions and where(fault))
 
     def smaller(self) -> Iterator[Faults]:
         """Yield simpler lists for shrinking, the most aggressive first.
@@ -246,8 +246,8 @@ class Faults(Displayable, list[Fault]):
 
         previous_time = 0.0
         for index, fault in enumerate(self):
-            for simpler in _simpler_variants(fault, previous_time):
-                yield Faults([*self[:index], simpler, *self[index + 1 :]])
+            for simpler_fault in _simpler_variants(fault, previous_time):
+                yield Faults([*self[:index], simpler_fault, *self[index + 1 :]])
             previous_time = fault.time
 
     def to_json(self) -> str:
@@ -287,9 +287,9 @@ def _simpler_variants(fault: Fault, previous_time: float) -> Iterator[Fault]:
     for name, value in fault.options.items():
         if not is_number(value) or value == 0 or name in _UNSHRINKABLE_OPTIONS:
             continue
-        harmless = 1.0 if name == "rate" else 0.0
-        if abs(value - harmless) > _SHRINK_RESOLUTION:
-            options = fault.options | {name: round((value + harmless) / 2, 4)}
+        harmless_value = 1.0 if name == "rate" else 0.0
+        if abs(value - harmless_value) > _SHRINK_RESOLUTION:
+            options = fault.options | {name: round((value + harmless_value) / 2, 4)}
             yield Fault(fault.time, fault.action, *fault.args, when=fault.when, **options)
 
     if isinstance(fault.when, tuple) and fault.count > 1:
@@ -332,11 +332,11 @@ def _check_arguments(action: str, args: tuple[Any, ...], options: dict[str, Any]
 
 
 def _check_option_names(action: str, options: dict[str, Any]) -> None:
-    known = _OPTIONS.get(action, ())
+    valid_options = _OPTIONS.get(action, ())
     for name in options:
-        if name not in known:
-            known_names = ", ".join(known) or "none"
-            raise LabkitError(f"{action} has no option {name!r}; it has {known_names}")
+        if name not in valid_options:
+            valid_options_text = ", ".join(valid_options) or "none"
+            raise LabkitError(f"{action} has no option {name!r}; it has {valid_options_text}")
 
 
 def _check_option_values(action: str, args: tuple[Any, ...], options: dict[str, Any]) -> None:

@@ -32,7 +32,11 @@ HEALTHY: dict[str, Any] = {
     "rot": 0.0,
     "checksum": True,
 }
-SURVIVE = ("prefix", "subset", "none")  # the policies for which unsynced writes survive a crash
+SURVIVAL_POLICIES = (
+    "prefix",
+    "subset",
+    "none",
+)  # the policies for which unsynced writes survive a crash
 
 
 def check_settings(settings: dict[str, Any]) -> None:
@@ -47,8 +51,10 @@ def check_settings(settings: dict[str, Any]) -> None:
             if not isinstance(value, bool):
                 raise LabkitError(f"{name}={value!r}: pass True or False")
         elif name == "survive":
-            if value not in SURVIVE:
-                raise LabkitError(f"survive={value!r}: pass one of {', '.join(map(repr, SURVIVE))}")
+            if value not in SURVIVAL_POLICIES:
+                raise LabkitError(
+                    f"survive={value!r}: pass one of {', '.join(map(repr, SURVIVAL_POLICIES))}"
+                )
         elif not (is_number(value) and 0 <= value <= 1):
             raise LabkitError(f"{name}={value!r}: pass a probability between 0 and 1")
 
@@ -87,7 +93,7 @@ class FaultyStore(Store):
             self._streams[fault] = self._network.stream(f"disk/{self._machine.id}/{fault}")
         return self._streams[fault]
 
-    def _occurs(self, fault: str) -> bool:
+    def _fault_occurs(self, fault: str) -> bool:
         """Decide at random whether a fault occurs, with the probability of its setting."""
         probability = self._settings[fault]
         return probability > 0 and self._stream(fault).random() < probability
@@ -122,17 +128,17 @@ class FaultyStore(Store):
 
     def _commit(self, writes: list[Write]) -> None:
         """Report all writes as durable, although some may be lost or misdirected."""
-        reported = {key: None if deleted else value for key, value, deleted in writes}
-        self._record("disk", plain(reported))
+        reported_changes = {key: None if deleted else value for key, value, deleted in writes}
+        self._record("disk", plain(reported_changes))
         for key, value, deleted in writes:
-            if self._occurs("lost"):
+            if self._fault_occurs("lost"):
                 self._record_damage("lost", key)
-            elif not deleted and self._occurs("misdirect"):
+            elif not deleted and self._fault_occurs("misdirect"):
                 self._misdirect(key, value)
             else:
-                self._apply(key, value, deleted)
+                self._apply_write(key, value, deleted)
 
-    def _apply(self, key: Any, value: Any, deleted: bool) -> None:
+    def _apply_write(self, key: Any, value: Any, deleted: bool) -> None:
         self.broken = tuple(other for other in self.broken if other != key)
         if deleted:
             self.durable.pop(key, None)
@@ -151,45 +157,45 @@ class FaultyStore(Store):
 
         survives = self._choose_survivors(len(writes), rng)
         torn_index = None
-        if not all(survives) and self._occurs("torn"):
+        if not all(survives) and self._fault_occurs("torn"):
             torn_index = survives.index(False)
 
         for index, (key, value, deleted) in enumerate(writes):
             if survives[index]:
-                self._apply(key, value, deleted)
+                self._apply_write(key, value, deleted)
             elif index == torn_index and not deleted:
                 self._tear(key, value)
         return {}
 
-    def _choose_survivors(self, count: int, rng: random.Random) -> list[bool]:
-        """Return for each of `count` unsynced writes whether it survives a crash."""
+    def _choose_survivors(self, write_count: int, rng: random.Random) -> list[bool]:
+        """Return for each of `write_count` unsynced writes whether it survives a crash."""
         policy = self._settings["survive"]
         if policy == "subset":
-            return [rng.random() < 0.5 for _ in range(count)]
-        prefix_length = rng.randint(0, count) if policy == "prefix" else 0
-        return [index < prefix_length for index in range(count)]
+            return [rng.random() < 0.5 for _ in range(write_count)]
+        prefix_length = rng.randint(0, write_count) if policy == "prefix" else 0
+        return [index < prefix_length for index in range(write_count)]
 
     def boot(self) -> None:
         for key, value in list(self.durable.items()):
-            if self._occurs("rot"):
+            if self._fault_occurs("rot"):
                 self._corrupt("rotten", key, alter(value, self._stream("rot")))
 
     def _misdirect(self, key: Any, value: Any) -> None:
         """Write a value over that of a random other key, if the disk has another key."""
         other_keys = [other for other in self.durable if other != key]
         if other_keys:
-            victim = self._stream("misdirect").choice(other_keys)
+            victim_key = self._stream("misdirect").choice(other_keys)
             self._record_damage("lost", key)
-            self._corrupt("misdirected", victim, value)
+            self._corrupt("misdirected", victim_key, value)
 
     def _tear(self, key: Any, value: Any) -> None:
         """Leave a write half done."""
         if self._settings["checksum"]:
             self._corrupt("torn", key, None)
         elif key in self.durable:
-            mixture = mix(self.durable[key], value, self._stream("torn"))
-            if mixture is not None:
-                self._corrupt("torn", key, mixture)
+            torn_value = mix(self.durable[key], value, self._stream("torn"))
+            if torn_value is not None:
+                self._corrupt("torn", key, torn_value)
 
     def _corrupt(self, damage_kind: str, key: Any, wrong_value: Any) -> None:
         """Store a wrong value. With checksums, the key becomes unreadable instead."""

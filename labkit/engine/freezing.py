@@ -45,8 +45,8 @@ def freeze(value: Any, known: Mapping[int, Any] | None = None) -> Any:
 class _Freezer:
     """Builds one key, and keeps track of aliases while it does."""
 
-    def __init__(self, known: Mapping[int, Any]):
-        self._known = known
+    def __init__(self, keys_by_object_id: Mapping[int, Any]):
+        self._keys_by_object_id = keys_by_object_id
         self._visit_order: dict[int, int] = {}  # numbers the objects seen so far, by id
         self._keep_alive: list[Any] = []  # stops Python from reusing the id of a temporary object
 
@@ -59,8 +59,8 @@ class _Freezer:
             return (kind, repr(value))
         if kind is tuple:
             return (tuple, *map(self.freeze, value))
-        if id(value) in self._known:
-            return ("known", self._known[id(value)])
+        if id(value) in self._keys_by_object_id:
+            return ("known", self._keys_by_object_id[id(value)])
         if isinstance(value, _COMPARED_BY_IDENTITY):
             return value
 
@@ -92,14 +92,16 @@ class _Freezer:
     def _freeze_as_pickled(self, kind: type, value: Any) -> Any:
         """Freeze the data from which `copy` and `pickle` would rebuild an object."""
         try:
-            reduced = value.__reduce_ex__(_PICKLE_PROTOCOL)
+            pickle_recipe = value.__reduce_ex__(_PICKLE_PROTOCOL)
         except Exception:
             raise NotComparable(f"an object of type {kind.__name__}") from None
-        if isinstance(reduced, str):  # the name of a global object
-            return (kind, reduced)
+        if isinstance(pickle_recipe, str):  # the name of a global object
+            return (kind, pickle_recipe)
 
         # `__reduce_ex__` may leave out the last three of these items.
-        constructor, arguments, state, list_items, dict_items = (*reduced, None, None, None)[:5]
+        constructor, arguments, state, list_items, dict_items = (*pickle_recipe, None, None, None)[
+            :5
+        ]
         contents = (arguments, state, list(list_items or ()), dict(dict_items or ()))
         return (kind, constructor, *map(self.freeze, contents))
 

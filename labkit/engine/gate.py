@@ -45,7 +45,7 @@ class Gate:
 
     def resume(self) -> None:
         self.paused = False
-        self._schedule_next()
+        self._schedule_next_admission()
 
     def slow(self, service_time: latency.Latency | None) -> None:
         """Make each message and timer take `service_time`, or no time if that is 0 or None."""
@@ -68,9 +68,9 @@ class Gate:
         self.paused = False
         self.blocked_until = 0.0
         self._valid_ticket = None
-        lost = list(self._queue)
+        lost_calls = list(self._queue)
         self._queue.clear()
-        for _, callback, argument in lost:
+        for _, callback, argument in lost_calls:
             if callback == self._network.arrive_from_gate:
                 self._network.drop(argument, "down")
 
@@ -86,7 +86,7 @@ class Gate:
             return None
         now = self._network.now
         self._queue.append((now, callback, argument))
-        self._schedule_next()
+        self._schedule_next_admission()
 
         if self.paused:
             return "pause"
@@ -100,13 +100,13 @@ class Gate:
         If the node crashes before then, the change is never recorded.
         """
         if self.blocked_until > self._network.now:
-            deferred = (event, self._machine.process)
-            self._network.loop.push(self.blocked_until, self._record_deferred, deferred)
+            deferred_event = (event, self._machine.process)
+            self._network.loop.push(self.blocked_until, self._record_deferred, deferred_event)
         else:
             self._network.record(event)
 
-    def _record_deferred(self, deferred: tuple[Event, ProcessHandle]) -> None:
-        event, process = deferred
+    def _record_deferred(self, deferred_event: tuple[Event, ProcessHandle]) -> None:
+        event, process = deferred_event
         if self._machine.process is process:
             self._network.record((self._network.now, *event[1:]))
 
@@ -119,7 +119,7 @@ class Gate:
             and self.blocked_until <= self._network.now
         )
 
-    def _schedule_next(self) -> None:
+    def _schedule_next_admission(self) -> None:
         """Schedule the admission of the first queued call, unless the node is paused or busy."""
         while self._queue and self._is_live_event(self._queue[0]) is False:
             self._queue.popleft()
@@ -152,7 +152,7 @@ class Gate:
         self._valid_ticket = None
         if not self.paused:
             self._run(self._queue.popleft())
-        self._schedule_next()
+        self._schedule_next_admission()
 
     def _run(self, call: QueuedCall) -> None:
         due, callback, argument = call

@@ -9,13 +9,15 @@ from weakref import WeakKeyDictionary
 from labkit.errors import HandlerError
 
 Handler = Callable[..., Any]  # handler(node, message, sender)
-_MARK = "labkit_handles"  # the attribute of a method that holds the message classes it handles
-_handled_cache: WeakKeyDictionary[type, dict[type, str]] = WeakKeyDictionary()
+_MARK_ATTRIBUTE = (
+    "labkit_handles"  # the attribute of a method that holds the message classes it handles
+)
+_handler_names_cache: WeakKeyDictionary[type, dict[type, str]] = WeakKeyDictionary()
 
 
 def mark(method: Callable[..., Any], kinds: tuple[type, ...]) -> None:
     """Mark a method as the handler of these message classes."""
-    setattr(method, _MARK, kinds)
+    setattr(method, _MARK_ATTRIBUTE, kinds)
 
 
 def own(program: type) -> dict[type, str]:
@@ -26,7 +28,7 @@ def own(program: type) -> dict[type, str]:
     """
     method_names: dict[type, str] = {}
     for name, method in vars(program).items():
-        for kind in getattr(method, _MARK, ()):
+        for kind in getattr(method, _MARK_ATTRIBUTE, ()):
             if method_names.get(kind, name) != name:
                 raise HandlerError(
                     f"{program.__name__} has two handlers for {kind.__name__}: "
@@ -38,12 +40,12 @@ def own(program: type) -> dict[type, str]:
 
 def handled(program: type) -> dict[type, str]:
     """Map each message class that `program` or one of its bases handles to the method's name."""
-    if program not in _handled_cache:
+    if program not in _handler_names_cache:
         method_names: dict[type, str] = {}
         for base in reversed(program.__mro__):
             method_names |= own(base)
-        _handled_cache[program] = method_names
-    return _handled_cache[program]
+        _handler_names_cache[program] = method_names
+    return _handler_names_cache[program]
 
 
 def table(program: type) -> dict[type, Handler]:

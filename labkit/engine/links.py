@@ -69,12 +69,12 @@ def check_settings(settings: dict[str, Any]) -> None:
         if name == "latency":
             latency.check(value)
             continue
-        is_valid, expected = _validate(name, value)
+        is_valid, valid_values_text = _validate_setting(name, value)
         if not is_valid:
-            raise LabkitError(f"{name}={value!r}: pass {expected}")
+            raise LabkitError(f"{name}={value!r}: pass {valid_values_text}")
 
 
-def _validate(name: str, value: Any) -> tuple[bool, str]:
+def _validate_setting(name: str, value: Any) -> tuple[bool, str]:
     """Return whether a value is valid for a setting, and a description of the valid values."""
     if name in ("cut", "clog", "checksum"):
         return isinstance(value, bool), "True or False"
@@ -183,16 +183,16 @@ class Link:
         Returns:
             The seconds until its last byte is sent, or None if the queue is full.
         """
-        queued = self._queued_start_times
-        while queued and queued[0] <= now:
-            queued.popleft()
+        queued_start_times = self._queued_start_times
+        while queued_start_times and queued_start_times[0] <= now:
+            queued_start_times.popleft()
 
-        start = max(now, self._wire_free_at)
-        if start > now:
-            if self.queue is not None and len(queued) >= self.queue:
+        start_time = max(now, self._wire_free_at)
+        if start_time > now:
+            if self.queue is not None and len(queued_start_times) >= self.queue:
                 return None
-            queued.append(start)
-        self._wire_free_at = start + len(_encode(message)) / bandwidth
+            queued_start_times.append(start_time)
+        self._wire_free_at = start_time + len(_encode(message)) / bandwidth
         return self._wire_free_at - now
 
 
@@ -275,14 +275,24 @@ class Links:
         With a checksum it is dropped on arrival. Without one it arrives with a wrong field.
         """
         network = self._network
-        altered = None if link.checksum else _alter_undetectably(message, link.stream("corrupt"))
-        if altered is None:
+        altered_message = (
+            None if link.checksum else _alter_undetectably(message, link.stream("corrupt"))
+        )
+        if altered_message is None:
             network.schedule_arrival(envelope, due, network.arrive_corrupted)
             return envelope
 
-        envelope = envelope.with_message(network.copy_message(altered))
+        envelope = envelope.with_message(network.copy_message(altered_message))
         network.record(
-            (network.now, "corrupt", envelope.sender, envelope.receiver, envelope.id, None, altered)
+            (
+                network.now,
+                "corrupt",
+                envelope.sender,
+                envelope.receiver,
+                envelope.id,
+                None,
+                altered_message,
+            )
         )
         network.schedule_arrival(envelope, due)
         return envelope
@@ -361,16 +371,16 @@ class Links:
             link = self.link(*pair)
             link.set(settings)
             if not link.clog:
-                self._release(link)
+                self._release_held_messages(link)
 
     def _matching_pairs(
         self, src: str | None, to: str | None, clients: bool
     ) -> list[tuple[str, str]]:
-        everyone = [
+        all_ids = [
             id for id, machine in self._network.machines.items() if clients or not machine.is_client
         ]
-        senders = everyone if src is None else [src]
-        receivers = everyone if to is None else [to]
+        senders = all_ids if src is None else [src]
+        receivers = all_ids if to is None else [to]
         return [
             (sender, receiver) for sender in senders for receiver in receivers if sender != receiver
         ]
@@ -395,14 +405,14 @@ class Links:
         for link in self._links.values():
             link.cut = False
             link.clog = False
-            self._release(link)
+            self._release_held_messages(link)
 
-    def _release(self, link: Link) -> None:
+    def _release_held_messages(self, link: Link) -> None:
         """Let a link's held messages arrive now, except for those that it still withholds."""
         network = self._network
-        held = link.held
+        held_envelopes = link.held
         link.held = []
-        for envelope in held:
+        for envelope in held_envelopes:
             if link.withholds(envelope.message):
                 link.held.append(envelope)
             else:
@@ -413,10 +423,10 @@ def _alter_undetectably(message: Any, rng: random.Random) -> Any:
     """Return a well-typed copy of the message with one field changed, or None if that fails."""
     for _ in range(_CORRUPTION_ATTEMPTS):
         try:
-            altered = alter(message, rng)
-            msgspec.msgpack.decode(_encode(altered), type=type(message))
+            altered_message = alter(message, rng)
+            msgspec.msgpack.decode(_encode(altered_message), type=type(message))
         except (TypeError, ValueError, msgspec.MsgspecError):
             continue  # The declared type does not allow the new value.
-        if altered != message:
-            return altered
+        if altered_message != message:
+            return altered_message
     return None

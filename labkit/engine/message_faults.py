@@ -54,31 +54,33 @@ def in_flight(network: Network) -> list[PendingDelivery]:
     Messages that are queued at a paused or slow receiver do not count.
     """
     arrival_callbacks = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
-    located: list[tuple[Envelope, Entry | None, Link | None]] = []
+    located_envelopes: list[tuple[Envelope, Entry | None, Link | None]] = []
     for heap_entry in network.loop.heap:
         _, _, callback, argument = heap_entry
         if callback in arrival_callbacks:
-            located.append((Envelope._make(argument), heap_entry, None))
-    located += [(envelope, None, link) for link in network.links for envelope in link.held]
-    located.sort(key=lambda location: location[0].id)
+            located_envelopes.append((Envelope._make(argument), heap_entry, None))
+    located_envelopes += [
+        (envelope, None, link) for link in network.links for envelope in link.held
+    ]
+    located_envelopes.sort(key=lambda location: location[0].id)
 
-    counts: Counter[tuple[str, str, str]] = Counter()
-    pending = []
-    for envelope, entry, link in located:
+    counts_by_channel: Counter[tuple[str, str, str]] = Counter()
+    deliveries = []
+    for envelope, entry, link in located_envelopes:
         kind = type(envelope.message).__name__
         channel = (envelope.sender, envelope.receiver, kind)
-        counts[channel] += 1
+        counts_by_channel[channel] += 1
         delivery = PendingDelivery(
             sender=envelope.sender,
             receiver=envelope.receiver,
             kind=kind,
-            number=counts[channel],
+            number=counts_by_channel[channel],
             envelope=envelope,
             entry=entry,
             link=link,
         )
-        pending.append(delivery)
-    return pending
+        deliveries.append(delivery)
+    return deliveries
 
 
 def find_pending(
@@ -89,61 +91,63 @@ def find_pending(
     A `kind` of None matches every class.
     """
     matches = [
-        pending
-        for pending in in_flight(network)
-        if pending.sender == sender
-        and pending.receiver == receiver
-        and kind in (None, pending.kind)
+        delivery
+        for delivery in in_flight(network)
+        if delivery.sender == sender
+        and delivery.receiver == receiver
+        and kind in (None, delivery.kind)
     ]
     return matches[number - 1] if 1 <= number <= len(matches) else None
 
 
 def interfere(network: Network, fault: Fault) -> None:
     """Apply a message fault. Do nothing if the message is not in flight."""
-    pending = find_pending(network, *fault.args)
-    if pending is None:
+    delivery = find_pending(network, *fault.args)
+    if delivery is None:
         return
     if fault.action == "duplicate":
-        _duplicate(network, pending, fault.options.get("seconds"))
+        _duplicate(network, delivery, fault.options.get("seconds"))
         return
 
-    _remove(network, pending)
+    _remove_from_flight(network, delivery)
     if fault.action == "drop":
-        network.drop(pending.envelope, "fault")
+        network.drop(delivery.envelope, "fault")
         return
 
     now = network.now
-    planned, arrive = _planned_arrival(network, pending)
-    due = now if fault.action == "deliver" else planned + fault.options["seconds"]
-    network.record((now, "retime", pending.receiver, pending.sender, pending.id, due, fault.action))
-    network.loop.push(due, arrive, pending.envelope)
+    planned_time, arrive = _planned_arrival(network, delivery)
+    due = now if fault.action == "deliver" else planned_time + fault.options["seconds"]
+    network.record(
+        (now, "retime", delivery.receiver, delivery.sender, delivery.id, due, fault.action)
+    )
+    network.loop.push(due, arrive, delivery.envelope)
 
 
-def _duplicate(network: Network, pending: PendingDelivery, seconds: float | None) -> None:
+def _duplicate(network: Network, delivery: PendingDelivery, seconds: float | None) -> None:
     """Send a copy that arrives in `seconds`, or right after the original if that is None."""
-    planned, arrive = _planned_arrival(network, pending)
-    due = planned if seconds is None else network.now + seconds
-    copy = network.duplicate(pending.envelope, due)
-    if pending.link is not None and seconds is None:
-        pending.link.held.append(copy)
+    planned_time, arrive = _planned_arrival(network, delivery)
+    due = planned_time if seconds is None else network.now + seconds
+    copy = network.duplicate(delivery.envelope, due)
+    if delivery.link is not None and seconds is None:
+        delivery.link.held.append(copy)
     else:
         network.loop.push(due, arrive, copy)
 
 
 def _planned_arrival(
-    network: Network, pending: PendingDelivery
+    network: Network, delivery: PendingDelivery
 ) -> tuple[float, Callable[[Envelope], None]]:
     """Return when a message is to arrive and by which callback. A held message is due now."""
-    if pending.entry is None:
+    if delivery.entry is None:
         return network.now, network.arrive_past_clog
-    due, _, arrive, _ = pending.entry
+    due, _, arrive, _ = delivery.entry
     return max(due, network.now), arrive
 
 
-def _remove(network: Network, pending: PendingDelivery) -> None:
+def _remove_from_flight(network: Network, delivery: PendingDelivery) -> None:
     """Remove a message from the heap, or from the link that holds it."""
-    if pending.link is not None:
-        pending.link.held.remove(pending.envelope)
-    elif pending.entry is not None:
-        network.loop.heap.remove(pending.entry)
+    if delivery.link is not None:
+        delivery.link.held.remove(delivery.envelope)
+    elif delivery.entry is not None:
+        network.loop.heap.remove(delivery.entry)
         heapify(network.loop.heap)

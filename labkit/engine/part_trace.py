@@ -13,20 +13,20 @@ from labkit.errors import LabkitError
 
 def of_part(trace: Trace, part: str) -> Trace:
     """Implement `Trace.part`."""
-    result = Trace(
+    part_trace = Trace(
         title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, edges=trace.edges
     )
-    result.now = trace.now
+    part_trace.now = trace.now
 
     projection = _Projection(f"{part}.")
     for event in trace:
-        projected = projection.project(event)
-        if projected is not None:
-            result.record(projected[1:])  # A trace does not store `seq`.
+        projected_event = projection.project(event)
+        if projected_event is not None:
+            part_trace.record(projected_event[1:])  # A trace does not store `seq`.
 
-    if not (projection.message_ids or projection.timers or any(result.select("state"))):
+    if not (projection.message_ids or projection.timers or any(part_trace.select("state"))):
         raise LabkitError(f"no node of this run has a part {part!r}")
-    return result
+    return part_trace
 
 
 class _Projection:

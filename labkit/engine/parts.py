@@ -43,15 +43,15 @@ _origins: dict[type, Origin] = {}  # the inverse of `_prefixed_kinds`
 
 def kind_for(kind: type, part: str) -> type:
     """Return the subclass of a message class that travels between parts: `log.Vote` for `Vote`."""
-    prefixed = _prefixed_kinds.get((kind, part))
-    if prefixed is None:
+    prefixed_kind = _prefixed_kinds.get((kind, part))
+    if prefixed_kind is None:
         name = f"{part}.{kind.__name__}"
-        prefixed = msgspec.defstruct(
+        prefixed_kind = msgspec.defstruct(
             name, [], bases=(kind,), frozen=True, gc=False, module=kind.__module__, tag=name
         )
-        _prefixed_kinds[kind, part] = prefixed
-        _origins[prefixed] = Origin(kind, part)
-    return prefixed
+        _prefixed_kinds[kind, part] = prefixed_kind
+        _origins[prefixed_kind] = Origin(kind, part)
+    return prefixed_kind
 
 
 def origin(kind: type) -> Origin | None:
@@ -98,11 +98,11 @@ class Parts(dict[str, "PartProcess"]):
 
     def changes(self, node: NodeProgram, snapshot: dict[str, Any]) -> dict[str, Any]:
         """Return the public attributes that have changed, of the whole node and of each part."""
-        changed = self._changes_of(node, snapshot)
+        changed_attributes = self._changes_of(node, snapshot)
         for path, part in self.items():
             for name, value in self._changes_of(part.node, part.snapshot).items():
-                changed[f"{path}.{name}"] = value
-        return changed
+                changed_attributes[f"{path}.{name}"] = value
+        return changed_attributes
 
     def _changes_of(self, node: NodeProgram, snapshot: dict[str, Any]) -> dict[str, Any]:
         try:
@@ -125,24 +125,24 @@ class PartProcess:
 
     def __init__(
         self,
-        outer: Process | PartProcess,
+        outer_process: Process | PartProcess,
         name: str,
         program: type[NodeProgram],
         peers: Collection[str] | None,
     ):
-        main = outer.main
-        self.main: Process = main
-        self.path: str = f"{outer.path}.{name}" if outer.path else name
-        self.id = main.id
-        self.identity = main.identity
-        self.peers: tuple[str, ...] = outer.peers
+        main_process = outer_process.main
+        self.main: Process = main_process
+        self.path: str = f"{outer_process.path}.{name}" if outer_process.path else name
+        self.id = main_process.id
+        self.identity = main_process.identity
+        self.peers: tuple[str, ...] = outer_process.peers
         if peers is not None:
             self.peers = tuple(peer for peer in peers if peer != self.identity)
-        self.random = random.Random(f"{main.parts.seed}/{self.path}")
-        self.disk: Disk = split_off_part(outer.disk, name)
-        self.clock = main.clock
-        self.sleep = main.sleep
-        self.note = main.note
+        self.random = random.Random(f"{main_process.parts.seed}/{self.path}")
+        self.disk: Disk = split_off_part(outer_process.disk, name)
+        self.clock = main_process.clock
+        self.sleep = main_process.sleep
+        self.note = main_process.note
         self._handlers = handlers.table(program)
 
         self.node = program.__new__(program)
@@ -193,26 +193,26 @@ class PartProcess:
 
 
 def add_part(
-    outer: Process | PartProcess,
+    outer_process: Process | PartProcess,
     name: str,
     program: type[NodeProgram],
     peers: Collection[str] | None,
     attributes: Mapping[str, Any],
 ) -> Any:
     """Implement `Node.part`: create a part, set its attributes, start it, and return its node."""
-    main = outer.main
-    main.world.open_parts()
+    main_process = outer_process.main
+    main_process.world.open_parts()
     if not (isinstance(name, str) and name.isidentifier()):
         raise HandlerError(
             f"{name!r} is not a valid name for a part: use a single word, as in self.part('log', "
             "Raft)"
         )
-    part = PartProcess(outer, name, program, peers)
-    if part.path in main.parts:
+    part = PartProcess(outer_process, name, program, peers)
+    if part.path in main_process.parts:
         raise HandlerError(
-            f"{main.id} already has a part {part.path!r}: each part needs a unique name"
+            f"{main_process.id} already has a part {part.path!r}: each part needs a unique name"
         )
-    main.parts.add(part)
+    main_process.parts.add(part)
 
     node = part.node
     node.__init__()  # type: ignore[misc]
@@ -220,5 +220,5 @@ def add_part(
         setattr(node, attribute, value)
     result = node.start()
     if type(result) is CoroutineType:
-        main.tasks.create(result, name=None, context=None)
+        main_process.tasks.create(result, name=None, context=None)
     return node

@@ -96,11 +96,11 @@ _PROCESS_FILE = os.path.join(os.path.dirname(__file__), "process.py")
 def refuse_unsupported(loop_class: type) -> type:
     """Decorate the loop's class with the `UNSUPPORTED_LOOP_METHODS`, which raise LabkitError."""
     for name, advice in UNSUPPORTED_LOOP_METHODS.items():
-        setattr(loop_class, name, _refusing_method(name, advice))
+        setattr(loop_class, name, _make_refusing_method(name, advice))
     return loop_class
 
 
-def _refusing_method(name: str, advice: str) -> Callable[..., Any]:
+def _make_refusing_method(name: str, advice: str) -> Callable[..., Any]:
     def refuse(self: Any, *args: Any, **options: Any) -> NoReturn:
         raise LabkitError(f"{name} is not possible in a simulated node: {advice}")
 
@@ -108,7 +108,7 @@ def _refusing_method(name: str, advice: str) -> Callable[..., Any]:
     return refuse
 
 
-def _refusing_in_nodes(bypass: _Bypass) -> Callable[..., Any]:
+def _wrap_to_refuse_nodes(bypass: _Bypass) -> Callable[..., Any]:
     """Return a wrapper of the function that raises if a node calls it, and works for others."""
     function = getattr(bypass.owner, bypass.name)
 
@@ -146,7 +146,7 @@ tasks.set = set  # type: ignore[attr-defined]
 
 # (owner, name, replacement)
 _PATCHES = [
-    (bypass.owner, bypass.name, _refusing_in_nodes(bypass))
+    (bypass.owner, bypass.name, _wrap_to_refuse_nodes(bypass))
     for bypass in _BYPASSES
     if hasattr(bypass.owner, bypass.name)
 ]
@@ -157,11 +157,11 @@ _PATCHES.append((tasks, "set", _deterministic_set))
 def guarded() -> Iterator[None]:
     """Apply the patches that keep nodes deterministic and away from the operating system."""
     # Save the current values instead of the originals, since one cluster may run within another.
-    saved = [(owner, name, getattr(owner, name)) for owner, name, _ in _PATCHES]
+    saved_functions = [(owner, name, getattr(owner, name)) for owner, name, _ in _PATCHES]
     for owner, name, replacement in _PATCHES:
         setattr(owner, name, replacement)
     try:
         yield
     finally:
-        for owner, name, function in saved:
+        for owner, name, function in saved_functions:
             setattr(owner, name, function)

@@ -39,9 +39,9 @@ def signature(seed: int, signer: str, digest: str) -> str:
 def sign(process: Process, message: SignedT) -> SignedT:
     """Implement `Node.sign`."""
     _check_signable(message, "sign")
-    with_signer = by_value(msgspec.structs.replace(message, signer=process.identity))
-    new_signature = process.world.sign(process, digest(plain(with_signer)))
-    return msgspec.structs.replace(with_signer, signature=new_signature)  # type: ignore[no-any-return]
+    message_with_signer = by_value(msgspec.structs.replace(message, signer=process.identity))
+    new_signature = process.world.sign(process, digest(plain(message_with_signer)))
+    return msgspec.structs.replace(message_with_signer, signature=new_signature)  # type: ignore[no-any-return]
 
 
 def verify(process: Process, message: Signed) -> bool:
@@ -51,9 +51,9 @@ def verify(process: Process, message: Signed) -> bool:
     return process.world.verify(message.signer, digest(fields), message.signature)
 
 
-def _check_signable(message: Any, verb: str) -> None:
+def _check_signable(message: Any, action: str) -> None:
     if not isinstance(message, Signed):
         raise MessageError(
-            f"cannot {verb} a {type(message).__name__}: pass a message whose class derives from "
+            f"cannot {action} a {type(message).__name__}: pass a message whose class derives from "
             "Signed, as in `class Vote(Signed): ...`"
         )

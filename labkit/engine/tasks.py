@@ -26,16 +26,16 @@ class Tasks:
     """
 
     def __init__(self, id: str, loop: VirtualLoop):
-        self._id = id
+        self._node_id = id
         self._loop = loop
         self._tasks: list[Task] = []
-        self._prune_at = _PRUNE_MARGIN
+        self._prune_threshold = _PRUNE_MARGIN
         self._tasks_created = 0
         self.failed: list[asyncio.Task[Any]] = []
 
     def start_handler(self, coroutine: Coroutine[Any, Any, None]) -> None:
         """Start a handler's coroutine, which reports its own exceptions."""
-        self._add(Task(coroutine, loop=self._loop, name=self._id))
+        self._add(Task(coroutine, loop=self._loop, name=self._node_id))
 
     def create(
         self, coroutine: Any, name: str | None, context: Context | None, internal: bool = False
@@ -46,7 +46,7 @@ class Tasks:
         an `internal` task, which asyncio has created for itself and whose outcome it handles.
         """
         self._tasks_created += 1
-        name = name or f"{self._id}-task-{self._tasks_created}"
+        name = name or f"{self._node_id}-task-{self._tasks_created}"
         if context is None:
             task = Task(coroutine, loop=self._loop, name=name)
         else:
@@ -58,9 +58,9 @@ class Tasks:
 
     def _add(self, task: Task) -> None:
         self._tasks.append(task)
-        if len(self._tasks) > self._prune_at:
+        if len(self._tasks) > self._prune_threshold:
             self._tasks = self.waiting
-            self._prune_at = 2 * len(self._tasks) + _PRUNE_MARGIN
+            self._prune_threshold = 2 * len(self._tasks) + _PRUNE_MARGIN
 
     @property
     def waiting(self) -> list[Task]:
@@ -84,9 +84,9 @@ class Tasks:
 
     def raise_unretrieved(self) -> None:
         """Raise the first exception of this step that nobody has retrieved, if there is one."""
-        failed = self.failed
+        failed_tasks = self.failed
         self.failed = []
-        for task in failed:
+        for task in failed_tasks:
             if _has_unretrieved_exception(task):
                 error = task.exception()
                 assert error is not None

@@ -81,7 +81,7 @@ class Timer:
         self.interval = interval
         self.due: float | None = None  # when it fires, on the global clock; None if not pending
         self.cancelled = False
-        self._set(delay)
+        self._schedule(delay)
 
     @property
     def pending(self) -> bool:
@@ -99,7 +99,7 @@ class Timer:
             NodeDown: The node has crashed.
         """
         self.cancelled = False
-        self._set(self.delay if delay is None else delay)
+        self._schedule(self.delay if delay is None else delay)
 
     def cancel(self) -> None:
         """Cancel the timer. It is safe to call this twice, or after the timer has fired."""
@@ -113,7 +113,7 @@ class Timer:
                 (process.loop.now, "cancel", process.id, None, self.id, None, None)
             )
 
-    def _set(self, delay: float) -> None:
+    def _schedule(self, delay: float) -> None:
         process = self._process
         if not process.alive:
             raise NodeDown(f"{process.id} is down: its timers were cancelled when it crashed")

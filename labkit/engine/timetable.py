@@ -186,18 +186,18 @@ def _parse_delivery(entry: Any) -> Delivery:
     try:
         delivery = Delivery(*entry)
     except TypeError:
-        raise _not_a_delivery(entry) from None
+        raise _invalid_delivery_error(entry) from None
     if delivery.seconds is not None:
         check(delivery.seconds, "seconds")
 
     names = (delivery.sender, delivery.receiver, delivery.kind)
     has_valid_names = all(isinstance(name, str) for name in names)
     if not (has_valid_names and isinstance(delivery.number, int) and delivery.number > 0):
-        raise _not_a_delivery(entry)
+        raise _invalid_delivery_error(entry)
     return delivery
 
 
-def _not_a_delivery(entry: Any) -> LabkitError:
+def _invalid_delivery_error(entry: Any) -> LabkitError:
     return LabkitError(
         f"{entry!r} is not a delivery: pass (sender, receiver, message type, number, "
         "seconds), as in ('n1', 'n2', 'Vote', 1, 0.01); None in place of the seconds drops "
@@ -214,7 +214,7 @@ class TimetableScheduler:
     def __init__(self, network: Network, timetable: Timetable):
         self._network = network
         self._default_delays = [] if timetable.rest is None else [timetable.rest]
-        self._sent: Counter[tuple[str, str, str]] = Counter()
+        self._sent_counts: Counter[tuple[str, str, str]] = Counter()
         # Maps each listed message to the delays of its copies. An empty list loses it.
         self._delays: dict[tuple[str, str, str, int], list[float]] = {}
         for delivery in timetable.deliveries:
@@ -230,20 +230,20 @@ class TimetableScheduler:
         now = network.now
 
         channel = (src, to, type(message).__name__)
-        self._sent[channel] += 1
-        key = (*channel, self._sent[channel])
-        delays = self._delays.get(key, self._default_delays)
+        self._sent_counts[channel] += 1
+        message_key = (*channel, self._sent_counts[channel])
+        delays = self._delays.get(message_key, self._default_delays)
         first_arrival = now + delays[0] if delays else None
         network.record((now, "send", src, to, envelope.id, first_arrival, message))
 
         if obstacle := network.links.obstacle(src, to):
             network.drop(envelope, obstacle)
         elif first_arrival is not None:
-            original = envelope.with_message(network.copy_message(message))
-            network.schedule_arrival(original, first_arrival)
+            original_envelope = envelope.with_message(network.copy_message(message))
+            network.schedule_arrival(original_envelope, first_arrival)
             for delay in delays[1:]:
                 network.schedule_arrival(network.duplicate(envelope, now + delay), now + delay)
-        elif key in self._delays:
+        elif message_key in self._delays:
             network.drop(envelope, "loss")
         # Otherwise the message is not listed and `rest` is None, so it stays in flight forever.
         return True
@@ -257,24 +257,24 @@ class PriorityScheduler:
 
     def __init__(self, network: Network, priorities: Priorities):
         self._network = network
-        self._step = priorities.step
+        self._delivery_interval = priorities.step
         self._seed = priorities.seed
         self._change_points = frozenset(priorities.changes)
         # The channel with the lowest rank delivers first. Initial ranks are in [0, 1), and demoted
         # channels get the ranks 1, 2, 3, ...
         self._ranks: dict[tuple[str, str], float] = {}
         self._pool: list[tuple[float, int, Envelope]] = []  # a heap of (rank, message id, envelope)
-        self._deliveries = 0
-        self._demotions = 0
+        self._delivery_count = 0
+        self._demotion_count = 0
         self._next_delivery_time = 0.0
         self._is_delivery_scheduled = False
-        self._released_id: int | None = None  # the message that is being delivered
+        self._released_message_id: int | None = None  # the message that is being delivered
 
     def sends(self, envelope: Envelope) -> bool:
         return False
 
     def holds(self, envelope: Envelope) -> bool:
-        if envelope.id == self._released_id:
+        if envelope.id == self._released_message_id:
             return False
         heappush(self._pool, self._pool_entry(envelope))
         if not self._is_delivery_scheduled:
@@ -291,24 +291,24 @@ class PriorityScheduler:
         return self._ranks[channel], envelope.id, envelope
 
     def _deliver_next(self, argument: None) -> None:
-        self._deliveries += 1
-        if self._deliveries in self._change_points:
+        self._delivery_count += 1
+        if self._delivery_count in self._change_points:
             self._demote_first_channel()
         _, _, envelope = heappop(self._pool)
 
         loop = self._network.loop
-        self._next_delivery_time = loop.now + self._step
+        self._next_delivery_time = loop.now + self._delivery_interval
         if self._pool:
             loop.push(self._next_delivery_time, self._deliver_next, None)
         else:
             self._is_delivery_scheduled = False
 
-        self._released_id = envelope.id
+        self._released_message_id = envelope.id
         self._network.arrive(envelope)
-        self._released_id = None
+        self._released_message_id = None
 
     def _demote_first_channel(self) -> None:
-        _, _, first = self._pool[0]
-        self._demotions += 1
-        self._ranks[first.sender, first.receiver] = float(self._demotions)
+        _, _, first_envelope = self._pool[0]
+        self._demotion_count += 1
+        self._ranks[first_envelope.sender, first_envelope.receiver] = float(self._demotion_count)
         self._pool = sorted(self._pool_entry(envelope) for _, _, envelope in self._pool)

@@ -34,10 +34,10 @@ VERSION = 1
 COLUMNS = ("time", "kind", "node", "peer", "id", "due", "data")
 WIDTH = len(COLUMNS)
 # The offsets of some columns from the start of an event's values.
-_KIND = COLUMNS.index("kind")
-_NODE = COLUMNS.index("node")
-_ID = COLUMNS.index("id")
-_DATA = COLUMNS.index("data")
+_KIND_OFFSET = COLUMNS.index("kind")
+_NODE_OFFSET = COLUMNS.index("node")
+_ID_OFFSET = COLUMNS.index("id")
+_DATA_OFFSET = COLUMNS.index("data")
 
 CHUNK_EVENTS = 10_000  # the number of events in one chunk
 _CHUNK_VALUES = CHUNK_EVENTS * WIDTH
@@ -46,7 +46,7 @@ TAIL_CHUNKS = 20
 # The archive moves from memory to a temporary file when it exceeds this many bytes.
 ARCHIVE_MEMORY_LIMIT = 64 << 20
 # This many archived chunks stay decoded, so that reading nearby events again is fast.
-_CACHED_CHUNKS = 4
+_MAX_CACHED_CHUNKS = 4
 # `Trace.after` saves the cluster's state at intervals of this many events, and replays from there.
 CHECKPOINT_INTERVAL = 2_000
 
@@ -138,12 +138,12 @@ class Trace(Displayable):
         self._archive: IO[bytes] | None = None
         self._message_classes: dict[str, type] = {}  # of archived messages, by tag
         self._restored_chunks: dict[int, list[Any]] = {}  # a cache for `_values`
-        self._last_decoded: tuple[int, list[Any]] = (-1, [])  # a cache for `_raw_values`
+        self._last_decoded_chunk: tuple[int, list[Any]] = (-1, [])  # a cache for `_raw_values`
         self._checkpoints: list[ClusterState] = []
 
         self._hash = hashlib.sha256(_encode([FORMAT, VERSION, self.nodes]))
         # How many chunks `_hash` covers. This may include full chunks that are still in the tail.
-        self._hashed_chunks = 0
+        self._hashed_chunk_count = 0
 
     # --- events
 
@@ -155,16 +155,16 @@ class Trace(Displayable):
     @overload
     def __getitem__(self, index: slice) -> list[Event]: ...
     def __getitem__(self, index: int | slice) -> Event | list[Event]:
-        size = len(self)
+        event_count = len(self)
         if isinstance(index, slice):
-            start, stop, step = index.indices(size)
+            start, stop, step = index.indices(event_count)
             if step == 1:
                 return list(_events(start, self._values_between(start, stop)))
             return [self[seq] for seq in range(start, stop, step)]
 
-        if not -size <= index < size:
-            raise IndexError(f"event {index} of a trace of {size} events")
-        seq = index % size
+        if not -event_count <= index < event_count:
+            raise IndexError(f"event {index} of a trace of {event_count} events")
+        seq = index % event_count
         chunk = self._chunk_of(seq)
         offset = (seq - chunk * CHUNK_EVENTS) * WIDTH
         return Event(seq, *self._values(chunk)[offset : offset + WIDTH])
@@ -184,9 +184,9 @@ class Trace(Displayable):
         for first_seq, values in self._values_by_chunk():
             offsets: Iterable[int] = range(0, len(values), WIDTH)
             if kinds:  # `compress` and `map` skip the other events without running Python code.
-                offsets = compress(offsets, map(is_wanted, values[_KIND::WIDTH]))
+                offsets = compress(offsets, map(is_wanted, values[_KIND_OFFSET::WIDTH]))
             for offset in offsets:
-                if node is None or values[offset + _NODE] == node:
+                if node is None or values[offset + _NODE_OFFSET] == node:
                     yield Event(first_seq + offset // WIDTH, *values[offset : offset + WIDTH])
 
     def raw(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
@@ -219,8 +219,11 @@ class Trace(Displayable):
             values = self._values(chunk)
             end = min(len(values), (event.seq - chunk * CHUNK_EVENTS) * WIDTH)
             for offset in range(end - WIDTH, -1, -WIDTH):
-                if values[offset + _ID] == event.id and values[offset + _KIND] in _SENDING_KINDS:
-                    return values[offset + _DATA]
+                if (
+                    values[offset + _ID_OFFSET] == event.id
+                    and values[offset + _KIND_OFFSET] in _SENDING_KINDS
+                ):
+                    return values[offset + _DATA_OFFSET]
         raise LabkitError(f"event {event.seq} ({event.kind}) is not about a message")
 
     def count(self, time: float) -> int:
@@ -291,8 +294,8 @@ class Trace(Displayable):
             moment: The state at that point, such as `trace.at(1.5)`.
         """
         not_yet_joined = set(self.joined) - moment.added
-        absent = moment.removed | not_yet_joined
-        return tuple(id for id in self.nodes if id not in absent)
+        absent_ids = moment.removed | not_yet_joined
+        return tuple(id for id in self.nodes if id not in absent_ids)
 
     def _checkpoint(self, index: int) -> ClusterState:
         """Return the state after `index * CHECKPOINT_INTERVAL` events."""
@@ -313,7 +316,7 @@ class Trace(Displayable):
             first_seq = chunk * CHUNK_EVENTS
             end = min(stop, first_seq + len(values) // WIDTH)
             for offset in range((start - first_seq) * WIDTH, (end - first_seq) * WIDTH, WIDTH):
-                if values[offset + _KIND] in STATE_CHANGING_KINDS:
+                if values[offset + _KIND_OFFSET] in STATE_CHANGING_KINDS:
                     seq = first_seq + offset // WIDTH
                     state.apply(Event(seq, *values[offset : offset + WIDTH]))
             start = end
@@ -328,15 +331,15 @@ class Trace(Displayable):
         """
         # The running hash covers whole chunks only, whether they are archived or not. So the digest
         # does not depend on when this method or `compact` was called before.
-        start = (self._hashed_chunks - len(self._chunks)) * _CHUNK_VALUES
+        start = (self._hashed_chunk_count - len(self._chunks)) * _CHUNK_VALUES
         while start + _CHUNK_VALUES <= len(self._tail):
             self._hash.update(_encode_for_hash(self._tail[start : start + _CHUNK_VALUES]))
-            self._hashed_chunks += 1
+            self._hashed_chunk_count += 1
             start += _CHUNK_VALUES
 
         digest = self._hash.copy()
-        if rest := self._tail[start:]:
-            digest.update(_encode_for_hash(rest))
+        if unhashed_values := self._tail[start:]:
+            digest.update(_encode_for_hash(unhashed_values))
         return digest.hexdigest()
 
     def header(self) -> dict[str, Any]:
@@ -449,12 +452,14 @@ class Trace(Displayable):
 
     def _values_between(self, start: int, stop: int) -> list[Any]:
         """Return the flat values of the events from `start` up to `stop`."""
-        selected: list[Any] = []
+        selected_values: list[Any] = []
         for first_seq, values in self._values_by_chunk(start):
             if first_seq >= stop:
                 break
-            selected += values[max(0, start - first_seq) * WIDTH : (stop - first_seq) * WIDTH]
-        return selected
+            selected_values += values[
+                max(0, start - first_seq) * WIDTH : (stop - first_seq) * WIDTH
+            ]
+        return selected_values
 
     def _values(self, chunk: int) -> list[Any]:
         """Return the values of a chunk or of the tail, with messages as objects."""
@@ -465,9 +470,9 @@ class Trace(Displayable):
             return values
 
         if chunk not in self._restored_chunks:
-            if len(self._restored_chunks) >= _CACHED_CHUNKS:
-                oldest = next(iter(self._restored_chunks))
-                del self._restored_chunks[oldest]
+            if len(self._restored_chunks) >= _MAX_CACHED_CHUNKS:
+                oldest_chunk = next(iter(self._restored_chunks))
+                del self._restored_chunks[oldest_chunk]
             self._restored_chunks[chunk] = self._with_message_objects(self._raw_values(chunk))
         return self._restored_chunks[chunk]
 
@@ -476,31 +481,31 @@ class Trace(Displayable):
         if chunk == len(self._chunks) or self._chunks[chunk].values is not None:
             return self._values(chunk)
 
-        cached_chunk, values = self._last_decoded
+        cached_chunk, values = self._last_decoded_chunk
         if cached_chunk != chunk:
             assert self._archive is not None
             self._archive.seek(self._chunks[chunk].offset)
             values = _decode(self._archive.read(self._chunks[chunk].length))
-            self._last_decoded = (chunk, values)
+            self._last_decoded_chunk = (chunk, values)
         return values
 
     def _with_message_objects(self, raw_values: list[Any]) -> list[Any]:
         """Return a copy of decoded values in which messages have their classes again."""
         values = list(raw_values)
         for offset in range(0, len(values), WIDTH):
-            data = values[offset + _DATA]
-            if type(data) is dict and values[offset + _KIND] in _KINDS_WITH_MESSAGE:
+            data = values[offset + _DATA_OFFSET]
+            if type(data) is dict and values[offset + _KIND_OFFSET] in _KINDS_WITH_MESSAGE:
                 message_class = self._message_classes.get(data.get("$", ""))
                 if message_class is not None:
-                    values[offset + _DATA] = msgspec.convert(data, message_class)
+                    values[offset + _DATA_OFFSET] = msgspec.convert(data, message_class)
         return values
 
     def _add_chunk(self, values: list[Any]) -> None:
         """Append a chunk, and archive it unless it could not be read back exactly."""
         encoded = _try_encode(values)
-        if self._hashed_chunks == len(self._chunks):
+        if self._hashed_chunk_count == len(self._chunks):
             self._hash.update(_encode_for_hash(values) if encoded is None else encoded)
-            self._hashed_chunks += 1
+            self._hashed_chunk_count += 1
 
         chunk = _Chunk(values)
         if encoded is not None and self._register_message_classes(values):
@@ -515,7 +520,7 @@ class Trace(Displayable):
 
     def _register_message_classes(self, values: list[Any]) -> bool:
         """Remember the classes of a chunk's messages. Return False if two have the same tag."""
-        for data_class in set(map(type, values[_DATA::WIDTH])):
+        for data_class in set(map(type, values[_DATA_OFFSET::WIDTH])):
             if issubclass(data_class, msgspec.Struct):
                 tag = str(data_class.__struct_config__.tag)
                 if self._message_classes.setdefault(tag, data_class) is not data_class:
@@ -530,13 +535,15 @@ def empty_trace(header: Any) -> Trace:
         LabkitError: The header is incomplete, or its format or version is not supported.
     """
     _check_header(header)
-    joined = tuple(header.get("joined", ()))
-    initial = tuple(id for id in header["nodes"] if id not in joined)
+    joined_ids = tuple(header.get("joined", ()))
+    initial_ids = tuple(id for id in header["nodes"] if id not in joined_ids)
 
     # The digest covers only the initial nodes, so the others are added afterwards.
-    trace = Trace(title=header["title"], seed=header["seed"], nodes=initial, edges=header["edges"])
-    trace.nodes = initial + joined
-    trace.joined = joined
+    trace = Trace(
+        title=header["title"], seed=header["seed"], nodes=initial_ids, edges=header["edges"]
+    )
+    trace.nodes = initial_ids + joined_ids
+    trace.joined = joined_ids
     trace.now = header["now"]
     trace.marks = list(header.get("marks", []))
     trace.drawn = dict(header.get("drawn", {}))
@@ -556,9 +563,11 @@ def _check_header(header: Any) -> None:
             problem += ": it was written by a newer version, so update labkit to read it"
         raise LabkitError(problem)
 
-    missing = [name for name in ("title", "seed", "nodes", "edges", "now") if name not in header]
-    if missing:
-        raise LabkitError(f"the header of this trace is missing {', '.join(missing)}")
+    missing_keys = [
+        name for name in ("title", "seed", "nodes", "edges", "now") if name not in header
+    ]
+    if missing_keys:
+        raise LabkitError(f"the header of this trace is missing {', '.join(missing_keys)}")
 
 
 def compact(trace: Trace) -> None:
@@ -568,10 +577,10 @@ def compact(trace: Trace) -> None:
     """
     if len(trace._tail) < 2 * TAIL_CHUNKS * _CHUNK_VALUES:
         return
-    archived_values = TAIL_CHUNKS * _CHUNK_VALUES
-    for start in range(0, archived_values, _CHUNK_VALUES):
+    archived_value_count = TAIL_CHUNKS * _CHUNK_VALUES
+    for start in range(0, archived_value_count, _CHUNK_VALUES):
         trace._add_chunk(trace._tail[start : start + _CHUNK_VALUES])
-    del trace._tail[:archived_values]
+    del trace._tail[:archived_value_count]
 
 
 def have_same_prefix(first: Trace, second: Trace, count: int) -> bool:

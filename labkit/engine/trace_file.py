@@ -79,7 +79,7 @@ def _parse_event(line: bytes) -> Sequence[Any]:
     try:
         values: Sequence[Any] = _decode_event(line)
     except msgspec.ValidationError as error:
-        raise ValueError(_explain(line, error)) from None
+        raise ValueError(_explain_invalid_event(line, error)) from None
     except msgspec.DecodeError as error:
         # Unlike msgspec, the standard library's parser accepts NaN and Infinity.
         try:
@@ -93,7 +93,7 @@ def _parse_event(line: bytes) -> Sequence[Any]:
     return values
 
 
-def _explain(line: bytes, error: msgspec.ValidationError) -> str:
+def _explain_invalid_event(line: bytes, error: msgspec.ValidationError) -> str:
     """Reword a validation error, with the name of a column in place of its index."""
     values = json.loads(line)
     if not isinstance(values, list) or len(values) != WIDTH:

@@ -19,9 +19,9 @@ def student_frames(error: BaseException) -> list[traceback.FrameSummary]:
     If there are none and the exception is not a LabkitError, return all frames.
     """
     frames = traceback.extract_tb(error.__traceback__)
-    visible = [frame for frame in frames if not _is_hidden(frame.filename)]
-    if visible or isinstance(error, LabkitError):
-        return visible
+    visible_frames = [frame for frame in frames if not _is_hidden(frame.filename)]
+    if visible_frames or isinstance(error, LabkitError):
+        return visible_frames
     return list(frames)
 
 

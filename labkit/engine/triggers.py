@@ -53,14 +53,14 @@ class FaultTriggers:
         """Count the newest event of the trace, or a disk write, towards the armed faults."""
         seq = len(self._trace) - 1
         still_armed: list[tuple[Fault, int]] = []
-        for fault, remaining in self.armed:
+        for fault, remaining_count in self.armed:
             lifetime = fault.options.get("within")
             if lifetime is not None and self._network.now > fault.time + lifetime:
                 continue
             if fault.waits_for(seq, kind, node):
-                remaining -= 1
-            if remaining > 0:
-                still_armed.append((fault, remaining))
+                remaining_count -= 1
+            if remaining_count > 0:
+                still_armed.append((fault, remaining_count))
             else:
                 self._trigger(fault, node)
         self.armed = still_armed

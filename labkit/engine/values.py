@@ -26,14 +26,14 @@ from labkit.message import MAX_INT, MIN_INT, Message
 
 SCALARS = frozenset({int, float, str, bool, bytes, type(None)})
 _CONTAINERS = frozenset({list, dict, set, tuple, frozenset})
-_BUILT_IN = SCALARS | _CONTAINERS
+_BUILT_IN_TYPES = SCALARS | _CONTAINERS
 # Every value of these types is valid JSON data, whereas an int may be too large and a float
 # infinite.
-_ALWAYS_JSON = frozenset({str, bool, type(None)})
+_ALWAYS_JSON_TYPES = frozenset({str, bool, type(None)})
 _ABSENT = object()
 
 # Up to this length, copying a list item by item is faster than first examining its items' types.
-_SHORT_LIST = 5
+_SHORT_LIST_LENGTH = 5
 
 # Two caches of messages by `id`. Each entry holds its message, so that the id cannot be reused. A
 # cache is emptied when it is full, which bounds its memory.
@@ -56,7 +56,7 @@ def plain(value: Any) -> Any:
     with `value`: do not modify it.
     """
     kind = type(value)  # The following tests are ordered by frequency, for speed.
-    if kind in _ALWAYS_JSON:
+    if kind in _ALWAYS_JSON_TYPES:
         return value
     if kind is int:
         return value if MIN_INT <= value <= MAX_INT else repr(value)
@@ -69,7 +69,9 @@ def plain(value: Any) -> Any:
     if isinstance(value, msgspec.Struct):
         return _plain_struct(value)
     if kind is set or kind is frozenset:
-        return in_order([item if type(item) in _ALWAYS_JSON else plain(item) for item in value])
+        return in_order(
+            [item if type(item) in _ALWAYS_JSON_TYPES else plain(item) for item in value]
+        )
     return _plain_object(value)
 
 
@@ -78,7 +80,7 @@ def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
     for key, item in value.items():
         name = key if isinstance(key, str) else str(plain(key))
         kind = type(item)
-        if kind in _ALWAYS_JSON or (kind is int and MIN_INT <= item <= MAX_INT):
+        if kind in _ALWAYS_JSON_TYPES or (kind is int and MIN_INT <= item <= MAX_INT):
             result[name] = item
         else:
             result[name] = plain(item)
@@ -89,10 +91,10 @@ def _plain_list(items: Any) -> list[Any]:
     result = []
     for item in items:
         kind = type(item)
-        if kind not in _BUILT_IN:
-            cached = _immutable_messages.get(id(item))
-            result.append(cached[1] if cached else _plain_list_item(item))
-        elif kind in _ALWAYS_JSON or (kind is int and MIN_INT <= item <= MAX_INT):
+        if kind not in _BUILT_IN_TYPES:
+            cache_entry = _immutable_messages.get(id(item))
+            result.append(cache_entry[1] if cache_entry else _plain_list_item(item))
+        elif kind in _ALWAYS_JSON_TYPES or (kind is int and MIN_INT <= item <= MAX_INT):
             result.append(item)
         else:
             result.append(plain(item))
@@ -101,45 +103,45 @@ def _plain_list(items: Any) -> list[Any]:
 
 def _plain_list_item(value: Any) -> Any:
     """Convert an object in a list, and cache the result if the object is a mutable message."""
-    cached = _mutable_messages.get(id(value))
-    if cached is not None:
-        _, cached_copy, cached_form = cached
+    cache_entry = _mutable_messages.get(id(value))
+    if cache_entry is not None:
+        _, cached_copy, cached_form = cache_entry
         if cached_copy == value:
             return cached_form
 
-    form = plain(value)
+    plain_form = plain(value)
     if id(value) not in _immutable_messages and isinstance(value, Message):
         if len(_mutable_messages) >= _CACHE_SIZE:
             _mutable_messages.clear()
         with suppress(_NotData):
             deep_copy = _copy_message(value)
-            _mutable_messages[id(value)] = (value, deep_copy, form)
+            _mutable_messages[id(value)] = (value, deep_copy, plain_form)
             # The copy goes to the disk, and is converted again when the write is traced.
-            _mutable_messages[id(deep_copy)] = (deep_copy, deep_copy, form)
-    return form
+            _mutable_messages[id(deep_copy)] = (deep_copy, deep_copy, plain_form)
+    return plain_form
 
 
 def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
     """Convert a struct, and cache the result if it is a deeply immutable message."""
-    if cached := _immutable_messages.get(id(value)):
-        return dict(cached[1])
+    if cache_entry := _immutable_messages.get(id(value)):
+        return dict(cache_entry[1])
 
-    form: dict[str, Any] = {"$": type(value).__name__}
+    plain_form: dict[str, Any] = {"$": type(value).__name__}
     has_immutable_fields = True
     for name, item in asdict(value).items():
         kind = type(item)
-        if kind in _ALWAYS_JSON or (kind is int and MIN_INT <= item <= MAX_INT):
-            form[name] = item
+        if kind in _ALWAYS_JSON_TYPES or (kind is int and MIN_INT <= item <= MAX_INT):
+            plain_form[name] = item
         else:
-            form[name] = plain(item)
+            plain_form[name] = plain(item)
             if has_immutable_fields and (kind in _CONTAINERS or not _is_immutable(item)):
                 has_immutable_fields = False
 
     if has_immutable_fields and isinstance(value, Message) and value.__struct_config__.frozen:
         if len(_immutable_messages) >= _CACHE_SIZE:
             _immutable_messages.clear()
-        _immutable_messages[id(value)] = (value, dict(form))
-    return form
+        _immutable_messages[id(value)] = (value, dict(plain_form))
+    return plain_form
 
 
 def _plain_object(value: Any) -> Any:
@@ -249,8 +251,8 @@ def _copy(value: Any) -> Any:
     if kind in _CONTAINERS:
         return kind([item if type(item) in SCALARS else _copy(item) for item in value])
 
-    if cached := _mutable_messages.get(id(value)):
-        _, cached_copy, _ = cached
+    if cache_entry := _mutable_messages.get(id(value)):
+        _, cached_copy, _ = cache_entry
         if cached_copy is not value and cached_copy == value:
             return cached_copy
     if isinstance(value, Message):
@@ -309,7 +311,7 @@ def is_shown(name: str, value: Any) -> bool:
     """
     if name[:1] == "_":
         return False
-    if type(value) in _BUILT_IN:
+    if type(value) in _BUILT_IN_TYPES:
         return True
     return not (isinstance(value, asyncio.Future) or callable(value) or hasattr(value, "cancel"))
 
@@ -320,7 +322,7 @@ def object_state(value: Any) -> Any:
     Any other value, and an object without public attributes, is returned unchanged.
     """
     kind = type(value)
-    if kind in _BUILT_IN:
+    if kind in _BUILT_IN_TYPES:
         return value
     package, _, _ = kind.__module__.partition(".")
     attributes = getattr(value, "__dict__", None)
@@ -329,8 +331,8 @@ def object_state(value: Any) -> Any:
     if isinstance(value, type | enum.Enum) or _is_collection(value) or not is_shown("", value):
         return value
 
-    public = {name: item for name, item in attributes.items() if is_shown(name, item)}
-    return ObjectState(public) if public else value
+    public_attributes = {name: item for name, item in attributes.items() if is_shown(name, item)}
+    return ObjectState(public_attributes) if public_attributes else value
 
 
 def changes(  # noqa: C901
@@ -347,38 +349,38 @@ def changes(  # noqa: C901
         The new value of each changed attribute as JSON data, or None if it was deleted.
     """
     # This loop runs for every attribute after most steps, so the common cases make no calls.
-    changed: dict[str, Any] = {}
+    changed_attributes: dict[str, Any] = {}
     for name in attributes:
         value = attributes[name]
         try:
-            old = snapshots[name]
+            old_value = snapshots[name]
         except KeyError:
-            old = _ABSENT
-        if old is value:
+            old_value = _ABSENT
+        if old_value is value:
             continue
 
         kind = type(value)
-        if kind is type(old) and (kind is int or kind is str or kind is bool):
-            if old != value:
+        if kind is type(old_value) and (kind is int or kind is str or kind is bool):
+            if old_value != value:
                 snapshots[name] = value
                 if name[0] != "_":
-                    changed[name] = value
+                    changed_attributes[name] = value
         elif name[0] == "_" or id(value) in hidden:
             # A hidden value is not copied, so its next comparison is a fast test of identity.
             snapshots[name] = value
-        elif kind in _BUILT_IN:
-            if not _equal(old, value):
+        elif kind in _BUILT_IN_TYPES:
+            if not _equal(old_value, value):
                 snapshots[name] = _snapshot(value)
-                changed[name] = plain(value)
+                changed_attributes[name] = plain(value)
         else:
             state = object_state(value)
-            if old is _ABSENT or not _equal(old, state):
+            if old_value is _ABSENT or not _equal(old_value, state):
                 snapshots[name] = _snapshot(state)
-                changed |= _object_changes(name, old, state)
+                changed_attributes |= _object_changes(name, old_value, state)
 
     if len(snapshots) != len(attributes):
-        changed |= _forget_deleted(snapshots, attributes)
-    return changed
+        changed_attributes |= _forget_deleted(snapshots, attributes)
+    return changed_attributes
 
 
 def _object_changes(name: str, old: Any, new: Any) -> dict[str, Any]:
@@ -392,20 +394,20 @@ def _object_changes(name: str, old: Any, new: Any) -> dict[str, Any]:
         return {name: plain(new)}
 
     old_fields = old if type(old) is ObjectState else {}
-    changed = {f"{name}.{field}": None for field in old_fields if field not in new}
+    changed_fields = {f"{name}.{field}": None for field in old_fields if field not in new}
     for field, value in new.items():
         if field not in old_fields or not _equal(old_fields[field], value):
-            changed[f"{name}.{field}"] = plain(value)
-    return changed
+            changed_fields[f"{name}.{field}"] = plain(value)
+    return changed_fields
 
 
 def _forget_deleted(snapshots: dict[str, Any], attributes: dict[str, Any]) -> dict[str, None]:
     """Remove the snapshots of deleted attributes. Return the public ones, each mapped to None."""
-    deleted: dict[str, None] = {}
+    deleted_attributes: dict[str, None] = {}
     for name in list(snapshots):
         if name not in attributes and is_shown(name, snapshots.pop(name)):
-            deleted[name] = None
-    return deleted
+            deleted_attributes[name] = None
+    return deleted_attributes
 
 
 def _snapshot(value: Any) -> Any:
@@ -414,7 +416,7 @@ def _snapshot(value: Any) -> Any:
     if kind in SCALARS:
         return value
     if kind is list:
-        if len(value) > _SHORT_LIST and _has_only_scalars_and_messages(value):
+        if len(value) > _SHORT_LIST_LENGTH and _has_only_scalars_and_messages(value):
             return value.copy()
         return [item if type(item) in SCALARS else _snapshot(item) for item in value]
     if kind is tuple:

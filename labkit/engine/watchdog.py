@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 PENDING_LIMIT = 1_000_000
 
 _CHECK_INTERVAL = 0.2  # real seconds between two checks
-# `_wait_until_not_warning` polls this often and at this interval, so for about half a second.
-_WARNING_POLLS = 1000
+# `_wait_until_outside_warnings` polls this often and at this interval, so for about half a second.
+_MAX_WARNING_POLLS = 1000
 _WARNING_POLL_INTERVAL = 0.0005
 
 
@@ -67,20 +67,20 @@ class Watchdog:
     def watch(self, loop: VirtualLoop | None) -> VirtualLoop | None:
         """Watch a loop of the calling thread, or stop with None. Return the previous loop."""
         with self._lock:
-            previous = self._loop
+            previous_loop = self._loop
             self._loop = loop
             self._loop_thread_id = threading.get_ident()
         if loop is None or self._has_work.is_set():
-            return previous
+            return previous_loop
 
         if self._thread is None:
             self._thread = threading.Thread(target=self._run, name="labkit-watchdog", daemon=True)
             try:
                 self._thread.start()
             except RuntimeError:  # This platform has no threads.
-                return previous
+                return previous_loop
         self._has_work.set()
-        return previous
+        return previous_loop
 
     def poll(self) -> None:
         """Raise `EndlessLoop` if the current step is endless.
@@ -88,11 +88,13 @@ class Watchdog:
         Where there are no threads, a signal handler calls this often.
         """
         loop = self._loop
-        error = self._check(loop, self._loop_thread_id)
+        error = self._detect_endless_step(loop, self._loop_thread_id)
         if error and loop is not None and loop.current is not None:
             raise error
 
-    def _check(self, loop: VirtualLoop | None, thread_id: int) -> type[EndlessLoop] | None:
+    def _detect_endless_step(
+        self, loop: VirtualLoop | None, thread_id: int
+    ) -> type[EndlessLoop] | None:
         """Return the error to raise if the loop is stuck, or else None."""
         if loop is None:
             self._last_position = None
@@ -122,8 +124,8 @@ class Watchdog:
                 continue
 
             checked_at = loop.now
-            if error := self._check(loop, thread_id):
-                _wait_until_not_warning(thread_id)
+            if error := self._detect_endless_step(loop, thread_id):
+                _wait_until_outside_warnings(thread_id)
                 with self._lock:
                     # The step may have ended by itself since the check.
                     if self._loop is loop and loop.now == checked_at and loop.current is not None:
@@ -141,13 +143,13 @@ def _raise_in_thread(thread_id: int, error: type[BaseException]) -> None:
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread_id), ctypes.py_object(error))
 
 
-def _wait_until_not_warning(thread_id: int) -> None:
+def _wait_until_outside_warnings(thread_id: int) -> None:
     """Wait briefly until a thread is outside the `warnings` module.
 
     The warning about a coroutine that was never awaited is issued by the coroutine's finalizer,
     and Python ignores an exception that is raised inside a finalizer.
     """
-    for _ in range(_WARNING_POLLS):
+    for _ in range(_MAX_WARNING_POLLS):
         frame = sys._current_frames().get(thread_id)
         while frame is not None and frame.f_globals.get("__name__") != "warnings":
             frame = frame.f_back

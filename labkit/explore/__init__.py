@@ -200,9 +200,9 @@ def _shrink_violation(
     if chunk is None or chunk.violation is None:
         return None
     run_number = chunk.stop - 1
-    violated = chunk.violation.property
+    violated_property = chunk.violation.property
     progress.update(
-        lambda: f"{violated} is violated in run {run_number:,}. Shrinking it.", force=True
+        lambda: f"{violated_property} is violated in run {run_number:,}. Shrinking it.", force=True
     )
 
     plan = job.strategy.plan(run_number)
@@ -215,10 +215,10 @@ def _shrink_violation(
 def _report(
     experiment: Experiment, strategy: Strategy, search: Search, finding: Finding | None
 ) -> Report:
-    total = search.total
+    search_totals = search.total
     if finding is not None:
         outcome = VIOLATED
-    elif search.made and not total.undecided:
+    elif search.made and not search_totals.undecided:
         outcome = HOLDS
     else:
         outcome = UNKNOWN
@@ -230,12 +230,14 @@ def _report(
         why=strategy.why,
         runs=search.made,
         seconds=search.seconds,
-        events=total.events,
-        coverage=total.coverage,
-        ended=total.ended,
+        events=search_totals.events,
+        coverage=search_totals.coverage,
+        ended=search_totals.ended,
         interrupted=search.interrupted,
         finding=finding,
-        stopped=f"{total.undecided:,} of them could not be decided" if total.undecided else "",
+        stopped=f"{search_totals.undecided:,} of them could not be decided"
+        if search_totals.undecided
+        else "",
     )
 
 

@@ -189,11 +189,11 @@ class StateSpace:
         """Yield each transition that is possible in a state, with the state that it leads to."""
         # This is the inner loop of the search.
         budget_index = self._budget_index
-        for index, memo in enumerate(self._transitions):
-            transitions = memo.get(state[index])
+        for index, transitions_by_value in enumerate(self._transitions):
+            transitions = transitions_by_value.get(state[index])
             if transitions is None:
                 transitions = list(self._find_transitions(index, state[index]))
-                memo[state[index]] = transitions
+                transitions_by_value[state[index]] = transitions
 
             for transition in transitions:
                 successor = list(state)
@@ -213,13 +213,15 @@ class StateSpace:
 
     def has_error(self, state: State) -> bool:
         """Return whether an exception has ended a node."""
-        return any(self._nodes.states[local].error for local in self.local_states(state))
+        return any(
+            self._nodes.states[local_state].error for local_state in self.local_states(state)
+        )
 
     def cluster_state(self, local_states: tuple[int, ...]) -> ClusterState:
         """Return the public attributes of the running nodes, for invariants and goals."""
         attributes = {}
-        for id, local in zip(self._nodes.specs, local_states, strict=True):
-            node_state = self._nodes.states[local]
+        for id, local_state in zip(self._nodes.specs, local_states, strict=True):
+            node_state = self._nodes.states[local_state]
             if node_state.is_up:
                 attributes[id] = node_state.attributes
         return ClusterState(state=attributes)
@@ -229,111 +231,136 @@ class StateSpace:
     def _find_transitions(self, index: int, value_id: int) -> Iterator[Transition]:
         """Yield the transitions of one node or client."""
         id = self._ids[index]
-        local, inbox = self._components[index][value_id]
+        local_state, inbox = self._components[index][value_id]
         if id in self._requests:
-            yield from self._client_transitions(index, local, inbox)
-        elif self._nodes.states[local].is_up:
-            yield from self._message_transitions(index, local, inbox)
-            yield from self._timer_transitions(index, local, inbox)
-            yield from self._crash_transitions(index, local, inbox)
+            yield from self._client_transitions(index, local_state, inbox)
+        elif self._nodes.states[local_state].is_up:
+            yield from self._message_transitions(index, local_state, inbox)
+            yield from self._timer_transitions(index, local_state, inbox)
+            yield from self._crash_transitions(index, local_state, inbox)
         elif self._limits.restarts != 0:
-            for effect in self._nodes.effects(id, local, "restart"):
+            for effect in self._nodes.effects(id, local_state, "restart"):
                 yield self._transition(index, "restart", effect, inbox)
 
-    def _message_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+    def _message_transitions(
+        self, index: int, local_state: int, inbox: Inbox
+    ) -> Iterator[Transition]:
         for envelope in dict.fromkeys(inbox):  # Equal envelopes have the same effects.
-            rest = _without(inbox, envelope)
-            for effect in self._nodes.effects(self._ids[index], local, "deliver", envelope):
-                if effect.new_state == local and not effect.sent:
+            remaining_inbox = _without_envelope(inbox, envelope)
+            for effect in self._nodes.effects(self._ids[index], local_state, "deliver", envelope):
+                if effect.new_state == local_state and not effect.sent:
                     continue  # A message that would be ignored may as well stay in flight.
-                yield self._transition(index, "deliver", effect, rest)
+                yield self._transition(index, "deliver", effect, remaining_inbox)
                 if self._limits.duplicates != 0 and effect.event.until is None:
                     yield self._transition(index, "duplicate", effect, inbox)
             if self._limits.losses != 0:
-                loss = Effect(NodeEvent("lose", envelope), new_state=local, sent=())
-                yield self._transition(index, "lose", loss, rest)
+                loss = Effect(NodeEvent("lose", envelope), new_state=local_state, sent=())
+                yield self._transition(index, "lose", loss, remaining_inbox)
 
-    def _timer_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+    def _timer_transitions(
+        self, index: int, local_state: int, inbox: Inbox
+    ) -> Iterator[Transition]:
         if self._limits.timers == 0:
             return
-        for timer in self._nodes.states[local].enabled_timers():
-            for effect in self._nodes.effects(self._ids[index], local, "timer", timer):
-                if effect.new_state != local or effect.sent:
+        for timer in self._nodes.states[local_state].enabled_timers():
+            for effect in self._nodes.effects(self._ids[index], local_state, "timer", timer):
+                if effect.new_state != local_state or effect.sent:
                     yield self._transition(index, "timer", effect, inbox)
 
-    def _crash_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+    def _crash_transitions(
+        self, index: int, local_state: int, inbox: Inbox
+    ) -> Iterator[Transition]:
         if self._limits.crashes == 0:
             return
-        for surviving_writes in range(self._nodes.states[local].unsynced_writes + 1):
-            for effect in self._nodes.effects(self._ids[index], local, "crash", surviving_writes):
+        for surviving_writes in range(self._nodes.states[local_state].unsynced_writes + 1):
+            for effect in self._nodes.effects(
+                self._ids[index], local_state, "crash", surviving_writes
+            ):
                 yield self._transition(index, "crash", effect, inbox)
 
-    def _client_transitions(self, index: int, local: int, inbox: Inbox) -> Iterator[Transition]:
+    def _client_transitions(
+        self, index: int, local_state: int, inbox: Inbox
+    ) -> Iterator[Transition]:
         """Let a client receive the reply that it waits for, or else send its next request."""
         id = self._ids[index]
         # A client's local state counts its requests and replies, so it is odd while it waits.
-        completed, is_waiting = divmod(local, 2)
-        call = client_call_number(completed + 1)
+        completed_count, is_waiting = divmod(local_state, 2)
+        call_number = client_call_number(completed_count + 1)
         if is_waiting:
             for envelope in inbox:
-                if self._nodes.envelopes[envelope].reply == call:
-                    effect = Effect(NodeEvent("deliver", envelope), new_state=local + 1, sent=())
-                    yield self._transition(index, "deliver", effect, _without(inbox, envelope))
-        elif completed < len(self._requests[id]):
-            to, message = self._requests[id][completed]
-            envelope = self._nodes.intern(Envelope(0, id, to, message, call))
-            effect = Effect(NodeEvent("invoke", completed), new_state=local + 1, sent=(envelope,))
+                if self._nodes.envelopes[envelope].reply == call_number:
+                    effect = Effect(
+                        NodeEvent("deliver", envelope), new_state=local_state + 1, sent=()
+                    )
+                    yield self._transition(
+                        index, "deliver", effect, _without_envelope(inbox, envelope)
+                    )
+        elif completed_count < len(self._requests[id]):
+            to, message = self._requests[id][completed_count]
+            envelope = self._nodes.intern(Envelope(0, id, to, message, call_number))
+            effect = Effect(
+                NodeEvent("invoke", completed_count), new_state=local_state + 1, sent=(envelope,)
+            )
             yield self._transition(index, "invoke", effect, inbox)
 
     def _transition(self, index: int, action: str, effect: Effect, inbox: Inbox) -> Transition:
         """Build the transition for an effect, which leaves the node with this `inbox`."""
         event = effect.event._replace(action=action)
-        delivered = event.target if action in ("deliver", "duplicate") else None
+        delivered_envelope = event.target if action in ("deliver", "duplicate") else None
         is_client = self._ids[index] in self._requests
         return Transition(
             component=index,
             event=event,
             new_value=self._components[index].intern((effect.new_state, inbox)),
-            side_effects=tuple(self._side_effects(delivered, effect.sent)),
+            side_effects=tuple(self._side_effects(delivered_envelope, effect.sent)),
             cost=self._cost(event),
             error=None if is_client else self._nodes.states[effect.new_state].error,
         )
 
     def _cost(self, event: NodeEvent) -> TransitionTable | None:
         """Return the change that an event makes to the budget, or None if there is none."""
-        counted = []
+        counted_limits = []
         if event.action in _LIMIT_OF_ACTION:
-            counted.append(_LIMIT_OF_ACTION[event.action])
+            counted_limits.append(_LIMIT_OF_ACTION[event.action])
         if event.until:
-            counted.append("crashes")
-        limited = tuple(name for name in counted if getattr(self._limits, name) is not None)
-        return self._table(self._budget_index, _spend, limited) if limited else None
+            counted_limits.append("crashes")
+        finite_limits = tuple(
+            name for name in counted_limits if getattr(self._limits, name) is not None
+        )
+        return (
+            self._transition_table(self._budget_index, _spend_budget, finite_limits)
+            if finite_limits
+            else None
+        )
 
     def _side_effects(
         self, delivered: int | None, sent: Sequence[int]
     ) -> Iterator[tuple[int, TransitionTable]]:
         """Yield the changes that a step makes to the receivers' inboxes and to the observer."""
         envelopes = self._nodes.envelopes
-        by_receiver: dict[str, list[int]] = {}
+        envelopes_by_receiver: dict[str, list[int]] = {}
         for envelope in sent:
-            by_receiver.setdefault(envelopes[envelope].receiver, []).append(envelope)
-        for receiver, new_envelopes in by_receiver.items():
+            envelopes_by_receiver.setdefault(envelopes[envelope].receiver, []).append(envelope)
+        for receiver, new_envelopes in envelopes_by_receiver.items():
             index = self._index_of[receiver]
-            yield index, self._table(index, _add_to_inbox, tuple(sorted(new_envelopes)))
+            yield index, self._transition_table(index, _add_to_inbox, tuple(sorted(new_envelopes)))
 
         if self._observer is None:
             return
         message_events = [] if delivered is None else [("delivered", delivered)]
         message_events += [("sent", envelope) for envelope in sent]
-        observed = tuple(
-            (verb, envelope)
-            for verb, envelope in message_events
-            if self._observer.sees(verb, envelopes[envelope])
+        observed_events = tuple(
+            (event_kind, envelope)
+            for event_kind, envelope in message_events
+            if self._observer.sees(event_kind, envelopes[envelope])
         )
-        if observed:
-            yield self.observer_index, self._table(self.observer_index, self._observe, observed)
+        if observed_events:
+            yield (
+                self.observer_index,
+                self._transition_table(self.observer_index, self._observe, observed_events),
+            )
 
-    def _table(
+    def _transition_table(
         self, index: int, change: Callable[[Any, Any], Any], argument: Any
     ) -> TransitionTable:
         """Return the shared table that applies `change(value, argument)` to a component.
@@ -346,10 +373,10 @@ class StateSpace:
             self._tables[key] = TransitionTable(component, lambda value: change(value, argument))
         return self._tables[key]
 
-    def _observe(self, value: Any, observed: Sequence[tuple[str, int]]) -> Any:
+    def _observe(self, value: Any, observed_events: Sequence[tuple[str, int]]) -> Any:
         assert self._observer is not None
-        for verb, envelope in observed:
-            update = self._observer.sent if verb == "sent" else self._observer.delivered
+        for event_kind, envelope in observed_events:
+            update = self._observer.sent if event_kind == "sent" else self._observer.delivered
             value = update(value, self._nodes.envelopes[envelope])
         return value
 
@@ -359,7 +386,7 @@ class StateSpace:
         """Describe a transition from a state without ids, so that a replay can repeat it."""
         id = self._ids[transition.component]
         event = transition.event
-        local, inbox = self._components[transition.component][state[transition.component]]
+        local_state, inbox = self._components[transition.component][state[transition.component]]
         if event.action == "invoke":
             to, message = self._requests[id][event.target]
             return Choice("invoke", id, peer=to, what=plain(message))
@@ -370,9 +397,9 @@ class StateSpace:
             rank = self._rank_among_equal_messages(envelope, inbox)
             return replace(choice, peer=envelope.sender, what=plain(envelope.message), which=rank)
         if event.action == "timer":
-            names = [name for name, _ in self._nodes.states[local].timers]
-            name = names[event.target]
-            return replace(choice, what=name, which=names[: event.target].count(name))
+            timer_names = [name for name, _ in self._nodes.states[local_state].timers]
+            name = timer_names[event.target]
+            return replace(choice, what=name, which=timer_names[: event.target].count(name))
         return choice
 
     def _rank_among_equal_messages(self, envelope: Envelope, inbox: Inbox) -> int:
@@ -387,22 +414,22 @@ class StateSpace:
         return candidates.index(call_numbers(envelope))
 
 
-def _without(inbox: Inbox, envelope: int) -> Inbox:
+def _without_envelope(inbox: Inbox, envelope: int) -> Inbox:
     """Return an inbox with one copy of an envelope removed."""
     position = inbox.index(envelope)
     return inbox[:position] + inbox[position + 1 :]
 
 
 def _add_to_inbox(value: tuple[int, Inbox], envelopes: Inbox) -> tuple[int, Inbox]:
-    local, inbox = value
-    return local, tuple(sorted(inbox + envelopes))
+    local_state, inbox = value
+    return local_state, tuple(sorted(inbox + envelopes))
 
 
-def _spend(budget: Limits, names: Sequence[str]) -> Limits | None:
+def _spend_budget(budget: Limits, limit_names: Sequence[str]) -> Limits | None:
     """Subtract 1 from each of the named limits. Return None if one of them is used up."""
-    remaining = dict(vars(budget))
-    for name in names:
-        if remaining[name] == 0:
+    remaining_budget = dict(vars(budget))
+    for name in limit_names:
+        if remaining_budget[name] == 0:
             return None
-        remaining[name] -= 1
-    return Limits(**remaining)
+        remaining_budget[name] -= 1
+    return Limits(**remaining_budget)

@@ -109,7 +109,7 @@ def exhaustive(
     experiment = Experiment(make, script, properties)
     # A counterexample is confirmed by a replay, in which invariants are properties of the trace.
     trace_invariants = [partial(holds_always, invariant) for invariant in invariants]
-    confirmation = Experiment(make, script, [*properties, *trace_invariants])
+    confirming_experiment = Experiment(make, script, [*properties, *trace_invariants])
 
     # The first attempt abstracts from clocks and continuous random numbers. If a node turns out to
     # depend on them, the search starts again with exact ones.
@@ -131,7 +131,7 @@ def exhaustive(
             try:
                 schedule = search.run(goals)
                 if schedule is not None:
-                    finding = _confirm(confirmation, schedule, search.exact)
+                    finding = _confirm_violation(confirming_experiment, schedule, search.exact)
                 break
             except Unsearchable as reason:
                 reason_for_exact = str(reason)
@@ -139,10 +139,10 @@ def exhaustive(
                 search.stopped = f"one could not be decided ({reason})"
                 break
 
-    names = tuple(name_of(check) for check in (*properties, *invariants))
+    property_names = tuple(name_of(check) for check in (*properties, *invariants))
     return Report(
         outcome=_outcome(search, finding),
-        properties=names or ("no errors",),
+        properties=property_names or ("no errors",),
         strategy="exhaustive",
         why=_describe_search(script, reason_for_exact),
         runs=search.states,
@@ -180,18 +180,20 @@ def _describe_search(script: Script, reason_for_exact: str) -> str:
             f"{reason_for_exact}"
         )
 
-    clients = []
+    client_descriptions = []
     for client, requests in script.clients.items():
-        sequence = ", then ".join(f"{message!r} of {to}" for to, message in requests)
-        clients.append(f"{client} asks {sequence}")
-    if clients:
-        sentences.append(f"Client requests, at every possible time: {'; '.join(clients)}")
+        requests_text = ", then ".join(f"{message!r} of {to}" for to, message in requests)
+        client_descriptions.append(f"{client} asks {requests_text}")
+    if client_descriptions:
+        sentences.append(
+            f"Client requests, at every possible time: {'; '.join(client_descriptions)}"
+        )
     else:
         sentences.append("There are no client requests")
     return ". ".join(sentences)
 
 
-def _confirm(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding:
+def _confirm_violation(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding:
     """Replay a schedule that the search has found, and return the violation in its trace."""
     plan = Plan(seed=0, faults=Faults(), schedule=schedule)
     run = experiment.run(plan)
@@ -219,12 +221,12 @@ def holds_always(invariant: Invariant, trace: Trace) -> Violation | None:
     steps = list(read_steps(trace))
     step_ends = {step.seq for step in steps}
     boot_ends = [step.seq for step in steps if isinstance(step, Step) and step.cause == "boot"]
-    all_booted = max(boot_ends[: len(trace.nodes)], default=0)
+    all_booted_seq = max(boot_ends[: len(trace.nodes)], default=0)
 
     state = ClusterState()
     for event in trace:
         state.apply(event)
-        if event.seq >= all_booted and event.seq in step_ends:
+        if event.seq >= all_booted_seq and event.seq in step_ends:
             text = _violation_text(invariant, state)
             if text is not None:
                 return Violation("Invariant", text, event.seq, event.time)
@@ -303,15 +305,15 @@ class StateSearch:
         self.reached: list[tuple[str, int]] = []
 
         self._cluster = self.experiment.make(seed=0)
-        self._visited = 0
+        self._visited_count = 0
         # The initial states of the current stage, each with the choices that lead to it.
-        self._starts: dict[State, list[Choice]] = {}
+        self._start_paths: dict[State, list[Choice]] = {}
         # Maps each known state to the state and the transition by which it was first reached.
         self._parents: dict[State, tuple[State, Transition] | None] = {}
         # Many states differ only in their messages in flight, so the verdicts on the observer's
         # value and on the nodes' local states are cached.
         self._judged_observer_values: set[int] = set()
-        self._is_within: dict[tuple[int, ...], bool] = {}  # by the local states of the nodes
+        self._within_verdicts: dict[tuple[int, ...], bool] = {}  # by the local states of the nodes
 
     @property
     def states(self) -> int:
@@ -324,7 +326,7 @@ class StateSearch:
         Returns:
             A schedule that leads to a violation, or None.
         """
-        stages = [*map(self._stage, goals), (None, self.limits)]
+        stages = [*map(self._parse_goal, goals), (None, self.limits)]
         self._space = StateSpace(
             node_specs(self._cluster),
             self.experiment.script.clients,
@@ -350,14 +352,14 @@ class StateSearch:
                 gc.enable()
         return None
 
-    def _stage(self, goal: Goal) -> tuple[Predicate | None, Limits]:
+    def _parse_goal(self, goal: Goal) -> tuple[Predicate | None, Limits]:
         """Return a goal's predicate, and the limits of the search for it."""
         if not isinstance(goal, tuple):
             return goal, self.limits
         predicate, overrides = goal
-        if unknown := overrides.keys() - vars(self.limits).keys():
+        if unknown_limits := overrides.keys() - vars(self.limits).keys():
             raise LabkitError(
-                f"a goal has no limit {', '.join(sorted(unknown))}; the limits are "
+                f"a goal has no limit {', '.join(sorted(unknown_limits))}; the limits are "
                 f"{', '.join(vars(self.limits))}"
             )
         return predicate, replace(self.limits, **overrides)
@@ -365,24 +367,26 @@ class StateSearch:
     def _run_stage(self, goal: Predicate | None, limits: Limits) -> None:
         """Search until the goal is reached, and make that state the start of the next stage."""
         self._space.set_limits(limits)
-        starts = self._starts or self._space.initial_states()
-        self._starts = {self._space.with_full_budget(state): path for state, path in starts.items()}
+        start_paths = self._start_paths or self._space.initial_states()
+        self._start_paths = {
+            self._space.with_full_budget(state): path for state, path in start_paths.items()
+        }
         try:
-            self._breadth_first(goal)
-        except _GoalReached as reached:
-            path = self._path_to(reached.state)
-            self._starts = {reached.state: path}
+            self._search_breadth_first(goal)
+        except _GoalReached as goal_reached:
+            path = self._path_to(goal_reached.state)
+            self._start_paths = {goal_reached.state: path}
             self.reached.append((name_of(goal), len(path)))
         else:
             if goal is not None:
                 raise _Stopped(f"the goal {name_of(goal)} is never reached")
 
-    def _breadth_first(self, goal: Predicate | None) -> None:
+    def _search_breadth_first(self, goal: Predicate | None) -> None:
         """Visit all states, level by level. Raise `_StateFound` at a violation or at the goal."""
-        level = list(self._starts)
+        level = list(self._start_paths)
         self._parents = dict.fromkeys(level)
         self._judged_observer_values = set()
-        self._is_within = {}
+        self._within_verdicts = {}
         for state in level:
             if self._space.has_error(state):
                 raise _ViolationFound(state)
@@ -433,22 +437,24 @@ class StateSearch:
         if not (self.invariants or goal or self.within):
             return True
         local_states = self._space.local_states(state)
-        if local_states not in self._is_within:
+        if local_states not in self._within_verdicts:
             cluster_state = self._space.cluster_state(local_states)
             if any(_violation_text(invariant, cluster_state) for invariant in self.invariants):
                 raise _ViolationFound(state)
             if goal is not None and goal(cluster_state):
                 raise _GoalReached(state)
-            self._is_within[local_states] = self.within is None or bool(self.within(cluster_state))
-        return self._is_within[local_states]
+            self._within_verdicts[local_states] = self.within is None or bool(
+                self.within(cluster_state)
+            )
+        return self._within_verdicts[local_states]
 
     def _check_bounds(self, depth: int) -> None:
         """Count a visited state. Periodically show the progress, and stop at a bound."""
-        self._visited += 1
+        self._visited_count += 1
         interval = (
             BOUNDS_CHECK_INTERVAL_WITH_REPLAYS if self.trace_properties else BOUNDS_CHECK_INTERVAL
         )
-        if self._visited % interval != 0:
+        if self._visited_count % interval != 0:
             return
 
         seconds = time.monotonic() - self.start_time
@@ -466,7 +472,7 @@ class StateSearch:
         while (parent := self._parents[state]) is not None:
             state, transition = parent
             reversed_path.append(self._space.choice(state, transition))
-        return self._starts[state] + reversed_path[::-1]
+        return self._start_paths[state] + reversed_path[::-1]
 
 
 def _trace_properties(experiment: Experiment) -> list[Property]:

@@ -228,8 +228,8 @@ class Harness:
 
     def _pass_crash_point(self, kind: str) -> None:
         """Record that the node has just sent or synced, and crash it if this is its crash point."""
-        earlier = [point for point in self.crash_points if point[0] == kind]
-        point = (kind, len(earlier) + 1)
+        earlier_points = [point for point in self.crash_points if point[0] == kind]
+        point = (kind, len(earlier_points) + 1)
         self.crash_points.append(point)
         if point == self._crash_at:
             assert self.process is not None
@@ -257,8 +257,8 @@ class Harness:
         self, to: str, message: Any, call: int | None = None, reply: int | None = None
     ) -> None:
         id = self.spec.id
-        linked = self.spec.peers if self.spec.reach is None else self.spec.reach
-        if to not in self._clients and to != id and to not in linked:
+        linked_ids = self.spec.peers if self.spec.reach is None else self.spec.reach
+        if to not in self._clients and to != id and to not in linked_ids:
             peers = ", ".join(self.spec.peers)
             raise UnknownNode(f"{id} cannot send to {to!r}: its peers are {peers}")
         if call is not None:
@@ -294,9 +294,9 @@ class Harness:
         if not self.unsynced:
             return
         self._make_durable(self.unsynced)
-        changed = {key: None if deleted else value for key, value, deleted in self.unsynced}
+        changes = {key: None if deleted else value for key, value, deleted in self.unsynced}
         self.unsynced = []
-        self.record((self.now, "disk", self.spec.id, None, None, None, plain(changed)))
+        self.record((self.now, "disk", self.spec.id, None, None, None, plain(changes)))
         self._pass_crash_point("disk")
 
     def sign(self, process: Any, digest: str) -> str:

@@ -111,7 +111,9 @@ class NodeState:
         return [
             index
             for index, delay in enumerate(delays)
-            if not any(lower_bound(delay) >= upper_bound(earlier) for earlier in delays[:index])
+            if not any(
+                lower_bound(delay) >= upper_bound(earlier_delay) for earlier_delay in delays[:index]
+            )
         ]
 
 
@@ -161,8 +163,8 @@ class NodeStates:
 
     def first_boots(self, id: str) -> list[Effect]:
         """Return the possible outcomes of a node's first boot."""
-        before_boot = self.states.intern(NodeState(), key=(id, "new"))
-        return self.effects(id, before_boot, "start")
+        unbooted_state = self.states.intern(NodeState(), key=(id, "new"))
+        return self.effects(id, unbooted_state, "start")
 
     def effects(self, id: str, state: int, action: str, target: int = 0) -> list[Effect]:
         """Return all possible outcomes of an event at the node `id` in a local state."""
@@ -174,28 +176,32 @@ class NodeStates:
                 gc.collect(0)
         return self._effects[key]
 
-    def _find_effects(self, id: str, before: NodeState, action: str, target: int) -> list[Effect]:
+    def _find_effects(
+        self, id: str, state_before: NodeState, action: str, target: int
+    ) -> list[Effect]:
         """Run an event once for each outcome of its random draws, and for each crash point."""
         effects = []
         draws: tuple[int, ...] | None = ()
         while draws is not None:
-            harness = self._restore(id, before)
-            self._apply(harness, NodeEvent(action, target, draws))
+            harness = self._restore_harness(id, state_before)
+            self._apply_event(harness, NodeEvent(action, target, draws))
             event = NodeEvent(action, target, self._random.draws)
             draws = self._random.next_prefix()
-            effects.append(self._effect(harness, before, event))
+            effects.append(self._read_effect(harness, state_before, event))
 
             if self._may_crash and action != "crash":
                 for point in harness.crash_points:
                     interrupted_event = event._replace(until=point)
-                    crashing = self._restore(id, before)
-                    self._apply(crashing, interrupted_event)
-                    effects.append(self._effect(crashing, before, interrupted_event))
+                    crashing_harness = self._restore_harness(id, state_before)
+                    self._apply_event(crashing_harness, interrupted_event)
+                    effects.append(
+                        self._read_effect(crashing_harness, state_before, interrupted_event)
+                    )
         return effects
 
     # --- running a node
 
-    def _restore(self, id: str, state: NodeState) -> Harness:
+    def _restore_harness(self, id: str, state: NodeState) -> Harness:
         """Return a new harness whose node is in a given state."""
         harness = Harness(
             self.specs[id], self._clients, self._loop, self._make_random, has_clock=self._exact
@@ -211,7 +217,7 @@ class NodeStates:
         harness.durable = dict(state.disk_at_boot)
         harness.time = state.time_at_boot
         for event in state.events:
-            self._apply(harness, event)
+            self._apply_event(harness, event)
         if self._sent_ids(harness) != state.sent:
             raise LabkitError(
                 f"{id} behaves differently when the same event is replayed. Does it use state "
@@ -223,7 +229,7 @@ class NodeStates:
     def _make_random(self, seed: str) -> random.Random:
         return random.Random(seed) if self._exact else self._random
 
-    def _apply(self, harness: Harness, event: NodeEvent) -> None:
+    def _apply_event(self, harness: Harness, event: NodeEvent) -> None:
         self._random.begin_step(event.draws)
         if event.action == "deliver":
             harness.deliver(self.envelopes[event.target], event.until)
@@ -239,20 +245,20 @@ class NodeStates:
 
     # --- reading a node's state
 
-    def _effect(self, harness: Harness, before: NodeState, event: NodeEvent) -> Effect:
+    def _read_effect(self, harness: Harness, state_before: NodeState, event: NodeEvent) -> Effect:
         """Return the outcome of the event that a harness has just run."""
         events: tuple[NodeEvent, ...] = ()
         attributes = {}
         if harness.process is not None:
-            events = (*before.events, event)
+            events = (*state_before.events, event)
             for name, value in vars(harness.process.node).items():
                 if is_shown(name, value):
                     attributes[name] = plain(nominal(value))
 
         state = NodeState(
             events=events,
-            disk_at_boot=before.disk_at_boot if before.is_up else before.durable,
-            time_at_boot=before.time_at_boot if before.is_up else before.time,
+            disk_at_boot=state_before.disk_at_boot if state_before.is_up else state_before.durable,
+            time_at_boot=state_before.time_at_boot if state_before.is_up else state_before.time,
             durable=harness.durable,
             time=harness.time,
             unsynced_writes=len(harness.unsynced),
@@ -263,10 +269,10 @@ class NodeStates:
             error=harness.error,
             sent=self._sent_ids(harness),
         )
-        key = (harness.spec.id, *self._key(harness, state))
+        key = (harness.spec.id, *self._state_key(harness, state))
         return Effect(event, self.states.intern(state, key), state.sent)
 
-    def _key(self, harness: Harness, state: NodeState) -> tuple[Any, ...]:
+    def _state_key(self, harness: Harness, state: NodeState) -> tuple[Any, ...]:
         """Return a key such that states with equal keys behave equally from now on."""
         # The number of boots matters only through call numbers and the seed of random numbers.
         boots = state.boots if self._exact or state.last_call else 0
@@ -289,9 +295,11 @@ class NodeStates:
 
         # A node's attributes may refer to these objects. The key names each one by its position,
         # instead of freezing its contents.
-        machinery = (process, process.node, process.disk, self._random)
-        known: dict[int, Any] = {id(item): index for index, item in enumerate(machinery)}
-        known |= {id(timer): ("timer", index) for index, timer in enumerate(timers)}
+        engine_objects = (process, process.node, process.disk, self._random)
+        keys_by_object_id: dict[int, Any] = {
+            id(item): index for index, item in enumerate(engine_objects)
+        }
+        keys_by_object_id |= {id(timer): ("timer", index) for index, timer in enumerate(timers)}
 
         contents = [
             vars(process.node),
@@ -301,6 +309,6 @@ class NodeStates:
             [(timer.method, timer.args, timer.delay, timer.interval) for timer in timers],
         ]
         try:
-            return freeze(contents, known)
+            return freeze(contents, keys_by_object_id)
         except NotComparable:
             return None

@@ -30,7 +30,7 @@ class Observer:
 
     start: Any = None
 
-    def sees(self, verb: str, envelope: Envelope) -> bool:
+    def sees(self, event_kind: str, envelope: Envelope) -> bool:
         """Return whether a message that is "sent" or "delivered" can change the value."""
         return True
 
@@ -72,21 +72,21 @@ class ClientHistory(Observer):
         self.clients = tuple(clients)
         self.start = ((),) * len(self.clients)
 
-    def sees(self, verb: str, envelope: Envelope) -> bool:
-        actor = envelope.sender if verb == "sent" else envelope.receiver
+    def sees(self, event_kind: str, envelope: Envelope) -> bool:
+        actor = envelope.sender if event_kind == "sent" else envelope.receiver
         return actor in self.clients
 
     def sent(self, value: Calls, envelope: Envelope) -> Calls:
-        client = self.clients.index(envelope.sender)
-        completed = tuple(len([call for call in calls if call.answer]) for calls in value)
-        new_call = ClientCall(self.request(envelope), completed)
-        return _replace_calls(value, client, (*value[client], new_call))
+        client_index = self.clients.index(envelope.sender)
+        completed_counts = tuple(len([call for call in calls if call.answer]) for calls in value)
+        new_call = ClientCall(self.request(envelope), completed_counts)
+        return _replace_calls(value, client_index, (*value[client_index], new_call))
 
     def delivered(self, value: Calls, envelope: Envelope) -> Calls:
-        client = self.clients.index(envelope.receiver)
-        *earlier_calls, pending_call = value[client]
+        client_index = self.clients.index(envelope.receiver)
+        *earlier_calls, pending_call = value[client_index]
         answered_call = pending_call._replace(answer=(self.answer(envelope),))
-        return _replace_calls(value, client, (*earlier_calls, answered_call))
+        return _replace_calls(value, client_index, (*earlier_calls, answered_call))
 
     def request(self, envelope: Envelope) -> Any:
         """Return what to keep of a request."""
@@ -97,8 +97,8 @@ class ClientHistory(Observer):
         return envelope.message
 
 
-def _replace_calls(history: Calls, client: int, calls: tuple[ClientCall, ...]) -> Calls:
-    return (*history[:client], calls, *history[client + 1 :])
+def _replace_calls(history: Calls, client_index: int, calls: tuple[ClientCall, ...]) -> Calls:
+    return (*history[:client_index], calls, *history[client_index + 1 :])
 
 
 class CheckedHistory(ClientHistory):
@@ -147,31 +147,31 @@ def in_order(history: Calls) -> Iterator[tuple[str, int, int]]:
         "invoke" or "ok", the index of the client, and the index of its operation.
     """
     clients = range(len(history))
-    begun = [0] * len(history)
-    completed = [0] * len(history)
+    begun_counts = [0] * len(history)
+    completed_counts = [0] * len(history)
 
     def may_begin(client: int) -> bool:
-        is_idle = begun[client] == completed[client]
-        if not is_idle or begun[client] == len(history[client]):
+        is_idle = begun_counts[client] == completed_counts[client]
+        if not is_idle or begun_counts[client] == len(history[client]):
             return False
-        call = history[client][begun[client]]
-        return all(completed[other] >= call.completed_before[other] for other in clients)
+        call = history[client][begun_counts[client]]
+        return all(completed_counts[other] >= call.completed_before[other] for other in clients)
 
     def may_complete(client: int) -> bool:
-        index = completed[client]
-        if begun[client] == index or not history[client][index].answer:
+        index = completed_counts[client]
+        if begun_counts[client] == index or not history[client][index].answer:
             return False
-        not_begun = (call for other in clients for call in history[other][begun[other] :])
-        return all(call.completed_before[client] > index for call in not_begun)
+        future_calls = (call for other in clients for call in history[other][begun_counts[other] :])
+        return all(call.completed_before[client] > index for call in future_calls)
 
     while True:
-        if beginning := [client for client in clients if may_begin(client)]:
-            for client in beginning:
-                yield "invoke", client, begun[client]
-                begun[client] += 1
-        elif completing := [client for client in clients if may_complete(client)]:
-            client = completing[0]
-            yield "ok", client, completed[client]
-            completed[client] += 1
+        if beginning_clients := [client for client in clients if may_begin(client)]:
+            for client in beginning_clients:
+                yield "invoke", client, begun_counts[client]
+                begun_counts[client] += 1
+        elif completing_clients := [client for client in clients if may_complete(client)]:
+            client = completing_clients[0]
+            yield "ok", client, completed_counts[client]
+            completed_counts[client] += 1
         else:
             return

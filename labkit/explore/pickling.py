@@ -75,15 +75,15 @@ def _reduce_message_class(cls: type[msgspec.Struct]) -> tuple[Any, ...]:
 
     Its methods are set after its creation, because they may refer to the class.
     """
-    inherited = getattr(cls.__base__, "__struct_fields__", ())
-    fields = [field for field in msgspec.structs.fields(cls) if field.name not in inherited]
+    inherited_names = getattr(cls.__base__, "__struct_fields__", ())
+    fields = [field for field in msgspec.structs.fields(cls) if field.name not in inherited_names]
     namespace = {
         "__module__": cls.__module__,
         "__qualname__": cls.__qualname__,
         "__doc__": cls.__doc__,
         "__annotations__": {field.name: field.type for field in fields},
     }
-    namespace |= {field.name: _default(field) for field in fields if not field.required}
+    namespace |= {field.name: _field_default(field) for field in fields if not field.required}
 
     other_attributes = {
         name: value
@@ -95,7 +95,7 @@ def _reduce_message_class(cls: type[msgspec.Struct]) -> tuple[Any, ...]:
     return _create_class, arguments, other_attributes, None, None, _set_attributes
 
 
-def _default(field: Any) -> Any:
+def _field_default(field: Any) -> Any:
     if field.default_factory is not msgspec.NODEFAULT:
         return msgspec.field(default_factory=field.default_factory)
     return field.default

@@ -12,7 +12,7 @@ from labkit.display import Card, markup
 # Updates are dropped for this many seconds after one was shown, since each has to be drawn.
 MIN_UPDATE_INTERVAL = 0.4
 
-_STATUS = '<div role="status" style="{{ style }}">{{ text }}</div>'
+_STATUS_TEMPLATE = '<div role="status" style="{{ style }}">{{ text }}</div>'
 _STATUS_STYLE = "font:13px system-ui,sans-serif;color:var(--jp-content-font-color2,#666)"
 
 
@@ -24,7 +24,7 @@ class Progress:
 
     def __init__(self, enabled: bool = True):
         self._enabled = enabled
-        self._last_update = 0.0
+        self._last_update_time = 0.0
         self._cell_output: Any = None
         self._terminal_line: Any = None
 
@@ -34,7 +34,7 @@ class Progress:
         if _in_notebook():
             from IPython.display import display
 
-            self._cell_output = display(_status(""), display_id=True)
+            self._cell_output = display(_status_card(""), display_id=True)
         elif sys.stderr.isatty():
             from rich.console import Console
             from rich.live import Live
@@ -53,24 +53,24 @@ class Progress:
         if self._terminal_line is not None:
             self._terminal_line.stop()
         if self._cell_output is not None:
-            self._cell_output.update(_status(""))
+            self._cell_output.update(_status_card(""))
 
     def update(self, get_text: Callable[[], str], *, force: bool = False) -> None:
         """Show `get_text()`. Unless `force` is true, do nothing right after another update."""
         if self._terminal_line is None and self._cell_output is None:
             return
-        if not force and time.monotonic() - self._last_update < MIN_UPDATE_INTERVAL:
+        if not force and time.monotonic() - self._last_update_time < MIN_UPDATE_INTERVAL:
             return
 
-        self._last_update = time.monotonic()
+        self._last_update_time = time.monotonic()
         if self._terminal_line is not None:
             self._terminal_line.update(get_text(), refresh=True)
         else:
-            self._cell_output.update(_status(get_text()))
+            self._cell_output.update(_status_card(get_text()))
 
 
-def _status(text: str) -> Card:
-    html = str(markup(_STATUS, style=_STATUS_STYLE, text=text)) if text else ""
+def _status_card(text: str) -> Card:
+    html = str(markup(_STATUS_TEMPLATE, style=_STATUS_STYLE, text=text)) if text else ""
     return Card(html, text)
 
 

@@ -38,19 +38,19 @@ class EnumeratedRandom(random.Random):
 
     def begin_step(self, prefix: Sequence[int]) -> None:
         """Start a step whose first draws have these outcomes."""
-        self._prefix = prefix
-        self._history: list[tuple[int, int]] = []  # (outcome, number of possible outcomes)
+        self._forced_outcomes = prefix
+        self._draw_history: list[tuple[int, int]] = []  # (outcome, number of possible outcomes)
 
     @property
     def draws(self) -> tuple[int, ...]:
         """The outcomes of the draws in this step."""
-        return tuple([outcome for outcome, _ in self._history])
+        return tuple([outcome for outcome, _ in self._draw_history])
 
     def next_prefix(self) -> tuple[int, ...] | None:
         """Return the prefix for the step's next combination of outcomes, or None after the last."""
-        for index in reversed(range(len(self._history))):
-            outcome, possible = self._history[index]
-            if outcome + 1 < possible:
+        for index in reversed(range(len(self._draw_history))):
+            outcome, outcome_count = self._draw_history[index]
+            if outcome + 1 < outcome_count:
                 return (*self.draws[:index], outcome + 1)
         return None
 
@@ -58,9 +58,9 @@ class EnumeratedRandom(random.Random):
         """Draw from `range(n)`. `random.Random` builds all its discrete draws on this method."""
         if n > MAX_OUTCOMES:
             raise Unsearchable(f"it draws one of {n:,} numbers, and each would be searched")
-        index = len(self._history)
-        outcome = self._prefix[index] if index < len(self._prefix) else 0
-        self._history.append((outcome, n))
+        index = len(self._draw_history)
+        outcome = self._forced_outcomes[index] if index < len(self._forced_outcomes) else 0
+        self._draw_history.append((outcome, n))
         return outcome
 
     def random(self) -> float:

@@ -78,8 +78,8 @@ class Choice:
             arguments += [repr(self.peer), repr(self.what)]
         elif self.what is not None:
             arguments.append(f"what={self.what!r}")
-        optional = {"which": self.which, "draws": self.draws, "until": self.until}
-        arguments += [f"{name}={value!r}" for name, value in optional.items() if value]
+        optional_fields = {"which": self.which, "draws": self.draws, "until": self.until}
+        arguments += [f"{name}={value!r}" for name, value in optional_fields.items() if value]
         return f"Choice({', '.join(arguments)})"
 
 
@@ -175,7 +175,7 @@ def call_numbers(envelope: Envelope) -> tuple[int, int]:
     return envelope.call or 0, envelope.reply or 0
 
 
-class _Impossible(Exception):
+class _ImpossibleChoice(Exception):
     """The program cannot make a choice. The text says why."""
 
 
@@ -208,15 +208,15 @@ class _Replay:
             for id in self._harnesses:
                 self._execute(Choice("start", id, draws=boot_draws.get(id, ())))
 
-            for number, choice in enumerate(schedule, start=1):
+            for choice_number, choice in enumerate(schedule, start=1):
                 if choice.do == "start":
                     continue
                 self._set_time(self._trace.now + EVENT_SPACING)
                 try:
                     self._execute(choice)
-                except _Impossible as reason:
+                except _ImpossibleChoice as reason:
                     raise LabkitError(
-                        f"choice {number} of the schedule, {choice}: {reason}"
+                        f"choice {choice_number} of the schedule, {choice}: {reason}"
                     ) from None
         return self._trace
 
@@ -228,13 +228,15 @@ class _Replay:
         elif choice.do in MESSAGE_ACTIONS:
             self._arrive(choice, harness)
         elif harness is None:
-            raise _Impossible("there is no such node")
+            raise _ImpossibleChoice("there is no such node")
         elif choice.do in ("start", "restart"):
-            boot = harness.boots + 1
-            self._trace.record((self._trace.now, "start", choice.node, None, boot, None, None))
+            boot_number = harness.boots + 1
+            self._trace.record(
+                (self._trace.now, "start", choice.node, None, boot_number, None, None)
+            )
             harness.boot(choice.until)
         elif harness.process is None:
-            raise _Impossible("the node is down")
+            raise _ImpossibleChoice("the node is down")
         elif choice.do == "crash":
             harness.crash(choice.which)
         else:
@@ -246,27 +248,27 @@ class _Replay:
             harness.run_time = now
 
     def _fire(self, choice: Choice, harness: Harness) -> None:
-        matching = [
+        matching_indices = [
             index for index, alarm in enumerate(harness.alarms) if alarm.name == choice.what
         ]
-        index = _pick(matching, choice.which, "timer")
+        index = _pick_candidate(matching_indices, choice.which, "timer")
         self._set_time(max(self._trace.now, harness.alarms[index].due_in_run))
         harness.fire(index, choice.until)
 
     def _invoke(self, choice: Choice) -> None:
         client = choice.node
         requests = self._requests.get(client, ())
-        sent = self._requests_sent.get(client, 0)
-        if sent >= len(requests):
-            raise _Impossible("this is not the client's next request")
-        to, message = requests[sent]
+        sent_count = self._requests_sent.get(client, 0)
+        if sent_count >= len(requests):
+            raise _ImpossibleChoice("this is not the client's next request")
+        to, message = requests[sent_count]
         if to != choice.peer or plain(message) != choice.what:
-            raise _Impossible("this is not the client's next request")
+            raise _ImpossibleChoice("this is not the client's next request")
 
-        operation = sent + 1
-        self._requests_sent[client] = operation
-        self._trace.record((self._trace.now, "invoke", client, to, operation, None, message))
-        self._send(Envelope(0, client, to, message, call=client_call_number(operation)))
+        operation_number = sent_count + 1
+        self._requests_sent[client] = operation_number
+        self._trace.record((self._trace.now, "invoke", client, to, operation_number, None, message))
+        self._send(Envelope(0, client, to, message, call=client_call_number(operation_number)))
 
     def _arrive(self, choice: Choice, harness: Harness | None) -> None:
         """Deliver, duplicate or lose a message. Without a harness, its receiver is a client."""
@@ -285,21 +287,23 @@ class _Replay:
         self._trace.record((now, "deliver", receiver, sender, id, None, None))
         if harness is None:
             assert reply is not None
-            operation = reply - client_call_number(0)
-            self._trace.record((now, "ok", receiver, sender, operation, None, message))
+            operation_number = reply - client_call_number(0)
+            self._trace.record((now, "ok", receiver, sender, operation_number, None, message))
         elif harness.process is None:
-            raise _Impossible("the node is down")
+            raise _ImpossibleChoice("the node is down")
         else:
             harness.deliver(envelope, choice.until)
 
     def _find_in_flight(self, choice: Choice) -> Envelope:
         """Return the envelope that a choice refers to. Of several equal ones, take the oldest."""
-        matching: dict[tuple[int, int], Envelope] = {}
+        matching_envelopes: dict[tuple[int, int], Envelope] = {}
         for envelope in self._in_flight:
             is_on_link = envelope.sender == choice.peer and envelope.receiver == choice.node
             if is_on_link and plain(envelope.message) == choice.what:
-                matching.setdefault(call_numbers(envelope), envelope)
-        return matching[_pick(sorted(matching), choice.which, "message in flight")]
+                matching_envelopes.setdefault(call_numbers(envelope), envelope)
+        return matching_envelopes[
+            _pick_candidate(sorted(matching_envelopes), choice.which, "message in flight")
+        ]
 
     def _send(self, envelope: Envelope) -> None:
         id = self._next_message_id()
@@ -338,7 +342,7 @@ class _ScriptedRandom(random.Random):
         return super()._randbelow(n)  # type: ignore[misc,no-any-return]
 
 
-def _pick(candidates: Sequence[Candidate], index: int, description: str) -> Candidate:
+def _pick_candidate(candidates: Sequence[Candidate], index: int, description: str) -> Candidate:
     if index >= len(candidates):
-        raise _Impossible(f"there is no such {description}")
+        raise _ImpossibleChoice(f"there is no such {description}")
     return candidates[index]

@@ -20,7 +20,7 @@ DEFAULT_TIMEOUT = 1.0  # virtual seconds, as for `Client.invoke`
 
 # A trace shows a request's timeout only if it expired. Otherwise `Script.of` assumes at least this
 # multiple of the time that the client waited, so that a somewhat slower replay does not time out.
-_TIMEOUT_MARGIN = 2
+_TIMEOUT_SAFETY_FACTOR = 2
 
 
 class Request(NamedTuple):
@@ -89,8 +89,8 @@ class Script:
         entries = list(requests)
         for client, client_entries in clients.items():
             entries += [_with_default_times(client, entry) for entry in client_entries]
-        parsed = [_parse_request(entry) for entry in entries]
-        self.requests = tuple(sorted(parsed, key=lambda request: request.time))
+        parsed_requests = [_parse_request(entry) for entry in entries]
+        self.requests = tuple(sorted(parsed_requests, key=lambda request: request.time))
         self.seconds = seconds
 
     @property
@@ -100,40 +100,48 @@ class Script:
 
     def __call__(self, cluster: Cluster) -> None:
         """Send the requests to a cluster, and run it."""
-        unsent = list(self.requests)
-        latest: dict[str, Operation] = {}  # each client's latest operation
+        unsent_requests = list(self.requests)
+        latest_operations: dict[str, Operation] = {}  # each client's latest operation
         while cluster.now < self.seconds:
-            pending = {
+            pending_operations = {
                 client: operation
-                for client, operation in latest.items()
+                for client, operation in latest_operations.items()
                 if operation.outcome == "pending"
             }
-            if self.seconds == math.inf and not pending and not unsent:
+            if self.seconds == math.inf and not pending_operations and not unsent_requests:
                 return
 
-            index = _first_of_an_idle_client(unsent, pending)
-            if index is not None and unsent[index].time <= cluster.now:
-                _, client, to, message, timeout = unsent.pop(index)
-                latest[client] = cluster.client(client).invoke(to, message, timeout=timeout)
+            index = _first_sendable_index(unsent_requests, pending_operations)
+            if index is not None and unsent_requests[index].time <= cluster.now:
+                _, client, to, message, timeout = unsent_requests.pop(index)
+                latest_operations[client] = cluster.client(client).invoke(
+                    to, message, timeout=timeout
+                )
                 continue
 
             # Run until that request is due, or until a client with an earlier one becomes idle.
-            until = self.seconds if index is None else min(self.seconds, unsent[index].time)
-            blocked_clients = {request.client for request in unsent if request.time < until}
-            awaited = [
+            stop_time = (
+                self.seconds if index is None else min(self.seconds, unsent_requests[index].time)
+            )
+            blocked_clients = {
+                request.client for request in unsent_requests if request.time < stop_time
+            }
+            awaited_operations = [
                 operation
-                for client, operation in pending.items()
-                if client in blocked_clients or until == math.inf
+                for client, operation in pending_operations.items()
+                if client in blocked_clients or stop_time == math.inf
             ]
-            cluster.advance(until, _any_completed(awaited) if awaited else None)
+            cluster.advance(
+                stop_time, _make_completion_test(awaited_operations) if awaited_operations else None
+            )
 
     @property
     def clients(self) -> dict[str, tuple[tuple[str, Message], ...]]:
         """Each client's requests as (node, message), without their times."""
-        by_client: dict[str, list[tuple[str, Message]]] = {}
+        requests_by_client: dict[str, list[tuple[str, Message]]] = {}
         for request in self.requests:
-            by_client.setdefault(request.client, []).append((request.to, request.message))
-        return {client: tuple(requests) for client, requests in by_client.items()}
+            requests_by_client.setdefault(request.client, []).append((request.to, request.message))
+        return {client: tuple(requests) for client, requests in requests_by_client.items()}
 
     @classmethod
     def of(cls, trace: Trace, seconds: float = math.inf) -> Script:
@@ -146,9 +154,9 @@ class Script:
             trace: The trace of a run with clients.
             seconds: The duration of the script. Later requests are left out.
         """
-        ends = {(event.node, event.id): event for event in trace.select("ok", "info")}
+        end_events = {(event.node, event.id): event for event in trace.select("ok", "info")}
         operations = [
-            (invoke, ends.get((invoke.node, invoke.id)))
+            (invoke, end_events.get((invoke.node, invoke.id)))
             for invoke in trace.select("invoke")
             if invoke.time < seconds
         ]
@@ -201,15 +209,17 @@ class Script:
         return {"requests": requests, "seconds": self.seconds if self.seconds < math.inf else None}
 
 
-def _first_of_an_idle_client(requests: list[Request], pending: Mapping[str, Any]) -> int | None:
+def _first_sendable_index(
+    requests: list[Request], pending_operations: Mapping[str, Any]
+) -> int | None:
     """Return the index of the first request whose client has no pending operation, or None."""
     for index, request in enumerate(requests):
-        if request.client not in pending:
+        if request.client not in pending_operations:
             return index
     return None
 
 
-def _any_completed(operations: list[Operation]) -> Callable[[], bool]:
+def _make_completion_test(operations: list[Operation]) -> Callable[[], bool]:
     return lambda: any(operation.outcome != "pending" for operation in operations)
 
 
@@ -252,7 +262,7 @@ def _estimate_client_timeouts(
     for invoke, end in operations:
         client = invoke.node
         if end is None:  # It was still waiting when the run ended.
-            estimate = _TIMEOUT_MARGIN * (end_of_run - invoke.time)
+            estimate = _TIMEOUT_SAFETY_FACTOR * (end_of_run - invoke.time)
             timeouts[client] = max(timeouts.get(client, DEFAULT_TIMEOUT), estimate)
         elif end.kind == "info":
             timeouts[client] = max(timeouts.get(client, 0.0), end.time - invoke.time)
@@ -266,8 +276,8 @@ def _request_of(
     if end is not None and end.kind == "info":
         timeout = end.time - invoke.time
     else:
-        longest = max(client_timeouts.values(), default=DEFAULT_TIMEOUT)
-        timeout = client_timeouts.get(invoke.node, longest)
+        longest_timeout = max(client_timeouts.values(), default=DEFAULT_TIMEOUT)
+        timeout = client_timeouts.get(invoke.node, longest_timeout)
         if end is not None:
-            timeout = max(timeout, _TIMEOUT_MARGIN * (end.time - invoke.time))
+            timeout = max(timeout, _TIMEOUT_SAFETY_FACTOR * (end.time - invoke.time))
     return Request(invoke.time, str(invoke.node), str(invoke.peer), invoke.data, round(timeout, 6))

@@ -58,7 +58,9 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
         try:
             yield count, partial(pool.submit, _work_in_pool)
         except BaseException:
-            _kill(pool)  # After an interrupt or an endless run, do not wait for the workers.
+            _kill_workers(
+                pool
+            )  # After an interrupt or an endless run, do not wait for the workers.
             raise
         finally:
             pool.shutdown(wait=True, cancel_futures=True)
@@ -75,7 +77,7 @@ def _work_in_this_process(job: Job, start: int, stop: int, seconds: float) -> Fu
 _pool_job: Job | None = None  # set in each worker of the pool
 
 
-def _start_pool(job: Job, count: int) -> Executor:
+def _start_pool(job: Job, worker_count: int) -> Executor:
     import multiprocessing
     from concurrent.futures import ProcessPoolExecutor
 
@@ -94,7 +96,7 @@ def _start_pool(job: Job, count: int) -> Executor:
         # workers use none of those threads.
         warnings.simplefilter("ignore", DeprecationWarning)
         pool = ProcessPoolExecutor(
-            count,
+            worker_count,
             mp_context=multiprocessing.get_context(start_method),
             initializer=_initialize_pool_worker,
             initargs=(job_or_bytes,),
@@ -103,7 +105,7 @@ def _start_pool(job: Job, count: int) -> Executor:
     return pool
 
 
-def _kill(pool: Any) -> None:
+def _kill_workers(pool: Any) -> None:
     for process in list((pool._processes or {}).values()):
         process.kill()
 
@@ -149,13 +151,13 @@ def _dask_workers(job: Job, scheduler: str) -> Iterator[tuple[int, Submit]]:
         raise LabkitError(f"there is no Dask scheduler at {scheduler}: {error}") from error
 
     try:
-        count = sum(client.nthreads().values())
-        if not count:
+        thread_count = sum(client.nthreads().values())
+        if not thread_count:
             raise LabkitError(
                 f"the Dask scheduler at {scheduler} has no workers: start some with `dask worker`"
             )
         executor = client.get_executor(pure=False)
-        yield count, partial(executor.submit, _work_on_dask, pack(job))
+        yield thread_count, partial(executor.submit, _work_on_dask, pack(job))
     finally:
         client.close()
 
