@@ -180,7 +180,7 @@ def _compile_flatness_test(kind: type[Message], hints: dict[str, Any]) -> Callab
 
 
 def _size_condition(scalar: type, field_source: str) -> str | None:
-    """Return source code that tests whether `field_source` is small, or None if its type always is."""
+    """Return code that tests whether `field_source` is small, or None if its type always is."""
     if scalar is int:
         return f"{MIN_INT} <= {field_source} <= {MAX_INT}"
     if scalar in (str, bytes):
