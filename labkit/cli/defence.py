@@ -16,7 +16,7 @@ from labkit.grade.grader import graded_program
 from labkit.grade.grades import Submission
 from labkit.grade.reports import write_reports
 from labkit.grade.sandbox import Sandbox
-from labkit.grade.sheets import CONTROL
+from labkit.grade.sheets import CONTROL_CHARACTERS
 from labkit.grade.workers import Isolation
 
 
@@ -49,7 +49,11 @@ def defence(submissions: Path, word: str, out: Path | None, exercise: str | None
                 outcome = f"{marked_defence.correct} of {marked_defence.asked}"
             else:
                 outcome = f"not marked: {marked_defence.message}"
-            click.echo("\t".join(CONTROL.sub(" ", text) for text in (submission.student, outcome)))
+            click.echo(
+                "\t".join(
+                    CONTROL_CHARACTERS.sub(" ", text) for text in (submission.student, outcome)
+                )
+            )
 
         _, warnings = write_reports(book, course)
         for warning in warnings:

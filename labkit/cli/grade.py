@@ -27,7 +27,7 @@ from labkit.grade.grades import INFRASTRUCTURE, STATUSES, Submission, Verdict
 from labkit.grade.marks import ADJUSTMENTS, Mark
 from labkit.grade.reports import write_reports
 from labkit.grade.roster import Roster
-from labkit.grade.sheets import CONTROL
+from labkit.grade.sheets import CONTROL_CHARACTERS
 from labkit.grade.workers import Isolation, open_pool
 
 INTERRUPTED = 130  # the shell's own status for Ctrl-C
@@ -291,7 +291,7 @@ def _grade_tasks(book: Gradebook, course: Course, options: Options, tasks: Seque
 
 def _print(text: str, **style: Any) -> None:
     """Print a line, without any control characters that a submission may have put into it."""
-    click.secho(CONTROL.sub(" ", text), err=True, **style)
+    click.secho(CONTROL_CHARACTERS.sub(" ", text), err=True, **style)
 
 
 def _print_list(title: str, lines: Sequence[str]) -> None:

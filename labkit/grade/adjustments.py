@@ -10,7 +10,7 @@ from labkit.errors import LabkitError
 from labkit.grade.sheets import read_sheet
 
 COLUMNS = ("student", "lab", "points", "reason", "who")
-POINTS = re.compile(r"(?P<sign>[+-]|add)? *(?P<amount>\d+(?:[.,]\d+)?) *(?P<percent>%?)")
+POINTS_PATTERN = re.compile(r"(?P<sign>[+-]|add)? *(?P<amount>\d+(?:[.,]\d+)?) *(?P<percent>%?)")
 
 
 class Adjustment(msgspec.Struct):
@@ -53,19 +53,21 @@ def read_adjustments(file: Path, labs: Sequence[str]) -> list[Adjustment]:
         fields = {name: row[header.index(name)].strip().removeprefix("'") for name in COLUMNS}
         fields["points"] = fields["points"].lower().replace("−", "-").replace("–", "-")
         adjustment = Adjustment(**fields, line=line)
-        if problem := _problem(adjustment, labs, extra_cells=row[len(header) :]):
+        if problem := _find_problem(adjustment, labs, extra_cells=row[len(header) :]):
             raise LabkitError(f"{file}, line {line}: {problem}.")
         adjustments.append(adjustment)
     return adjustments
 
 
-def _problem(adjustment: Adjustment, labs: Sequence[str], extra_cells: list[str]) -> str | None:
+def _find_problem(
+    adjustment: Adjustment, labs: Sequence[str], extra_cells: list[str]
+) -> str | None:
     """Say why a row is not valid, or return None if it is."""
     if any(extra_cells):
         return "it has too many fields. Put quotation marks around a text that contains a comma"
     if adjustment.lab not in labs:
         return f"the course has no lab {adjustment.lab!r}. Use one of: {', '.join(labs)}"
-    match = POINTS.fullmatch(adjustment.points)
+    match = POINTS_PATTERN.fullmatch(adjustment.points)
     if not match or (match["percent"] and not match["sign"]):
         return (
             f"{adjustment.points!r} is not valid as points. Write 7.5 to set the score, or -2, "
@@ -82,20 +84,20 @@ def adjusted(score: float | None, adjustments: Sequence[Adjustment]) -> float | 
     """
     for adjustment in adjustments:
         if adjustment.is_override:
-            score = _value(adjustment.points, percent_of=0)
+            score = _parse_points(adjustment.points, percent_of=0)
     if score is None:
         return None
 
     change = 0.0
     for adjustment in adjustments:
         if not adjustment.is_override:
-            change += _value(adjustment.points, percent_of=score)
+            change += _parse_points(adjustment.points, percent_of=score)
     return round(max(0.0, score + change), 2)
 
 
-def _value(points: str, percent_of: float) -> float:
+def _parse_points(points: str, percent_of: float) -> float:
     """Convert the text of valid points to a signed number."""
-    match = POINTS.fullmatch(points)
+    match = POINTS_PATTERN.fullmatch(points)
     assert match is not None
     amount = float(match["amount"].replace(",", "."))
     if match["percent"]:

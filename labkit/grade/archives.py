@@ -19,9 +19,9 @@ from pathlib import Path, PurePosixPath
 from labkit.errors import LabkitError
 
 # These limits stop zip bombs.
-FILE_LIMIT = 100 << 20  # bytes of one notebook, with its outputs
+MAX_FILE_BYTES = 100 << 20  # bytes of one notebook, with its outputs
 ENTRY_LIMIT = 100_000  # files in an archive
-EXPANSION_LIMIT = 100  # how many times its own size an archive may hold, beyond FILE_LIMIT
+EXPANSION_LIMIT = 100  # how many times its own size an archive may hold, beyond MAX_FILE_BYTES
 
 UTF8_NAME_FLAG = 0x800  # the flag of a zip entry that says that its name is in UTF-8
 
@@ -69,7 +69,7 @@ def _is_empty(folder: Path) -> bool:
 
 def on_disk(path: Path, name: str) -> File:
     """The file at `path`, under this name in the download."""
-    return File(_normalized(name), path.lstat().st_mtime, partial(_read_file, path))
+    return File(_normalized_path(name), path.lstat().st_mtime, partial(_read_file, path))
 
 
 def _read_file(path: Path) -> bytes:
@@ -85,9 +85,9 @@ def _read_file(path: Path) -> bytes:
 
 
 def _check_size(size: int) -> None:
-    if size > FILE_LIMIT:
+    if size > MAX_FILE_BYTES:
         raise UnreadableFile(
-            f"the file is larger than {FILE_LIMIT >> 20} MB; its outputs must be cleared"
+            f"the file is larger than {MAX_FILE_BYTES >> 20} MB; its outputs must be cleared"
         )
 
 
@@ -102,20 +102,20 @@ def members(archive: Path | io.BytesIO, size: int) -> Iterator[File]:
     except (zipfile.BadZipFile, OSError, ValueError, NotImplementedError):
         raise UnreadableFile("the zip is damaged or incomplete; download it again") from None
     entries = [entry for entry in zip_file.infolist() if not entry.is_dir()]
-    total = sum(entry.file_size for entry in entries)
-    if len(entries) > ENTRY_LIMIT or total > FILE_LIMIT + EXPANSION_LIMIT * size:
+    expanded_bytes = sum(entry.file_size for entry in entries)
+    if len(entries) > ENTRY_LIMIT or expanded_bytes > MAX_FILE_BYTES + EXPANSION_LIMIT * size:
         raise UnreadableFile(
-            f"the zip would expand to {len(entries):,} files and {total >> 20:,} MB"
+            f"the zip would expand to {len(entries):,} files and {expanded_bytes >> 20:,} MB"
         )
     for entry in entries:
-        path = _normalized(_entry_name(entry).replace("\\", "/"))
+        path = _normalized_path(_entry_name(entry).replace("\\", "/"))
         if path.is_absolute() or ".." in path.parts or re.match(r"[A-Za-z]:", str(path)):
             raise UnreadableFile(
                 f"the zip holds the path {str(path)!r:.80}, which leads out of its folder"
             )
         if path.parts and not _is_litter(path):
-            modified = time.mktime((*entry.date_time, 0, 0, -1))
-            yield File(path, modified, partial(_read_member, zip_file, entry))
+            modified_at = time.mktime((*entry.date_time, 0, 0, -1))
+            yield File(path, modified_at, partial(_read_member, zip_file, entry))
 
 
 def _entry_name(entry: zipfile.ZipInfo) -> str:
@@ -139,7 +139,7 @@ def _read_member(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> bytes:
         raise UnreadableFile("the file is damaged or encrypted in its zip") from None
 
 
-def _normalized(name: str) -> PurePosixPath:
+def _normalized_path(name: str) -> PurePosixPath:
     """Replace a name's undecodable bytes, and compose the accents that macOS writes separately."""
     return PurePosixPath(unicodedata.normalize("NFC", name.encode("utf-8", "replace").decode()))
 

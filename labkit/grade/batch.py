@@ -56,11 +56,11 @@ def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Ta
     Yields each when it is done, here or by another grader.
     """
     # In a random order, two graders that share a gradebook rarely take the same task.
-    waiting = random.sample(tasks, len(tasks))
-    running: dict[Future[Result], Task] = {}
-    while waiting or running:
-        while waiting and len(running) < pool.size:
-            task = waiting.pop()
+    waiting_tasks = random.sample(tasks, len(tasks))
+    running_tasks: dict[Future[Result], Task] = {}
+    while waiting_tasks or running_tasks:
+        while waiting_tasks and len(running_tasks) < pool.size:
+            task = waiting_tasks.pop()
             if book.latest_key(task.attempt.id) == task.key:
                 yield task
             else:
@@ -70,9 +70,9 @@ def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Ta
                     secret=task.secret,
                     runs=task.runs,
                 )
-                running[pool.submit(job)] = task
-        for future in wait(running, return_when=FIRST_COMPLETED).done:
-            task = running.pop(future)
+                running_tasks[pool.submit(job)] = task
+        for future in wait(running_tasks, return_when=FIRST_COMPLETED).done:
+            task = running_tasks.pop(future)
             result = future.result()
             if result.verdict.status != INFRASTRUCTURE:
                 book.record(task.attempt.id, task.key, result)

@@ -23,7 +23,7 @@ def import_labkit() -> None:
     spec.loader.exec_module(sys.modules["labkit"])
 
 
-def enter(settings: dict[str, Any]) -> None:
+def enter_sandbox(settings: dict[str, Any]) -> None:
     """Give up root and, if the settings list `files`, access to all other files."""
     from labkit.grade import broker, confine
 
@@ -47,7 +47,7 @@ def main() -> None:
     settings = json.loads(sys.argv[1])
     sys.path += settings["site"]
     import_labkit()
-    enter(settings)
+    enter_sandbox(settings)
     exec(sys.argv[2], {})
 
 

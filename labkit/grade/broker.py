@@ -66,14 +66,14 @@ class Broker:
             for key, _ in selector.select():
                 link = key.data
                 if link is control:
-                    is_open = _accept(control, selector)
+                    is_open = _accept_connection(control, selector)
                 else:
-                    is_open = self._answer(link)
+                    is_open = self._answer_request(link)
                 if not is_open:
                     selector.unregister(link)
                     link.close()
 
-    def _answer(self, link: socket.socket) -> bool:
+    def _answer_request(self, link: socket.socket) -> bool:
         """Answer one request.
 
         Returns False if the other side has closed the connection or does not read it.
@@ -108,7 +108,7 @@ class Broker:
         return None
 
 
-def _accept(control: socket.socket, selector: selectors.BaseSelector) -> bool:
+def _accept_connection(control: socket.socket, selector: selectors.BaseSelector) -> bool:
     """Register the next connection. Returns False if `control` is closed."""
     data, fds, _, _ = socket.recv_fds(control, 1, 1)
     for fd in fds:
@@ -144,7 +144,7 @@ class Client:
         self._stat_by_fd: dict[int, bytes] = {}  # the `struct stat` of each file that was opened
 
         handler_type = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
-        self._handler = handler_type(self._handle)
+        self._handler = handler_type(self._handle_sigsys)
         # Under SELinux, libffi before 3.4 puts callbacks into a shared writable mapping. Every fork
         # would inherit it, and nodes could communicate through it.
         with open("/proc/self/maps") as maps:
@@ -162,8 +162,8 @@ class Client:
         The parent becomes the broker and never returns. The child opens files only through it.
         """
         self._control, broker_end = socket.socketpair(type=socket.SOCK_SEQPACKET)
-        if child := os.fork():
-            _run_broker(broker, broker_end, child)
+        if child_pid := os.fork():
+            _run_broker(broker, broker_end, child_pid)
         broker_end.close()
         confine.die_with_parent()
         self.connect()
@@ -183,36 +183,38 @@ class Client:
             self._link = socket.socket(fileno=fcntl.fcntl(own_end, fcntl.F_DUPFD, 10))
         return self._link.fileno()
 
-    def _handle(self, _: int, info: int, context: int) -> None:
+    def _handle_sigsys(self, _: int, info: int, context: int) -> None:
         """Handle SIGSYS: read the call from the saved registers, and write its result there."""
         offset, argument_indexes, result_index = self._registers
         registers = (ctypes.c_long * 16).from_address(context + offset)
         try:
-            number = ctypes.c_int.from_address(info + SYSCALL_NUMBER_OFFSET).value
+            syscall_number = ctypes.c_int.from_address(info + SYSCALL_NUMBER_OFFSET).value
             arguments = [registers[index] for index in argument_indexes]
-            registers[result_index] = self._emulate(self._call_names[number], *arguments)
+            registers[result_index] = self._emulate(self._call_names[syscall_number], *arguments)
         except BaseException:  # No exception can pass through the interrupted C code.
             registers[result_index] = -errno.EIO
 
-    def _emulate(self, name: str, first: int, second: int, third: int) -> int:
+    def _emulate(
+        self, name: str, first_argument: int, second_argument: int, third_argument: int
+    ) -> int:
         """Return the result of a system call with these arguments, or its negated error number.
 
         Relative paths start at the root.
         """
         if name == "fstat":
-            return self._fstat(ctypes.c_int(first).value, second)
+            return self._fstat(ctypes.c_int(first_argument).value, second_argument)
 
         if name in ("openat", "newfstatat"):  # Their first argument is a directory's descriptor.
-            path_address = second
-            flags_or_buffer = third
+            path_address = second_argument
+            flags_or_buffer = third_argument
         else:
-            path_address = first
-            flags_or_buffer = second
+            path_address = first_argument
+            flags_or_buffer = second_argument
 
         path = ctypes.c_char_p(path_address).value
         if not path:
             if name == "newfstatat":  # With an empty path, it describes the descriptor itself.
-                return self._fstat(ctypes.c_int(first).value, third)
+                return self._fstat(ctypes.c_int(first_argument).value, third_argument)
             return -errno.ENOENT
 
         is_opening = name in ("open", "openat")
@@ -238,13 +240,13 @@ class Client:
         return 0
 
 
-def _run_broker(broker: Broker, control: socket.socket, child: int) -> NoReturn:
-    """Serve until the confined processes have ended, and exit with the status of `child`."""
+def _run_broker(broker: Broker, control: socket.socket, child_pid: int) -> NoReturn:
+    """Serve until the confined processes have ended, and exit with the status of `child_pid`."""
     status = 1
     try:
         confine.close_all_except(control.fileno())
         broker.serve(control)
-        status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        status = os.waitstatus_to_exitcode(os.waitpid(child_pid, 0)[1])
     finally:
         os._exit(status & 0xFF)
 

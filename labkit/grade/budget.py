@@ -11,7 +11,7 @@ from types import FrameType
 CHECK_INTERVAL = 0.5  # seconds between two checks of the budget
 # After `BudgetSpent` is raised, the interrupted code has this many seconds to clean up before it is
 # raised again.
-CLEANUP_TIME = 2.0
+CLEANUP_SECONDS = 2.0
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ class Budget:
         self._wall_at_start = time.monotonic()
         self._cpu_at_start = time.process_time()
         self._memory_at_start = _resident_bytes()
-        self._last_raised = 0.0
+        self._last_raised_at = 0.0
 
     @property
     def cpu(self) -> float:
@@ -72,7 +72,7 @@ class Budget:
     @contextlib.contextmanager
     def enforced(self) -> Iterator[None]:
         """Interrupt the block with `BudgetSpent` as soon as the budget is used up."""
-        previous_handler = signal.signal(signal.SIGALRM, self._check)
+        previous_handler = signal.signal(signal.SIGALRM, self._check_limits)
         previous_timer = signal.setitimer(signal.ITIMER_REAL, CHECK_INTERVAL, CHECK_INTERVAL)
         try:
             yield
@@ -84,20 +84,20 @@ class Budget:
     @contextlib.contextmanager
     def separate(self) -> Iterator["Budget"]:
         """Enforce a new budget with the same limits in the block, and do not charge this one."""
-        inner = Budget(self.limits)
+        inner_budget = Budget(self.limits)
         try:
-            with inner.enforced():
-                yield inner
+            with inner_budget.enforced():
+                yield inner_budget
         finally:
-            self._wall_at_start += time.monotonic() - inner._wall_at_start
-            self._cpu_at_start += time.process_time() - inner._cpu_at_start
-            self.uncharged += inner.cpu
+            self._wall_at_start += time.monotonic() - inner_budget._wall_at_start
+            self._cpu_at_start += time.process_time() - inner_budget._cpu_at_start
+            self.uncharged += inner_budget.cpu
 
-    def _check(self, signal_number: int, frame: FrameType | None) -> None:
+    def _check_limits(self, signal_number: int, frame: FrameType | None) -> None:
         """Handle SIGALRM: raise `BudgetSpent` if a limit is exceeded."""
         limits = self.limits
         now = time.monotonic()
-        if now < self._last_raised + CLEANUP_TIME:
+        if now < self._last_raised_at + CLEANUP_SECONDS:
             return
 
         if self.cpu > limits.cpu:
@@ -114,7 +114,7 @@ class Budget:
             )
         else:
             return
-        self._last_raised = now
+        self._last_raised_at = now
         raise BudgetSpent(status, detail)
 
 

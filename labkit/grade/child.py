@@ -44,7 +44,7 @@ from labkit.message import Message, by_value
 from labkit.node import Node
 
 # Packages that a submission may not import. Some of them hold answers or checks.
-ABSENT = tuple(
+HIDDEN_PACKAGES = tuple(
     f"labkit.{name}"
     for name in (
         "authoring",
@@ -60,23 +60,23 @@ ABSENT = tuple(
     )
 )
 # Automatic garbage collection is off while a node runs. It collects after this many events.
-COLLECT_EVERY = 5_000
+EVENTS_PER_COLLECTION = 5_000
 
 
 # -- the submission's environment
 
 
-class _Absent:
-    """An import hook that refuses the packages in `ABSENT`, with an explanation.
+class _HiddenPackageFinder:
+    """An import hook that refuses the packages in `HIDDEN_PACKAGES`, with an explanation.
 
     It is not a protection: a submission that removes it finds that the sandbox lacks their files.
     """
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> None:
-        for absent in ABSENT:
-            if name == absent or name.startswith(absent + "."):
+        for package in HIDDEN_PACKAGES:
+            if name == package or name.startswith(package + "."):
                 raise ImportError(
-                    f"{absent} is not there when a submission is graded: a solution stands on its "
+                    f"{package} is not there when a submission is graded: a solution stands on its "
                     "own"
                 )
 
@@ -86,11 +86,11 @@ def prepare() -> None:
     importlib.import_module("labkit.shared_memory")  # Import it here, so that no fork has to.
 
     for name in list(sys.modules):
-        if name.startswith(ABSENT):
+        if name.startswith(HIDDEN_PACKAGES):
             del sys.modules[name]
-    for package in ABSENT:
+    for package in HIDDEN_PACKAGES:
         vars(labkit).pop(package.removeprefix("labkit."), None)
-    sys.meta_path.insert(0, _Absent())  # type: ignore[arg-type]
+    sys.meta_path.insert(0, _HiddenPackageFinder())  # type: ignore[arg-type]
 
     course = types.ModuleType("labkit.course")
     for name in ("check", "defend", "submit", "system_model"):
@@ -103,7 +103,7 @@ def prepare() -> None:
 
 def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None:
     """Load the program, then answer events until the referee closes the connection."""
-    lines = _lines(link)
+    lines = _receive_lines(link)
     boot = wire.decode_boot(next(lines))
     is_load_test = not boot.id
     printed = Printed()
@@ -149,14 +149,14 @@ def _answer_events(
 
     outbox = Outbox(boot, node_class, ask_referee)
     stop_endless_loops(lambda: seq if outbox.busy else None, boot.hurry)
-    with _running(outbox.loop):
+    with _running_without_watchdog(outbox.loop):
         for line in lines:
             event = wire.decode_event(line)
             seq = event.seq
             outbox.step(event)
             text = printed.take() if printed.text else ""
             _send_line(link, wire.Answer(seq=seq, effects=outbox.effects, printed=text))
-            if (seq + 1) % COLLECT_EVERY == 0:
+            if (seq + 1) % EVENTS_PER_COLLECTION == 0:
                 gc.collect()
 
 
@@ -165,7 +165,7 @@ def _send_line(link: socket.socket, reply: msgspec.Struct) -> None:
 
 
 @contextlib.contextmanager
-def _running(loop: VirtualLoop) -> Iterator[None]:
+def _running_without_watchdog(loop: VirtualLoop) -> Iterator[None]:
     """Like `loop.running()`, but without the watchdog, whose thread cannot be started here."""
     gc.disable()
     sys.set_asyncgen_hooks(finalizer=loop.finalize)
@@ -177,7 +177,7 @@ def _running(loop: VirtualLoop) -> Iterator[None]:
         events._set_running_loop(None)
 
 
-def _lines(link: socket.socket) -> Iterator[bytes]:
+def _receive_lines(link: socket.socket) -> Iterator[bytes]:
     """Yield the lines that the referee sends.
 
     The referee waits for an answer after each event, so no partial line follows a complete event.
@@ -219,12 +219,12 @@ class _ProgramClasses(wire.Makers):
         """
         part, _, class_name = name.rpartition(".")
         candidates = [cls for cls in _subclasses(Message) if cls.__name__ == class_name]
-        same_fields = [cls for cls in candidates if set(cls.__struct_fields__) == set(fields)]
-        candidates = same_fields or candidates
+        with_same_fields = [cls for cls in candidates if set(cls.__struct_fields__) == set(fields)]
+        candidates = with_same_fields or candidates
         if part in self.parts:
             module = type(self.parts[part].node).__module__
-            same_module = [cls for cls in candidates if cls.__module__ == module]
-            candidates = same_module or candidates
+            from_same_module = [cls for cls in candidates if cls.__module__ == module]
+            candidates = from_same_module or candidates
 
         if candidates:
             message_class = candidates[-1]
@@ -264,7 +264,7 @@ class Outbox(Network):
         self.record = self._record_as_effect
         self.effects: list[wire.Effect] = []
         self.busy = False  # whether the node's code is running
-        self._ask = ask
+        self._ask_referee = ask
         self._classes = _ProgramClasses()
         self._clock = Clock()
         self._disk_is_full = False
@@ -317,10 +317,10 @@ class Outbox(Network):
             self.process.boot()
         self.busy = False
 
-    def _run_wake(self, number: int, now: float) -> None:
-        if number not in self._pending_wakes:  # Its timer was reset.
+    def _run_wake(self, wake_id: int, now: float) -> None:
+        if wake_id not in self._pending_wakes:  # Its timer was reset.
             return
-        callback, argument = self._pending_wakes.pop(number)
+        callback, argument = self._pending_wakes.pop(wake_id)
         if isinstance(argument, Timer) and argument.due is not None and argument.due < now:
             argument.due = now  # The timer fires late, because the node was paused or slow.
         callback(argument)
@@ -340,31 +340,31 @@ class Outbox(Network):
 
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         self._wake_count += 1
-        number = self._wake_count
+        wake_id = self._wake_count
         timer_id = None
         call_id = None
         function = getattr(callback, "__func__", None)
         if function is Process.fire:
             assert isinstance(argument, Timer)
             timer_id = argument.id
-            previous_number, previous_due = self._timer_wakes.get(timer_id, (0, due))
+            previous_wake_id, previous_due = self._timer_wakes.get(timer_id, (0, due))
             if previous_due != due:  # The timer was reset, so its previous wake-up is obsolete.
-                self._pending_wakes.pop(previous_number, None)
-            self._timer_wakes[timer_id] = (number, due)
+                self._pending_wakes.pop(previous_wake_id, None)
+            self._timer_wakes[timer_id] = (wake_id, due)
         elif function is Process.expire:
             call_id = argument
-        self._pending_wakes[number] = (callback, argument)
-        self.effects.append(wire.Wake(due, number, timer_id, call_id))
+        self._pending_wakes[wake_id] = (callback, argument)
+        self.effects.append(wire.Wake(due, wake_id, timer_id, call_id))
 
     def _record_as_effect(self, event: tuple[Any, ...]) -> None:
         _, kind, _, _, id, due, data = event
         self.effects.append(_EFFECT_OF_TRACE_EVENT[kind](id, due, data))
 
     def sign(self, process: Any, digest: str) -> str:
-        return str(self._ask(digest, None))
+        return str(self._ask_referee(digest, None))
 
     def verify(self, signer: str, digest: str, signature: str) -> bool:
-        return bool(self._ask(digest, (signer, signature)))
+        return bool(self._ask_referee(digest, (signer, signature)))
 
     def store(self, process: Any, key: Any, value: Any, deleted: bool) -> None:
         if self._disk_is_full and not deleted:

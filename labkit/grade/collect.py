@@ -28,16 +28,16 @@ from labkit.errors import LabkitError
 from labkit.grade.archives import File, UnreadableFile, files_in, members, on_disk
 from labkit.grade.grades import Submission
 
-CANVAS = re.compile(
+CANVAS_FILE_NAME = re.compile(
     r"(?P<prefix>(?:(?P<anonymous_late>LATE_)?anon_(?P<anonymous>\w+?)|(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+))_"
     r"(?:(?P<file>\d+)_|(?=(?:text|link)\.html$)))(?P<original>.+)"
 )
-MOODLE = re.compile(
+MOODLE_FILE_NAME = re.compile(
     r"(?P<prefix>(?P<name>.*)_(?P<id>\d+)_assignsubmission_)[a-z]+(?P<end>_?)(?P<original>.*)"
 )
 # The suffix that browsers, Jupyter and file managers add to the name of a copy.
-COPY = re.compile(r"(?: ?\((\d+)\)|-Copy(\d+)| - Copy| copy(?: (\d+))?)$")
-NOT_NOTEBOOKS = (
+COPY_SUFFIX = re.compile(r"(?: ?\((\d+)\)|-Copy(\d+)| - Copy| copy(?: (\d+))?)$")
+NON_NOTEBOOK_SUFFIXES = (
     ".pdf",
     ".py",
     ".html",
@@ -112,12 +112,12 @@ def collect(
     for candidate in _assign_labs(candidates, labs, lab):
         submission = candidate.submission
         groups[submission.student, submission.lms_id, submission.lab].append(candidate)
-    return [_best(group) for _, group in sorted(groups.items())]
+    return [_choose_submission(group) for _, group in sorted(groups.items())]
 
 
 def _is_download(file: Path) -> bool:
     """Whether a file is the zip of a whole class, rather than one student's upload."""
-    is_upload = CANVAS.fullmatch(file.name) or MOODLE.fullmatch(file.name)
+    is_upload = CANVAS_FILE_NAME.fullmatch(file.name) or MOODLE_FILE_NAME.fullmatch(file.name)
     return file.suffix.lower() == ".zip" and not is_upload
 
 
@@ -126,7 +126,7 @@ def _single_submission(file: Path, labs: Sequence[str]) -> list[File]:
     timestamp_file = file.parent / TIMESTAMP_FILE
     if timestamp_file.is_file():
         return [on_disk(path, "/".join(path.parts[-3:])) for path in (file, timestamp_file)]
-    if MOODLE.fullmatch(file.parent.name) or _stem(file.name) in labs:
+    if MOODLE_FILE_NAME.fullmatch(file.parent.name) or _stem(file.name) in labs:
         return [on_disk(file, "/".join(file.parts[-2:]))]  # The folder names the student.
     return [on_disk(file, file.name)]
 
@@ -134,7 +134,7 @@ def _single_submission(file: Path, labs: Sequence[str]) -> list[File]:
 def _stem(name: str) -> str:
     """Return a file's name without its extensions and without the suffix of a copy."""
     stem = re.sub(r"(\.ipynb)+(\.\w+)?$|\.\w{1,5}$", "", name, flags=re.IGNORECASE)
-    return COPY.sub("", stem).strip() or name
+    return COPY_SUFFIX.sub("", stem).strip() or name
 
 
 # -- identifying the students
@@ -152,24 +152,26 @@ def _identify_students(files: list[File], labs: Sequence[str]) -> Iterator[tuple
 
     # A plain name can match Canvas's pattern by chance, so most of the names must match.
     top_names = {file.path.parts[depth] for file in files}
-    canvas_names = [name for name in top_names if CANVAS.fullmatch(name)]
+    canvas_names = [name for name in top_names if CANVAS_FILE_NAME.fullmatch(name)]
     is_canvas = len(canvas_names) > len(top_names) / 2
 
     for file in files:
-        plain = Submission(student="", lab="", file=str(file.path), order=file.time, time=file.time)
+        plain_submission = Submission(
+            student="", lab="", file=str(file.path), order=file.time, time=file.time
+        )
         top_name, *inner_parts = file.path.parts[depth:]
         stamped_folders = [folder for folder in file.path.parents if folder in timestamps]
         if moodle := _match_moodle(file.path):
-            yield file, _Candidate(_from_moodle(plain, moodle), assignment="")
-        elif is_canvas and (canvas := CANVAS.fullmatch(top_name)):
-            yield file, _Candidate(_from_canvas(plain, canvas), assignment="")
+            yield file, _Candidate(_from_moodle(plain_submission, moodle), assignment="")
+        elif is_canvas and (canvas := CANVAS_FILE_NAME.fullmatch(top_name)):
+            yield file, _Candidate(_from_canvas(plain_submission, canvas), assignment="")
         elif stamped_folders:
             folder = stamped_folders[0]
-            submission = _from_nbgrader(plain, folder, timestamps[folder])
+            submission = _from_nbgrader(plain_submission, folder, timestamps[folder])
             yield file, _Candidate(submission, assignment=folder.name)
         else:
             student = top_name if inner_parts else _stem(top_name)
-            yield file, _Candidate(replace(plain, student=student), assignment=None)
+            yield file, _Candidate(replace(plain_submission, student=student), assignment=None)
 
 
 def _count_wrapper_folders(paths: Sequence[PurePosixPath], labs: Sequence[str]) -> int:
@@ -192,21 +194,21 @@ def _is_wrapper_folder(paths: Sequence[PurePosixPath], depth: int, labs: Sequenc
     stems = {_stem(entry) for entry in entries}
     if not stems.isdisjoint([*labs, "exercises"]):  # These are the names inside a student's folder.
         return False
-    looks_like_class = len(stems) > 2 or all(CANVAS.fullmatch(entry) for entry in entries)
+    looks_like_class = len(stems) > 2 or all(CANVAS_FILE_NAME.fullmatch(entry) for entry in entries)
     return looks_like_class or "submi" in folders.pop().lower()  # "submissions" or "submitted"
 
 
 def _match_moodle(path: PurePosixPath) -> re.Match[str] | None:
     for part in path.parts:
-        if match := MOODLE.fullmatch(part):
+        if match := MOODLE_FILE_NAME.fullmatch(part):
             return match
     return None
 
 
-def _from_canvas(plain: Submission, match: re.Match[str]) -> Submission:
+def _from_canvas(plain_submission: Submission, match: re.Match[str]) -> Submission:
     id = match["id"] or match["anonymous"]
     return replace(
-        plain,
+        plain_submission,
         student=id,
         name=match["name"] or "",
         layout="canvas",
@@ -218,9 +220,9 @@ def _from_canvas(plain: Submission, match: re.Match[str]) -> Submission:
     )
 
 
-def _from_moodle(plain: Submission, match: re.Match[str]) -> Submission:
+def _from_moodle(plain_submission: Submission, match: re.Match[str]) -> Submission:
     return replace(
-        plain,
+        plain_submission,
         student=match["name"],
         name=match["name"],
         layout="moodle",
@@ -229,13 +231,15 @@ def _from_moodle(plain: Submission, match: re.Match[str]) -> Submission:
     )
 
 
-def _from_nbgrader(plain: Submission, folder: PurePosixPath, time: float | None) -> Submission:
+def _from_nbgrader(
+    plain_submission: Submission, folder: PurePosixPath, time: float | None
+) -> Submission:
     student = folder.parent.name
     return replace(
-        plain,
+        plain_submission,
         student=student,
         layout="nbgrader",
-        feedback=f"{student}/{folder.name}/{PurePosixPath(plain.file).stem}.html",
+        feedback=f"{student}/{folder.name}/{PurePosixPath(plain_submission.file).stem}.html",
         order=time or 0,
         time=time,
     )
@@ -246,10 +250,10 @@ def _read_timestamp(file: File) -> float | None:
     with suppress(LabkitError, ValueError):
         text = file.read().decode().strip()
         # ISO 8601 allows neither a zone's name nor a space before an offset.
-        submitted = datetime.fromisoformat(re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", text))
-        if submitted.tzinfo is None:
-            submitted = submitted.replace(tzinfo=UTC)
-        return submitted.timestamp()
+        submitted_at = datetime.fromisoformat(re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", text))
+        if submitted_at.tzinfo is None:
+            submitted_at = submitted_at.replace(tzinfo=UTC)
+        return submitted_at.timestamp()
     return None
 
 
@@ -257,7 +261,7 @@ def _read_timestamp(file: File) -> float | None:
 
 
 def _read_notebooks(
-    file: File, candidate: _Candidate, labs: Sequence[str], nested: bool = False
+    file: File, candidate: _Candidate, labs: Sequence[str], is_in_zip: bool = False
 ) -> Iterator[_Candidate]:
     """Yield the candidate with its notebook, or with the reason why it cannot be read.
 
@@ -265,14 +269,14 @@ def _read_notebooks(
     """
     suffix = file.path.suffix.lower()
     try:
-        if suffix in NOT_NOTEBOOKS and ".ipynb" not in file.path.name:
+        if suffix in NON_NOTEBOOK_SUFFIXES and ".ipynb" not in file.path.name:
             raise UnreadableFile("it is not a notebook (.ipynb)")
         data = file.read()
-        if suffix == ".zip" and not nested:
+        if suffix == ".zip" and not is_in_zip:
             for member in _notebooks_in_zip(data):
                 submission = replace(candidate.submission, file=f"{file.path}/{member.path}")
-                inner = _Candidate(submission, candidate.assignment)
-                yield from _read_notebooks(member, inner, labs, nested=True)
+                member_candidate = _Candidate(submission, candidate.assignment)
+                yield from _read_notebooks(member, member_candidate, labs, is_in_zip=True)
             return
         notebook = read_notebook(data)
         candidate.notebook = _without_outputs(notebook)
@@ -335,7 +339,7 @@ def code_digest(notebook: Notebook) -> str:
 
 
 def _assign_labs(
-    candidates: list[_Candidate], labs: Sequence[str], wanted: str | None
+    candidates: list[_Candidate], labs: Sequence[str], wanted_lab: str | None
 ) -> Iterator[_Candidate]:
     """Set the lab of each candidate's submission, and skip those that are not to be graded.
 
@@ -350,11 +354,15 @@ def _assign_labs(
         submission = candidate.submission
         assignment = candidate.assignment
         # nbgrader's folder holds all assignments. If one is for the wanted lab, skip the others.
-        if assignment and wanted in majority_lab.values() and majority_lab[assignment] != wanted:
+        if (
+            assignment
+            and wanted_lab in majority_lab.values()
+            and majority_lab[assignment] != wanted_lab
+        ):
             continue
 
-        lab = wanted or majority_lab[assignment]
-        if assignment is None and not wanted:  # In a plain folder, each notebook names its lab.
+        lab = wanted_lab or majority_lab[assignment]
+        if assignment is None and not wanted_lab:  # In a plain folder, each notebook names its lab.
             if candidate.lab in labs:
                 lab = candidate.lab
             elif submission.student in students_with_notebook:
@@ -374,27 +382,29 @@ def _majority_labs(candidates: list[_Candidate], labs: Sequence[str]) -> dict[st
     """Return, for each assignment, the lab that most of its notebooks name, or ""."""
     votes: dict[str | None, Counter[str]] = defaultdict(Counter)
     for candidate in candidates:
-        counts = votes[candidate.assignment]
+        lab_counts = votes[candidate.assignment]
         if candidate.lab in labs:
-            counts[candidate.lab] += 1
+            lab_counts[candidate.lab] += 1
     return {
-        assignment: max(counts, key=counts.__getitem__, default="")
-        for assignment, counts in votes.items()
+        assignment: max(lab_counts, key=lab_counts.__getitem__, default="")
+        for assignment, lab_counts in votes.items()
     }
 
 
-def _best(group: list[_Candidate]) -> tuple[Submission, Notebook]:
+def _choose_submission(group: list[_Candidate]) -> tuple[Submission, Notebook]:
     """Choose which of one student's files counts, and note the others that hold different code."""
-    best = max(group, key=_rank)
+    best_candidate = max(group, key=_rank)
     other_files = [
         candidate.submission.file
         for candidate in group
-        if candidate is not best
+        if candidate is not best_candidate
         and ".ipynb" in candidate.submission.file
-        and candidate.lab in ("", best.lab)
-        and code_digest(candidate.notebook) != code_digest(best.notebook)
+        and candidate.lab in ("", best_candidate.lab)
+        and code_digest(candidate.notebook) != code_digest(best_candidate.notebook)
     ]
-    return replace(best.submission, others=other_files[:MAX_OTHER_FILES]), best.notebook
+    return replace(
+        best_candidate.submission, others=other_files[:MAX_OTHER_FILES]
+    ), best_candidate.notebook
 
 
 def _rank(candidate: _Candidate) -> tuple[Any, ...]:
@@ -418,7 +428,7 @@ def _rank(candidate: _Candidate) -> tuple[Any, ...]:
 
 def _copy_number(name: str) -> int:
     """Return 2 for "lab (2).ipynb", 1 for "lab - Copy.ipynb", and 0 for "lab.ipynb"."""
-    match = COPY.search(name.partition(".ipynb")[0])
+    match = COPY_SUFFIX.search(name.partition(".ipynb")[0])
     if match is None:
         return 0
     numbers = [group for group in match.groups() if group]

@@ -40,16 +40,18 @@ def libc() -> ctypes.CDLL:
     return ctypes.CDLL(None, use_errno=True)
 
 
-def _check(result: int, operation: str) -> int:
+def _check_result(result: int, operation: str) -> int:
     """Return the result of a C function, or raise its `OSError` if the result is negative."""
     if result < 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"{operation}: {os.strerror(number)}")
+        error_number = ctypes.get_errno()
+        raise OSError(error_number, f"{operation}: {os.strerror(error_number)}")
     return result
 
 
 def _prctl(option: int, value: int, pointer: object = None) -> None:
-    _check(libc().prctl(option, ctypes.c_ulong(value), pointer, None, None), f"prctl {option}")
+    _check_result(
+        libc().prctl(option, ctypes.c_ulong(value), pointer, None, None), f"prctl {option}"
+    )
 
 
 # -- limits
@@ -85,11 +87,11 @@ def set_limits(memory: int, cpu: int, *, processes: bool) -> None:
 
 def close_all_except(*kept_fds: int) -> None:
     """Close every file descriptor other than the standard streams and `kept_fds`."""
-    first = 3
+    first_fd = 3
     for fd in (*sorted(kept_fds), _FD_UPPER_BOUND):
-        if first < fd:
-            os.closerange(first, fd)
-        first = fd + 1
+        if first_fd < fd:
+            os.closerange(first_fd, fd)
+        first_fd = fd + 1
 
 
 def die_with_parent() -> None:
@@ -121,14 +123,14 @@ def drop_root(*, keep_reading: bool = False) -> None:
     # inheritable sets of capabilities 0 to 31, followed by those of 32 to 63.
     header = ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, 0))
     capabilities = (ctypes.c_uint32 * 6)()
-    _check(libc().capget(header, capabilities), "capget")
-    effective = capabilities[0]
+    _check_result(libc().capget(header, capabilities), "capget")
+    effective_capabilities = capabilities[0]
 
     kept_capability = 0
     if keep_reading:  # Prefer the capability that allows only reading.
-        kept_capability = effective & (1 << CAP_DAC_READ_SEARCH) or effective & (
-            1 << CAP_DAC_OVERRIDE
-        )
+        kept_capability = effective_capabilities & (
+            1 << CAP_DAC_READ_SEARCH
+        ) or effective_capabilities & (1 << CAP_DAC_OVERRIDE)
 
     _prctl(PR_SET_KEEPCAPS, 1)
     # Without either capability, the process can keep reading root's files only by staying root.
@@ -138,7 +140,7 @@ def drop_root(*, keep_reading: bool = False) -> None:
             os.setresgid(NOBODY, NOBODY, NOBODY)
             os.setresuid(NOBODY, NOBODY, NOBODY)
     new_capabilities = struct.pack("=6I", *(kept_capability, kept_capability, 0), *(0, 0, 0))
-    _check(libc().capset(header, new_capabilities), "capset")
+    _check_result(libc().capset(header, new_capabilities), "capset")
 
 
 def no_new_privileges() -> None:
@@ -187,7 +189,7 @@ def landlock(readable: Iterable[str], hidden: Sequence[str], listable: Iterable[
     attributes = _ruleset_attributes(landlock_version())
     size = ctypes.c_size_t(len(attributes))
     no_flags = ctypes.c_uint(0)
-    ruleset = _check(libc().syscall(_CREATE_RULESET, attributes, size, no_flags), "landlock")
+    ruleset = _check_result(libc().syscall(_CREATE_RULESET, attributes, size, no_flags), "landlock")
 
     rules = [rule for path in readable for rule in _read_rules(os.path.realpath(path), hidden)]
     rules += [(path, _READ_DIR) for path in listable]
@@ -195,10 +197,10 @@ def landlock(readable: Iterable[str], hidden: Sequence[str], listable: Iterable[
         handle = os.open(path, os.O_PATH | os.O_CLOEXEC)
         rule = struct.pack("=Qi", rights, handle)
         result = libc().syscall(_ADD_RULE, ruleset, _RULE_PATH_BENEATH, rule, no_flags)
-        _check(result, f"landlock {path}")
+        _check_result(result, f"landlock {path}")
         os.close(handle)
 
-    _check(libc().syscall(_RESTRICT_SELF, ruleset, no_flags), "landlock")
+    _check_result(libc().syscall(_RESTRICT_SELF, ruleset, no_flags), "landlock")
     os.close(ruleset)
 
 
@@ -241,7 +243,7 @@ def _read_rules(path: str, hidden: Sequence[str]) -> Iterator[tuple[str, int]]:
 
 _AUDIT_ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
 # The tables below give two numbers for each system call. This says which of them applies.
-_COLUMNS = {"x86_64": 0, "aarch64": 1}
+_COLUMN_BY_ARCHITECTURE = {"x86_64": 0, "aarch64": 1}
 
 # The verdicts of a filter (SECCOMP_RET_*).
 _ALLOW = 0x7FFF0000
@@ -261,13 +263,13 @@ _RETURN = 0x06  # BPF_RET | BPF_K
 _INSTRUCTION_FORMAT = "=HBBI"
 
 # Offsets in `struct seccomp_data`, which is a filter's input.
-_NUMBER_OFFSET = 0
+_CALL_NUMBER_OFFSET = 0
 _ARCHITECTURE_OFFSET = 4
 _ARGUMENTS_OFFSET = 16
 
 # The operation, how many instructions to skip if true and if false, and the operand.
 Instruction = tuple[int, int, int, int]
-# A verdict, or the name of a call in `_RESTRICTED`, whose verdict depends on an argument.
+# A verdict, or the name of a call in `_RESTRICTED_CALLS`, whose verdict depends on an argument.
 Action = int | str
 
 # The calls that Python needs to compute, read permitted files and use a socket that it already
@@ -300,7 +302,7 @@ getrandom 318 278,arch_prctl 158 -,restart_syscall 219 128
 exit 60 93,exit_group 231 94
 """
 _ALLOWED_ENTRIES = _ALLOWED_TABLE.strip().replace("\n", ",").split(",")
-_ALLOWED = {name: numbers for name, *numbers in map(str.split, _ALLOWED_ENTRIES)}
+_ALLOWED_CALLS = {name: numbers for name, *numbers in map(str.split, _ALLOWED_ENTRIES)}
 
 # The allowed calls that take a path or describe a file. With a file broker, those in `BROKERED` are
 # emulated and those in `_NOT_BROKERED` fail.
@@ -330,7 +332,7 @@ class _Restriction(NamedTuple):
 # of other processes, which would reveal their activity.
 _OWN_CLOCKS = tuple(range(12))
 
-_RESTRICTED = {
+_RESTRICTED_CALLS = {
     # F_DUPFD, F_GETFD, F_SETFD, F_GETFL, F_SETFL and F_DUPFD_CLOEXEC. File locks are refused,
     # because other processes can see them, and nodes could communicate through them.
     "fcntl": _Restriction((72, 25), argument=1, values=(0, 1, 2, 3, 4, 1030)),
@@ -367,20 +369,20 @@ def seccomp_works() -> bool:
 
 def call_number(name: str) -> int | None:
     """The number of an allowed system call, or None if this architecture lacks it."""
-    number = _ALLOWED[name][_COLUMNS[platform.machine()]]
+    number = _ALLOWED_CALLS[name][_COLUMN_BY_ARCHITECTURE[platform.machine()]]
     return None if number == "-" else int(number)
 
 
 def _actions_by_number() -> dict[int, Action]:
     """Return the action for each system call that is not simply refused with EPERM."""
-    column = _COLUMNS[platform.machine()]
+    column = _COLUMN_BY_ARCHITECTURE[platform.machine()]
     # ENOSYS makes the C library fall back to `clone`, which is then refused.
     actions: dict[int, Action] = {_CLONE3[column]: _REFUSE_ENOSYS}
-    for name in _ALLOWED:
+    for name in _ALLOWED_CALLS:
         number = call_number(name)
         if number is not None:
             actions[number] = _ALLOW
-    for name, restriction in _RESTRICTED.items():
+    for name, restriction in _RESTRICTED_CALLS.items():
         actions[restriction.numbers[column]] = name
     for numbers in _PID_CALLS.values():
         actions[numbers[column]] = _RETURN_ZERO
@@ -409,7 +411,7 @@ def _node_filter() -> bytes:
     It is a binary search, because the kernel runs a new filter once for every system call number,
     and each process installs one.
     """
-    return _assemble(_binary_search(_action_ranges(_actions_by_number())))
+    return _assemble_filter(_binary_search(_action_ranges(_actions_by_number())))
 
 
 def _binary_search(ranges: list[tuple[int, Action]]) -> list[Instruction]:
@@ -417,14 +419,14 @@ def _binary_search(ranges: list[tuple[int, Action]]) -> list[Instruction]:
     if len(ranges) == 1:
         _, action = ranges[0]
         if isinstance(action, str):
-            return _check_argument(_RESTRICTED[action])
+            return _check_argument(_RESTRICTED_CALLS[action])
         return [(_RETURN, 0, 0, action)]
 
     middle = len(ranges) // 2
     pivot, _ = ranges[middle]
-    lower = _binary_search(ranges[:middle])
-    upper = _binary_search(ranges[middle:])
-    return [(_JUMP_IF_AT_LEAST, len(lower), 0, pivot), *lower, *upper]
+    lower_half_code = _binary_search(ranges[:middle])
+    upper_half_code = _binary_search(ranges[middle:])
+    return [(_JUMP_IF_AT_LEAST, len(lower_half_code), 0, pivot), *lower_half_code, *upper_half_code]
 
 
 def _check_argument(restriction: _Restriction) -> list[Instruction]:
@@ -436,7 +438,7 @@ def _check_argument(restriction: _Restriction) -> list[Instruction]:
     return [*code, (_RETURN, 0, 0, _REFUSE)]
 
 
-def _assemble(body: list[Instruction]) -> bytes:
+def _assemble_filter(body: list[Instruction]) -> bytes:
     """Return a filter, in the kernel's format, that loads the call's number and runs `body`.
 
     It first kills a process that uses another architecture's calling convention, such as that of
@@ -446,13 +448,13 @@ def _assemble(body: list[Instruction]) -> bytes:
         (_LOAD, 0, 0, _ARCHITECTURE_OFFSET),
         (_JUMP_IF_EQUAL, 1, 0, _AUDIT_ARCHITECTURES[platform.machine()]),
         (_RETURN, 0, 0, _KILL),
-        (_LOAD, 0, 0, _NUMBER_OFFSET),
+        (_LOAD, 0, 0, _CALL_NUMBER_OFFSET),
         *body,
     ]
     return b"".join(struct.pack(_INSTRUCTION_FORMAT, *instruction) for instruction in program)
 
 
-def _install(code: bytes) -> None:
+def _install_filter(code: bytes) -> None:
     buffer = ctypes.create_string_buffer(code)
     length = len(code) // struct.calcsize(_INSTRUCTION_FORMAT)
     sock_fprog = struct.pack("@HP", length, ctypes.addressof(buffer))
@@ -461,7 +463,7 @@ def _install(code: bytes) -> None:
 
 def seccomp() -> None:
     """Install the filter for a node's process. Calls that are not listed above fail with EPERM."""
-    _install(_node_filter())
+    _install_filter(_node_filter())
 
 
 def trap_file_access() -> None:
@@ -481,4 +483,4 @@ def trap_file_access() -> None:
         else:
             verdict = _REFUSE_ENOENT
         body += [(_JUMP_IF_EQUAL, 0, 1, number), (_RETURN, 0, 0, verdict)]
-    _install(_assemble([*body, (_RETURN, 0, 0, _ALLOW)]))
+    _install_filter(_assemble_filter([*body, (_RETURN, 0, 0, _ALLOW)]))

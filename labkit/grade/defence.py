@@ -21,13 +21,13 @@ from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox
 
 # The code that a defence shows: one letter for each answer, and a checksum.
-CODE = rf"[{LETTERS}]{{1,{QUESTION_COUNT}}}-[0-9a-f]{{4}}"
+CODE_PATTERN = rf"[{LETTERS}]{{1,{QUESTION_COUNT}}}-[0-9a-f]{{4}}"
 
 
 def find_code(notebook: dict[str, Any], lab: str, word: str) -> str | None:
     """Return the last code in the notebook's outputs for the defence of `lab` with `word`."""
     pattern = re.compile(
-        rf"Defence of {re.escape(lab)}, {re.escape(normalize_word(word))}: ({CODE})\b"
+        rf"Defence of {re.escape(lab)}, {re.escape(normalize_word(word))}: ({CODE_PATTERN})\b"
     )
     codes = [code for text in _output_texts(notebook) for code in pattern.findall(text)]
     return codes[-1] if codes else None
@@ -66,30 +66,30 @@ def mark(
             load, crashes its process or exceeds the budget.
         SandboxError: The machine is at fault, not the submission.
     """
-    if not re.fullmatch(CODE, code):
+    if not re.fullmatch(CODE_PATTERN, code):
         raise LabkitError(f"{code!r:.40} is not the code of a defence, such as 'ABCDA-12ef'")
-    asked = _questions(exercise, program, sandbox, normalize_word(word))
+    asked_questions = _generate_questions(exercise, program, sandbox, normalize_word(word))
 
     letters = code.partition("-")[0]
     answers = []
-    for question, letter in zip(asked, letters, strict=False):
+    for question, letter in zip(asked_questions, letters, strict=False):
         options = dict(zip(LETTERS, question.options, strict=False))
         if letter in options:
             answers.append(options[letter])
-    if len(answers) != len(asked) or answer_code(asked, answers) != code:
+    if len(answers) != len(asked_questions) or answer_code(asked_questions, answers) != code:
         raise LabkitError(
             f"the code {code} answers other questions than this program gets for this word: the "
             "program was changed after the defence, it is not deterministic, or the code is from "
             "another notebook"
         )
 
-    correct = sum(
-        question.answer == answer for question, answer in zip(asked, answers, strict=True)
+    correct_count = sum(
+        question.answer == answer for question, answer in zip(asked_questions, answers, strict=True)
     )
-    return correct, len(asked)
+    return correct_count, len(asked_questions)
 
 
-def _questions(
+def _generate_questions(
     exercise: Exercise, program: Program, sandbox: Sandbox, word: str
 ) -> list[DefenceQuestion]:
     budget = Budget(SubmissionLimits(cpu=exercise.budget))
@@ -99,10 +99,12 @@ def _questions(
             Child(program.cells, exercise.nodes, sandbox, budget, program.given) as child,
         ):
             child.load()
-            asked = list(islice(questions(exercise, builder(child), word), QUESTION_COUNT))
+            asked_questions = list(
+                islice(questions(exercise, builder(child), word), QUESTION_COUNT)
+            )
             if child.error is not None:  # The run may have continued after a process failed.
                 raise child.error
-            return asked
+            return asked_questions
     except LoadError as error:
         raise LabkitError(f"the program does not load: {error}") from None
     except (SubmissionError, BudgetSpent) as error:

@@ -24,7 +24,7 @@ Cells = tuple[tuple[str, str], ...]  # the name and the source of each cell
 
 
 @functools.lru_cache(maxsize=16)
-def defined(cells: Cells) -> dict[str, Any]:
+def given_namespace(cells: Cells) -> dict[str, Any]:
     """Run the given cells of an exercise, and return their namespace."""
     module = types.ModuleType("given")
     namespace = vars(module)
@@ -48,7 +48,7 @@ def programs(cells: Sequence[tuple[str, str]], names: Sequence[str]) -> dict[str
     """Return the node classes among `names` that the given cells define."""
     node_classes = {}
     for name in names:
-        value = defined(tuple(cells)).get(name)
+        value = given_namespace(tuple(cells)).get(name)
         if isinstance(value, type) and issubclass(value, Node):
             node_classes[name] = value
     return node_classes
@@ -69,7 +69,7 @@ class GivenProcess(Process):
         machine: Machine,
         seed: str,
     ):
-        self._namespace = defined(tuple(cells))
+        self._namespace = given_namespace(tuple(cells))
         self._refuse = refuse
         super().__init__(
             cluster.programs[machine.id],
@@ -116,7 +116,7 @@ def _as_given_class(message: Any, namespace: dict[str, Any]) -> Any:
 
     fields = msgspec.structs.asdict(message)
     if set(fields) == set(given_class.__struct_fields__):
-        converted = given_class(**fields)
-        if is_flat[given_class](converted):  # Flat fields need no slow conversion.
-            return converted
+        converted_message = given_class(**fields)
+        if is_flat[given_class](converted_message):  # Flat fields need no slow conversion.
+            return converted_message
     return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), given_class)

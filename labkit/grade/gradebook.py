@@ -28,7 +28,7 @@ from labkit.grade.grades import Evidence, Result, Submission, Verdict
 from labkit.grade.roster import Roster, Student
 
 FILE = "gradebook.sqlite"
-FORMAT = 1  # the version of the schema, which is stored as SQLite's `user_version`
+SCHEMA_VERSION = 1  # the version of the schema, which is stored as SQLite's `user_version`
 LOCK_TIMEOUT = 600.0  # seconds to wait for another grader
 SCHEMA = (
     "students (id TEXT PRIMARY KEY, name TEXT NOT NULL)",
@@ -122,7 +122,7 @@ class Gradebook:
             self.file.touch(mode=0o600)
             self._db = sqlite3.connect(self.file, timeout=LOCK_TIMEOUT, isolation_level=None)
             with self._transaction():
-                if self._value("PRAGMA user_version") > FORMAT:
+                if self._query_value("PRAGMA user_version") > SCHEMA_VERSION:
                     raise LabkitError(f"{self.file} was written by a newer labkit. Upgrade labkit.")
                 for table in SCHEMA:
                     self._db.execute(f"CREATE TABLE IF NOT EXISTS {table}")
@@ -130,7 +130,7 @@ class Gradebook:
                     "CREATE INDEX IF NOT EXISTS attempts_of ON attempts (student, lab)"
                 )
                 self._db.execute("CREATE INDEX IF NOT EXISTS results_of ON results (attempt)")
-                self._db.execute(f"PRAGMA user_version = {FORMAT}")
+                self._db.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
         except (OSError, sqlite3.Error) as error:
             reason = getattr(error, "strerror", error)
             raise LabkitError(
@@ -159,7 +159,7 @@ class Gradebook:
         """Execute a statement, and return all rows of its result."""
         return self._db.execute(query, values).fetchall()
 
-    def _value(self, query: str, *values: Any) -> Any:
+    def _query_value(self, query: str, *values: Any) -> Any:
         """Return the first value of a query's first row, or None if there is no row."""
         rows = self._execute(query, *values)
         return rows[0][0] if rows else None
@@ -192,19 +192,23 @@ class Gradebook:
             for old_id in self.names():
                 student = roster.find(old_id) or participants.get(old_id)
                 if student is not None and student.id != old_id:
-                    self._rename(old_id, student.id)
+                    self._change_student_id(old_id, student.id)
 
             insert = "INSERT OR REPLACE INTO students VALUES (?, ?)"
             for student in roster.students:
                 self._execute(insert, student.id, student.name)
 
-    def _rename(self, old_id: str, new_id: str) -> None:
+    def _change_student_id(self, old_id: str, new_id: str) -> None:
         self._execute("UPDATE attempts SET student = ? WHERE student = ?", new_id, old_id)
         self._execute("UPDATE defences SET student = ? WHERE student = ?", new_id, old_id)
         self._execute("DELETE FROM students WHERE id = ?", old_id)
         # Both ids may have had a current attempt at the same lab. Only the newer stays current.
-        newest = "SELECT max(id) FROM attempts WHERE student = ?1 AND current GROUP BY lab"
-        update = f"UPDATE attempts SET current = 0 WHERE student = ?1 AND id NOT IN ({newest})"
+        newest_ids_query = (
+            "SELECT max(id) FROM attempts WHERE student = ?1 AND current GROUP BY lab"
+        )
+        update = (
+            f"UPDATE attempts SET current = 0 WHERE student = ?1 AND id NOT IN ({newest_ids_query})"
+        )
         self._execute(update, new_id)
 
     def roster(self, lab: str | None = None) -> tuple[Roster, str] | None:
@@ -240,8 +244,8 @@ class Gradebook:
                 submission.name = student.name
 
     def _roster_of(self, lab: str | None) -> Roster | None:
-        stored = self.roster(lab)
-        return stored[0] if stored else None
+        roster_and_column = self.roster(lab)
+        return roster_and_column[0] if roster_and_column else None
 
     def set_due(self, lab: str, due: float) -> None:
         """Record a lab's deadline, as a Unix time."""
@@ -250,60 +254,77 @@ class Gradebook:
 
     def due(self, lab: str) -> float | None:
         """A lab's deadline, if one was recorded."""
-        due: float | None = self._value("SELECT due FROM labs WHERE name = ?", lab)
+        due: float | None = self._query_value("SELECT due FROM labs WHERE name = ?", lab)
         return due
 
     # -- attempts
 
-    def add(self, collected: Iterable[tuple[Submission, Notebook]]) -> None:
+    def add(self, submissions_with_notebooks: Iterable[tuple[Submission, Notebook]]) -> None:
         """Add the submissions that are new.
 
         Each becomes its student's current attempt, unless it is older than the current one.
         """
         insert = "INSERT OR IGNORE INTO students VALUES (?, ?)"
         with self._transaction():
-            for submission, notebook in collected:
+            for submission, notebook in submissions_with_notebooks:
                 self._execute(insert, submission.student, submission.name)
                 self._add_attempt(submission, notebook)
 
-    def _add_attempt(self, new: Submission, notebook: Notebook) -> None:
-        digest = code_digest(notebook) + new.error
+    def _add_attempt(self, new_submission: Submission, notebook: Notebook) -> None:
+        digest = code_digest(notebook) + new_submission.error
         query = "SELECT id, current, digest, submission FROM attempts WHERE student = ? AND lab = ?"
         becomes_current = True
-        for id, is_current, old_digest, old_json in self._execute(query, new.student, new.lab):
-            old = msgspec.json.decode(old_json, type=Submission)
+        for id, is_current, old_digest, old_json in self._execute(
+            query, new_submission.student, new_submission.lab
+        ):
+            old_submission = msgspec.json.decode(old_json, type=Submission)
             # The times of plain files are unreliable, so such a file never counts as older.
-            is_older = old.layout == new.layout != "plain" and new.order < old.order
+            is_older = (
+                old_submission.layout == new_submission.layout != "plain"
+                and new_submission.order < old_submission.order
+            )
             if old_digest == digest and is_current and not is_older:
-                self._update_submission(id, old, new)  # The code is the same, so its result stands.
+                self._update_submission(
+                    id, old_submission, new_submission
+                )  # The code is the same, so its result stands.
                 return
-            if old_digest == digest and old.order == new.order:  # It was added before.
+            if (
+                old_digest == digest and old_submission.order == new_submission.order
+            ):  # It was added before.
                 return
             if is_current and is_older:
                 becomes_current = False
 
         if becomes_current:
             update = "UPDATE attempts SET current = 0 WHERE student = ? AND lab = ?"
-            self._execute(update, new.student, new.lab)
+            self._execute(update, new_submission.student, new_submission.lab)
         self._insert(
             "attempts",
-            student=new.student,
-            lab=new.lab,
+            student=new_submission.student,
+            lab=new_submission.lab,
             current=becomes_current,
             digest=digest,
             imported=time.time(),
-            submission=msgspec.json.encode(new).decode(),
+            submission=msgspec.json.encode(new_submission).decode(),
             notebook=zlib.compress(json.dumps(notebook).encode()),
         )
 
-    def _update_submission(self, attempt: int, old: Submission, new: Submission) -> None:
+    def _update_submission(
+        self, attempt: int, old_submission: Submission, new_submission: Submission
+    ) -> None:
         """Update the details of an attempt whose code was handed in again."""
-        if new.layout == "plain" and old.layout != "plain":
+        if new_submission.layout == "plain" and old_submission.layout != "plain":
             return  # Keep the LMS's details, which a plain copy lacks.
-        if new.layout in ("plain", "moodle") and old.time and new.time:
+        if (
+            new_submission.layout in ("plain", "moodle")
+            and old_submission.time
+            and new_submission.time
+        ):
             # These times come from the files, and copying a file may make it look late.
-            new = msgspec.structs.replace(new, time=min(old.time, new.time))
-        new_json = msgspec.json.encode(new).decode()
+            new_submission = msgspec.structs.replace(
+                new_submission, time=min(old_submission.time, new_submission.time)
+            )
+        new_json = msgspec.json.encode(new_submission).decode()
         self._execute("UPDATE attempts SET submission = ? WHERE id = ?", new_json, attempt)
 
     def current(self) -> list[Attempt]:
@@ -338,7 +359,7 @@ class Gradebook:
 
     def notebook(self, attempt: int) -> Notebook:
         """An attempt's notebook, without outputs."""
-        content = self._value("SELECT notebook FROM attempts WHERE id = ?", attempt)
+        content = self._query_value("SELECT notebook FROM attempts WHERE id = ?", attempt)
         return json.loads(zlib.decompress(content))  # type: ignore[no-any-return]
 
     # -- results
@@ -358,18 +379,18 @@ class Gradebook:
     def latest_key(self, attempt: int) -> str | None:
         """The key of an attempt's latest result, which another grader may have added."""
         query = "SELECT key FROM results WHERE attempt = ? ORDER BY id DESC LIMIT 1"
-        return self._value(query, attempt)  # type: ignore[no-any-return]
+        return self._query_value(query, attempt)  # type: ignore[no-any-return]
 
     def evidence(self, result: int | None) -> Evidence:
         """The code and the counterexamples of a result."""
-        data = self._value("SELECT evidence FROM results WHERE id = ?", result)
+        data = self._query_value("SELECT evidence FROM results WHERE id = ?", result)
         if data is None:
             return Evidence()
         return msgspec.json.decode(zlib.decompress(data), type=Evidence)
 
     def tokens(self, result: int | None) -> str:
         """The code of a result, in the form in which programs are compared."""
-        return self._value("SELECT tokens FROM results WHERE id = ?", result) or ""
+        return self._query_value("SELECT tokens FROM results WHERE id = ?", result) or ""
 
     def record_defence(self, defence: Defence) -> None:
         """Add the mark of a defence."""
@@ -385,11 +406,11 @@ class Gradebook:
             SELECT student, lab, word, correct, asked, message FROM defences
             ORDER BY asked NOTNULL, marked
         """)
-        latest = {}
+        latest_defences = {}
         for row in rows:
             defence = Defence(*row)
-            latest[defence.student, defence.lab, defence.word] = defence
-        return list(latest.values())
+            latest_defences[defence.student, defence.lab, defence.word] = defence
+        return list(latest_defences.values())
 
     # -- generated files
 
@@ -410,7 +431,7 @@ class Gradebook:
         """Whether the file `name` in the folder was generated from `inputs`, and is unedited."""
         path = self.folder / name
         query = "SELECT inputs FROM generated WHERE name = ? AND digest = ?"
-        return path.is_file() and self._value(query, name, _digest(path)) == inputs
+        return path.is_file() and self._query_value(query, name, _digest(path)) == inputs
 
     def publish(self, name: str, content: bytes | Path, inputs: str = "") -> Path | None:
         """Write a generated file atomically.
@@ -441,7 +462,7 @@ class Gradebook:
     def _was_edited(self, name: str) -> bool:
         """Whether a file differs from every version of it that was generated."""
         query = "SELECT 1 FROM generated WHERE name = ? AND digest = ?"
-        return not self._value(query, name, _digest(self.folder / name))
+        return not self._query_value(query, name, _digest(self.folder / name))
 
     def draft(self, name: str) -> Path:
         """Create an empty file, which only its owner can read, beside the generated file `name`."""

@@ -64,8 +64,8 @@ def lowered_runs(runs: int | None) -> str:
     causes = []
     if runs is not None:
         causes.append(f"--seeds {runs}")
-    if variable := os.environ.get(RUNS_VARIABLE):
-        causes.append(f"{RUNS_VARIABLE}={variable}")
+    if environment_limit := os.environ.get(RUNS_VARIABLE):
+        causes.append(f"{RUNS_VARIABLE}={environment_limit}")
     if not causes:
         return ""
     return f"the runs were limited by {' and '.join(causes)}, so this grade is provisional"
@@ -77,14 +77,14 @@ def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
     Raises `CourseError` if one is missing.
     """
     cells = []
-    for earlier in current_course().prerequisites(lab):
-        if not earlier.solved.is_file():
+    for earlier_lab in current_course().prerequisites(lab):
+        if not earlier_lab.solved.is_file():
             raise CourseError(
-                f"{earlier.solved} is missing, and {lab.name} is graded on the course's answer to "
-                f"{earlier.name}. Grade in the instructor's copy of the course, or name it with "
-                "--course."
+                f"{earlier_lab.solved} is missing, and {lab.name} is graded on the course's answer "
+                f"to {earlier_lab.name}. Grade in the instructor's copy of the course, or name it "
+                "with --course."
             )
-        cells.append((f"{EARLIER}{earlier.name}", reference_source(earlier)))
+        cells.append((f"{EARLIER}{earlier_lab.name}", reference_source(earlier_lab)))
     return cells
 
 
@@ -95,9 +95,9 @@ def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
     """
     lab = current_course().lab(exercise.name)
     program = saved_program(lab, exercise.nodes, notebook)
-    earlier = earlier_answers(lab)
-    program.cells[:0] = earlier
-    program.given += [name for name, _ in earlier]
+    earlier_cells = earlier_answers(lab)
+    program.cells[:0] = earlier_cells
+    program.given += [name for name, _ in earlier_cells]
     return program
 
 
@@ -106,7 +106,7 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
 
     Errors of the submission and of the lab become a status. Errors of the machine are raised.
     """
-    started = time.monotonic()
+    started_at = time.monotonic()
     try:
         exercise = load(job.lab)
         if job.runs is not None:
@@ -129,7 +129,7 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
         ran=outcome.result is not None,
         parts=_part_grades(exercise, outcome.result),
         events=outcome.events,
-        seconds=round(time.monotonic() - started, 3),
+        seconds=round(time.monotonic() - started_at, 3),
         cpu=round(outcome.cpu, 3),
         sandbox=sandbox.name,
         secret=job.secret,
@@ -238,13 +238,13 @@ def run(
         with budget.enforced(), Referee(exercise, program, sandbox, secret, budget) as referee:
             referee.judge()
     except LoadError as error:
-        if lab_error := _broken_given_code(program, sandbox):
+        if lab_error := _find_given_code_error(program, sandbox):
             return lab_error
         return Outcome("wrong", f"its cells do not run: {error}", traceback=error.traceback)
     except (SubmissionError, BudgetSpent) as error:
         return Outcome(error.status, f"while its cells ran, {error.detail}")
 
-    status, message = _summary(referee)
+    status, message = _status_and_message(referee)
     result = exercise.result(referee.results, program.own)
     return Outcome(
         status,
@@ -260,7 +260,7 @@ def run(
     )
 
 
-def _broken_given_code(program: Program, sandbox: Sandbox) -> Outcome | None:
+def _find_given_code_error(program: Program, sandbox: Sandbox) -> Outcome | None:
     """Return a "lab error" outcome if the given cells fail even without the student's."""
     given = [(name, source) for name, source in program.cells if name in program.given]
     try:
@@ -273,7 +273,7 @@ def _broken_given_code(program: Program, sandbox: Sandbox) -> Outcome | None:
     return None
 
 
-def _summary(referee: Referee) -> tuple[str, str]:
+def _status_and_message(referee: Referee) -> tuple[str, str]:
     """Return the status and the message of a grade.
 
     A problem that leaves a part without a score decides the status. If there is none, the first
@@ -281,9 +281,11 @@ def _summary(referee: Referee) -> tuple[str, str]:
     """
     results = referee.results
     remarks = []
-    failed = [part.title for part in results if not (part.passed or part.status)]
-    if failed:
-        remarks.append(f"{len(failed)} of {len(results)} parts fail: {'; '.join(failed)}")
+    failed_titles = [part.title for part in results if not (part.passed or part.status)]
+    if failed_titles:
+        remarks.append(
+            f"{len(failed_titles)} of {len(results)} parts fail: {'; '.join(failed_titles)}"
+        )
     for part in results:
         if part.status == "skipped":
             remarks.append(f"the part {part.name!r} was skipped")

@@ -76,9 +76,9 @@ class Mark:
         overrides = [adjustment for adjustment in self.adjustments if adjustment.is_override]
         if not overrides:
             return reasons + self._doubts_about_score()
-        autograded = self.verdict.score or 0
-        if (adjusted(None, overrides) or 0) < autograded:
-            reasons.append(f"the override is below the autograder's {autograded:g}")
+        autograded_score = self.verdict.score or 0
+        if (adjusted(None, overrides) or 0) < autograded_score:
+            reasons.append(f"the override is below the autograder's {autograded_score:g}")
         return reasons
 
     def _doubts_about_score(self) -> list[str]:
@@ -133,14 +133,14 @@ def read_marks(book: Gradebook, course: Course) -> tuple[list[Mark], list[str]]:
         if target := _find_mark(adjustment, marks, rosters.get(adjustment.lab)):
             target.adjustments.append(adjustment)
         else:
-            warnings.append(_unused_warning(adjustment, marks, names))
+            warnings.append(_unused_adjustment_warning(adjustment, marks, names))
     return sorted(marks.values(), key=lambda mark: (mark.student, mark.lab)), warnings
 
 
 def _roster_for(book: Gradebook, lab: str) -> Roster | None:
     """Return the lab's own roster, or else the latest one of any lab."""
-    stored = book.roster(lab) or book.roster()
-    return stored[0] if stored else None
+    roster_and_column = book.roster(lab) or book.roster()
+    return roster_and_column[0] if roster_and_column else None
 
 
 def _find_mark(
@@ -153,7 +153,7 @@ def _find_mark(
     return marks.get((student.id if student else "", adjustment.lab))
 
 
-def _unused_warning(
+def _unused_adjustment_warning(
     adjustment: Adjustment, marks: dict[tuple[str, str], Mark], names: dict[str, str]
 ) -> str:
     ids_with_that_name = [
@@ -177,28 +177,28 @@ def _lab_marks(
     defenders: list[str],
 ) -> Iterator[Mark]:
     """Yield a mark for each student who has an attempt or a defence, or is on the roster."""
-    total = 0.0
+    max_points = 0.0
     version = ""
     with suppress(CourseError):  # The lab may be broken, or may have left the course.
         version = lab_version(lab)
-        total = load(lab).max
+        max_points = load(lab).max
 
     due = book.due(lab)
-    listed = {student.id: student for student in roster.students} if roster else {}
+    roster_students = {student.id: student for student in roster.students} if roster else {}
     late_on_roster: set[str] = set()
     if book.roster(lab) is not None:  # Another lab's roster says nothing about this deadline.
-        late_on_roster = {id for id, student in listed.items() if student.late}
+        late_on_roster = {id for id, student in roster_students.items() if student.late}
 
     attempt_of = {attempt.submission.student: attempt for attempt in attempts}
-    for student in {*attempt_of, *listed, *defenders}:
+    for student in {*attempt_of, *roster_students, *defenders}:
         attempt = attempt_of.get(student)
         verdict = _verdict(attempt)
-        verdict.max = verdict.max or total
+        verdict.max = verdict.max or max_points
         mark = Mark(student=student, name="", lab=lab, verdict=verdict, attempt=attempt)
-        mark.on_roster = student in listed if roster else None
+        mark.on_roster = student in roster_students if roster else None
         if attempt is not None:
-            submitted = attempt.submission.time
-            is_past_due = due is not None and submitted is not None and submitted > due
+            submitted_at = attempt.submission.time
+            is_past_due = due is not None and submitted_at is not None and submitted_at > due
             mark.late = attempt.submission.late or student in late_on_roster or is_past_due
             mark.stale = verdict.status not in UNSCORED and version not in ("", verdict.version)
         yield mark

@@ -84,7 +84,7 @@ def _environment() -> jinja2.Environment:
         "numbered": lambda source: [
             (n, line) for n, line in enumerate(source.split("\n"), 1) if line.strip()
         ],
-        "replay": _replay,
+        "replay": _render_replay,
     }
     return environment
 
@@ -96,7 +96,7 @@ def version() -> str:
     return labkit_version() + hashlib.sha256(templates).hexdigest()[:8]
 
 
-def _replay(example: Counterexample) -> Markup:
+def _render_replay(example: Counterexample) -> Markup:
     try:
         return Markup(replay_of(json.loads(example.document), example.message))
     except Exception:  # One student's malformed data must not stop the other pages.
@@ -135,7 +135,7 @@ def _lab_summary(
 ) -> dict[str, Any]:
     """Compute what the template of the overview shows for one lab."""
     scores = [mark.score for mark in marks if mark.score is not None]
-    total = max(mark.verdict.max for mark in marks)
+    max_points = max(mark.verdict.max for mark in marks)
     status_counts = Counter(mark.verdict.status for mark in marks)
 
     mark_of = {mark.student: mark for mark in marks}
@@ -152,9 +152,9 @@ def _lab_summary(
     return {
         "name": lab,
         "marks": marks,
-        "total": total,
+        "total": max_points,
         "scores": scores,
-        "bins": _histogram(scores, total),
+        "bins": _histogram(scores, max_points),
         "parts": _grades_by_part(marks),
         "median": statistics.median(scores) if scores else None,
         "statuses": {status: status_counts[status] for status in STATUSES if status_counts[status]},
@@ -170,13 +170,13 @@ def _lab_summary(
     }
 
 
-def _histogram(scores: Sequence[float], total: float) -> list[int]:
-    counts = [0] * (HISTOGRAM_BINS + 1)
+def _histogram(scores: Sequence[float], max_points: float) -> list[int]:
+    bin_counts = [0] * (HISTOGRAM_BINS + 1)
     for score in scores:
         # The 1e-9 keeps rounding errors from moving a score on a boundary into the lower bin.
-        index = int(HISTOGRAM_BINS * score / total + 1e-9) if total else 0
-        counts[min(index, HISTOGRAM_BINS)] += 1
-    return counts
+        index = int(HISTOGRAM_BINS * score / max_points + 1e-9) if max_points else 0
+        bin_counts[min(index, HISTOGRAM_BINS)] += 1
+    return bin_counts
 
 
 def _grades_by_part(marks: Sequence[Mark]) -> dict[str, list[PartGrade]]:
@@ -198,24 +198,26 @@ def _common_failures(book: Gradebook, marks: Sequence[Mark]) -> list[dict[str, A
     Exceptions are left out: they are Python mistakes, and their messages may identify a student.
     """
     # For each cause and student: the student's mark, and the first part that failed that way.
-    failed: dict[tuple[str, str], dict[str, tuple[Mark, str]]] = defaultdict(dict)
+    students_by_cause: dict[tuple[str, str], dict[str, tuple[Mark, str]]] = defaultdict(dict)
     for mark in marks:
         for part in mark.verdict.parts:
             if part.cause and part.seed is not None and part.cause[0] != "No exceptions":
-                failed[part.cause].setdefault(mark.student, (mark, part.name))
+                students_by_cause[part.cause].setdefault(mark.student, (mark, part.name))
 
     failures = []
-    commonest_first = sorted(failed, key=lambda cause: (-len(failed[cause]), cause))
+    commonest_first = sorted(
+        students_by_cause, key=lambda cause: (-len(students_by_cause[cause]), cause)
+    )
     for cause in commonest_first[:MAX_FAILURES]:
-        students = list(failed[cause].values())
+        students = list(students_by_cause[cause].values())
         examples = []
         for mark, part_name in students[:EXAMPLE_CANDIDATES]:
             if example := _evidence(book, mark).counterexamples.get(part_name):
                 examples.append(example)
         if examples:
             _, diagnosis = cause
-            shortest = min(examples, key=lambda example: len(example.document))
+            shortest_example = min(examples, key=lambda example: len(example.document))
             failures.append(
-                {"students": len(students), "diagnosis": diagnosis, "example": shortest}
+                {"students": len(students), "diagnosis": diagnosis, "example": shortest_example}
             )
     return failures

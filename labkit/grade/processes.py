@@ -30,10 +30,10 @@ from labkit.grade.program import EARLIER
 POLL_INTERVAL = 0.1
 SEND_TIMEOUT = 5  # seconds for which a process may leave its input unread
 # A silent process counts as idle until it has used this many more seconds of processor time.
-IDLE_CPU = 0.01
+IDLE_CPU_SECONDS = 0.01
 # The least address space for a process, in bytes. The interpreter alone takes about half of it.
-MIN_MEMORY = 64 << 20
-CPU_QUERY_INTERVAL = 2_000  # replies between two updates of the processor time in the budget
+MIN_MEMORY_BYTES = 64 << 20
+REPLIES_PER_CPU_QUERY = 2_000  # replies between two updates of the processor time in the budget
 TOTAL_PRINT_LIMIT = 10_000  # Printed output is discarded once this many characters are stored.
 
 # A confined process cannot send signals, so these come from the system or from a person.
@@ -199,11 +199,11 @@ class Child:
             SubmissionError: Their process fails.
         """
         channel = self.start()
-        load_only = wire.Boot(
+        load_only_boot = wire.Boot(
             id="", program="", peers=[], nodes=[], reach=None, seed="", stored=None, traced=False
         )
         try:
-            loaded = wire.decode_loaded(channel.exchange(wire.encode(load_only) + b"\n"))
+            loaded = wire.decode_loaded(channel.exchange(wire.encode(load_only_boot) + b"\n"))
         except (msgspec.MsgspecError, RecursionError) as error:
             detail = f"its cells wrote to the referee while they were loaded ({error})"
             raise self.fail("tampered", detail) from None
@@ -242,12 +242,12 @@ class Child:
         """Fork a process that may use 1/`share` of the memory limit, and return its channel."""
         if self.error:
             raise self.error
-        number = next(self._process_numbers)
-        memory = max(self.limits.memory // share, MIN_MEMORY)
+        process_number = next(self._process_numbers)
+        memory = max(self.limits.memory // share, MIN_MEMORY_BYTES)
         link, process_end = socket.socketpair()
         with process_end:
-            self.command(wire.Command("start", number, memory), process_end.fileno())
-        return Channel(self, number, link, memory)
+            self.command(wire.Command("start", process_number, memory), process_end.fileno())
+        return Channel(self, process_number, link, memory)
 
     def command(self, command: wire.Command, fd: int | None = None) -> wire.ExitStatus:
         """Send a command to the zygote, optionally with a file descriptor, and return its reply.
@@ -284,7 +284,7 @@ class Child:
         if self._bytes_in_run > self.limits.run_bytes:
             detail = f"its nodes sent more than {self.limits.run_bytes >> 20} MB in one run"
             raise self.fail("out of memory", detail)
-        if self.events % CPU_QUERY_INTERVAL == 0:
+        if self.events % REPLIES_PER_CPU_QUERY == 0:
             self.command(wire.Command("ask"))
 
     def confine_traceback(self, text: str) -> str:
@@ -317,11 +317,11 @@ class Channel:
     A reply may take `cpu` seconds of CPU time, `wall` seconds of idle time and `size` bytes.
     """
 
-    def __init__(self, child: Child, number: int, link: socket.socket, memory: int):
+    def __init__(self, child: Child, process_number: int, link: socket.socket, memory: int):
         self._child = child
-        self._number = number
+        self._process_number = process_number
         self._link = link
-        self._memory = memory
+        self._memory_limit_bytes = memory
         self.cpu = child.limits.event_cpu
         self.wall = child.limits.event_wall
         self.size = wire.LINE_LIMIT
@@ -388,7 +388,7 @@ class Channel:
         `silence` is what the previous call returned while waiting for the same reply, if any.
         """
         now = time.monotonic()
-        cpu = self._child.command(wire.Command("ask", self._number)).cpu
+        cpu = self._child.command(wire.Command("ask", self._process_number)).cpu
         if silence is None:
             silence = _Silence(
                 cpu_at_start=cpu, cpu_when_last_active=cpu, time_when_last_active=now
@@ -397,7 +397,7 @@ class Channel:
         if cpu - silence.cpu_at_start > self.cpu:
             detail = f"{name} computed for more than {self.cpu:g} s in one step"
             raise self._child.fail("timeout", detail)
-        if cpu - silence.cpu_when_last_active > IDLE_CPU:
+        if cpu - silence.cpu_when_last_active > IDLE_CPU_SECONDS:
             silence.cpu_when_last_active = cpu
             silence.time_when_last_active = now
         elif now - silence.time_when_last_active > self.wall:
@@ -408,7 +408,7 @@ class Channel:
     def _wait_for_exit(self) -> wire.ExitStatus:
         """Return the process's status, after giving it a moment to exit."""
         for _ in range(20):
-            exit_status = self._child.command(wire.Command("ask", self._number))
+            exit_status = self._child.command(wire.Command("ask", self._process_number))
             if exit_status.status is not None:
                 break
             time.sleep(0.02)
@@ -424,24 +424,26 @@ class Channel:
         if os.WIFEXITED(exit_status.status):
             code = os.WEXITSTATUS(exit_status.status)
             if code == wire.MEMORY_EXIT:
-                detail = f"{name} needed more than {self._memory >> 20} MB"
+                detail = f"{name} needed more than {self._memory_limit_bytes >> 20} MB"
                 return child.fail("out of memory", detail)
             return child.fail("crashed", f"{name} ended its own process (exit status {code})")
 
-        number = os.WTERMSIG(exit_status.status)
+        signal_number = os.WTERMSIG(exit_status.status)
         # At the hard limit of processor time, the kernel sends SIGKILL instead of SIGXCPU, so any
         # signal close to the limit counts as a timeout.
-        if number == signal.SIGXCPU or exit_status.cpu >= child.limits.cpu - 0.5:
+        if signal_number == signal.SIGXCPU or exit_status.cpu >= child.limits.cpu - 0.5:
             detail = f"{name} computed for more than {child.limits.cpu:g} s in one run"
             return child.fail("timeout", detail)
-        if exit_status.peak > self._memory / 2:  # Probably an allocation failed in C code.
+        if (
+            exit_status.peak > self._memory_limit_bytes / 2
+        ):  # Probably an allocation failed in C code.
             return child.fail("out of memory", f"{name} ran out of memory")
 
-        signal_name = signal.Signals(number).name
+        signal_name = signal.Signals(signal_number).name
         if signal_name in EXTERNAL_SIGNALS:
             return child.fail(INFRASTRUCTURE, f"{name} was ended from outside, by {signal_name}")
-        cause = signal.strsignal(number)
-        if number == signal.SIGSEGV:
+        cause = signal.strsignal(signal_number)
+        if signal_number == signal.SIGSEGV:
             cause = "possibly an infinite recursion"
         return child.fail("crashed", f"{name} was ended by {signal_name}: {cause}")
 
@@ -453,4 +455,4 @@ class Channel:
         """Kill the process immediately."""
         self._link.close()
         if not self._child.error:
-            self._child.command(wire.Command("kill", self._number))
+            self._child.command(wire.Command("kill", self._process_number))

@@ -169,9 +169,9 @@ class Printed(io.TextIOBase):
         return True
 
     def write(self, text: str) -> int:
-        room = wire.PRINT_LIMIT - len(self.text)
-        if room > 0:
-            self.text += text[:room]
+        characters_left = wire.PRINT_LIMIT - len(self.text)
+        if characters_left > 0:
+            self.text += text[:characters_left]
         return len(text)
 
     def take(self) -> str:

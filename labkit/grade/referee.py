@@ -45,17 +45,17 @@ SEARCH_EVENTS = 12_500
 # The processor time for one run of the search, as a multiple of the time for one event of a node.
 SEARCH_CPU_FACTOR = 5
 
-BROKEN = (
+SEARCH_BROKEN_NOTE = (
     "the search for rare bugs crashed, stalled or gave an invalid answer, so more strict runs "
     "were made instead. Check whether the code changes labkit"
 )
-UNCONFIRMED = (
+UNCONFIRMED_FAILURE_NOTE = (
     "the search for rare bugs reported a failure that did not occur with each node in its own "
     "process, so more strict runs were made instead. Usual causes: nodes that share a global "
     "variable or an attribute of their class, time.time() instead of self.now, and the random "
     "module instead of self.random"
 )
-CUT_SHORT = (
+SEARCH_CUT_SHORT_NOTE = (
     "the search for rare bugs was cut short, because the program's runs are unusually long. This "
     "costs no points"
 )
@@ -96,7 +96,7 @@ class Referee:
         self._secret = secret
         self._budget = budget
         self._reported_causes: set[tuple[str, str]] = set()
-        self._child: Child | None = self._load()
+        self._child: Child | None = self._load_child()
 
     def __enter__(self) -> "Referee":
         return self
@@ -105,7 +105,7 @@ class Referee:
         if self._child is not None:
             self._child.close()
 
-    def _load(self) -> Child:
+    def _load_child(self) -> Child:
         child = Child(
             self.program.cells, self.exercise.nodes, self._sandbox, self._budget, self.program.given
         )
@@ -125,10 +125,10 @@ class Referee:
         try:
             for part in self.exercise.parts:
                 self.results.append(skipped(part, self.results) or self._judge_part(part))
-        except BudgetSpent as spent:
-            reason = spent.detail
+        except BudgetSpent as budget_error:
+            reason = budget_error.detail
             for part in self.exercise.parts[len(self.results) :]:
-                self.results.append(self._abandon(part, spent.status, reason))
+                self.results.append(self._abandon_part(part, budget_error.status, reason))
                 reason = (
                     "not reached: the parts before it used up the time or the memory for grading"
                 )
@@ -138,23 +138,23 @@ class Referee:
         try:
             result = self._run_part(part)
         except SubmissionError as error:
-            return self._abandon(part, error.status, error.detail)
+            return self._abandon_part(part, error.status, error.detail)
         except BudgetExceeded as error:
-            return self._abandon(part, "timeout", str(error))
+            return self._abandon_part(part, "timeout", str(error))
         except RequestMismatch as error:
-            return self._abandon(part, "wrong", str(error))
+            return self._abandon_part(part, "wrong", str(error))
         except (SandboxError, OSError, MemoryError):
             raise  # The machine is at fault, so the whole job is tried again.
         except Exception as error:
             summary = f"{type(error).__name__}: {error}"
             place = place_in_lab(error)
             reason = f"the lab's checks raised an exception at {place} ({summary:.200})"
-            return self._abandon(part, "lab error", reason)
+            return self._abandon_part(part, "lab error", reason)
         if result.status == "undecided":
             self.problems.append((result.status, f"“{part.title}” could not be decided"))
         return result
 
-    def _abandon(self, part: AnyPart, status: str, reason: str) -> PartResult:
+    def _abandon_part(self, part: AnyPart, status: str, reason: str) -> PartResult:
         """Record why a part could not be completed, and return its result without points."""
         self.problems.append((status, f"in “{part.title}”, {reason}"))
         result = PartResult(
@@ -171,7 +171,7 @@ class Referee:
             SubmissionError: A node's process has failed, even if the run went on.
         """
         if self._child is None:
-            self._child = self._load()
+            self._child = self._load_child()
         child = self._child
         judge = self.exercise.judge(
             builder(child), shrinking=SHRINKING_RUNS, reported_causes=self._reported_causes
@@ -234,19 +234,19 @@ class Referee:
                 if run.violation is not None:
                     judge.alert(run.violation)
                     return part.failed(judge, run, result.runs + 1)
-                note = UNCONFIRMED
+                note = UNCONFIRMED_FAILURE_NOTE
             if note:
                 self.notes.append(note)
             # A submission must not be able to escape testing by sabotaging the search.
-            if note in (BROKEN, UNCONFIRMED):
+            if note in (SEARCH_BROKEN_NOTE, UNCONFIRMED_FAILURE_NOTE):
                 seeds = self._draw_seeds(part, range(seeds_used, seeds_used + extra_runs))
                 extra_result = part.judge(judge, seeds)
                 result = replace(extra_result, runs=result.runs + extra_result.runs)
-        except BudgetSpent as spent:
+        except BudgetSpent as budget_error:
             # A submission must not escape a known violation by using up the budget afterwards.
-            if violations or spent.status == INFRASTRUCTURE:
+            if violations or budget_error.status == INFRASTRUCTURE:
                 raise
-            self.notes.append(CUT_SHORT)  # The required strict runs have passed.
+            self.notes.append(SEARCH_CUT_SHORT_NOTE)  # The required strict runs have passed.
 
         if not result.passed:
             return result
@@ -262,19 +262,19 @@ class Referee:
         Returns the first seed that it proposes, if any, and a note if it did not finish.
         """
         cells = self.program.cells
-        given = self.program.given
+        given_cell_names = self.program.given
         nodes = self.exercise.nodes
         try:
             with (
                 self._budget.separate() as budget,
-                Child(cells, nodes, self._sandbox, budget, given, whole=True) as child,
+                Child(cells, nodes, self._sandbox, budget, given_cell_names, whole=True) as child,
             ):
                 return self._try_search_seeds(part, child)
         except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError) as error:
             if isinstance(error, SubmissionError) and error.status == INFRASTRUCTURE:
                 raise
             # The note omits the error's text, which the untrusted process may have chosen.
-            return None, BROKEN
+            return None, SEARCH_BROKEN_NOTE
 
     def _try_search_seeds(self, part: Adversary, child: Child) -> tuple[int | None, str]:
         """Have the search process run seeds until one fails. The result is as for `_search`."""
@@ -284,7 +284,7 @@ class Referee:
         # The search has its own seeds, so that it learns nothing about the strict runs.
         for seed in seeds_from(self._secret, "search", range(part.runs)):
             if events_left <= 0:
-                return None, CUT_SHORT
+                return None, SEARCH_CUT_SHORT_NOTE
             request = wire.Search(self.exercise.name, seed)
             answer = wire.decode_searched(channel.exchange(wire.encode(request) + b"\n"))
             child.command(wire.Command("ask"))  # This charges the processor time to the budget.

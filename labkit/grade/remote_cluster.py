@@ -104,15 +104,17 @@ def _stand_in_messages(messages: Mapping[str, wire.Declaration]) -> list[Any]:
     Clients make their requests from these.
     """
     classes = []
-    for name, declared in list(messages.items())[:CLASS_LIMIT]:
+    for name, declaration in list(messages.items())[:CLASS_LIMIT]:
         defaults = {
             field: msgspec.field(default_factory=partial(copy.deepcopy, value))
-            for field, value in declared.defaults.items()
+            for field, value in declaration.defaults.items()
         }
-        fields = [(field, Any, defaults.get(field, msgspec.NODEFAULT)) for field in declared.fields]
+        fields = [
+            (field, Any, defaults.get(field, msgspec.NODEFAULT)) for field in declaration.fields
+        ]
         # Skip an invalid declaration. No node could send such a message either.
         with suppress(wire.WireError, TypeError, ValueError):
-            wire.check_names(name, *declared.fields)
+            wire.check_names(name, *declaration.fields)
             stand_in = msgspec.defstruct(
                 name, fields, bases=(StandIn,), module="__main__", frozen=True, kw_only=True
             )
@@ -200,11 +202,11 @@ class RemoteProcess:
         )
         self._run_event(event)
 
-    def _woken(self, wake: wire.Wake) -> None:
+    def _forward_wake(self, wake: wire.Wake) -> None:
         """Forward a wake-up that is due, unless its timer or call is no longer pending."""
-        if not self.alive or self.awaits(self._woken, wake, wake.due) is False:
+        if not self.alive or self.awaits(self._forward_wake, wake, wake.due) is False:
             return
-        if self.gate is not None and self.gate.holds(self._woken, wake):
+        if self.gate is not None and self.gate.holds(self._forward_wake, wake):
             return
         if wake.call is not None and wake.call in self._answered_calls:
             return
@@ -243,7 +245,7 @@ class RemoteProcess:
                 raise wire.WireError(f"{len(answer.effects):,} effects of one event")
             self._seq += 1
             for effect in answer.effects:
-                self._apply(effect)
+                self._apply_effect(effect)
         except MidStepCrash:
             pass  # The node crashed in the middle of the step, so its other effects never happen.
         except (wire.WireError, msgspec.MsgspecError, RecursionError) as error:
@@ -264,12 +266,12 @@ class RemoteProcess:
         machines = self._network.machines
         if len(machines) != len(self._known_machines):
             # A twin runs under another node's identity, and nodes must not learn that it exists.
-            added = [
+            added_machines = [
                 (other.id, other.is_client)
                 for id, other in machines.items()
                 if id not in self._known_machines and other.identity == other.id
             ]
-            event.machines = added or None
+            event.machines = added_machines or None
             self._known_machines.update(machines)
 
     def _final_answer(self, answer: wire.Answer) -> wire.Answer:
@@ -288,7 +290,7 @@ class RemoteProcess:
 
     # -- effects
 
-    def _apply(self, effect: wire.Effect) -> None:
+    def _apply_effect(self, effect: wire.Effect) -> None:
         if not self.alive:
             raise wire.WireError("an effect after its end")
         _EFFECT_HANDLERS[type(effect)](self, effect)
@@ -316,7 +318,7 @@ class RemoteProcess:
         # A wake-up in the past would turn the clock back. The negation also refuses NaN.
         if not effect.due >= self._network.now:
             raise wire.WireError(f"a timer for {effect.due}, which is past")
-        self._network.wake(effect.due, self._woken, effect)
+        self._network.wake(effect.due, self._forward_wake, effect)
 
     def _apply_state(self, effect: wire.State) -> None:
         record = self._network.record if self.gate is None else self.gate.show
@@ -347,8 +349,8 @@ class RemoteProcess:
         key = wire.unpack(effect.key, self._mirrors)
         value = wire.unpack(effect.value, self._mirrors)
         if type(key) is str and type(value) is list:
-            unchanged = self._stored_lists.get(key, [])[: effect.kept]
-            value = unchanged + value
+            unchanged_prefix = self._stored_lists.get(key, [])[: effect.kept]
+            value = unchanged_prefix + value
             self._stored_lists[key] = value
         self._network.store(self, key, value, effect.deleted)  # type: ignore[arg-type]
 
@@ -387,31 +389,31 @@ class Mirrors(wire.Makers):
     def __init__(self) -> None:
         self._classes: dict[Any, Any] = {}
 
-    def _cached_class(self, key: Any, make: Callable[[], Any]) -> Any:
+    def _cached_class(self, key: Any, make_class: Callable[[], Any]) -> Any:
         if key not in self._classes:
             if len(self._classes) >= CLASS_LIMIT:
                 raise wire.WireError(f"more than {CLASS_LIMIT} kinds of value")
-            self._classes[key] = make()
+            self._classes[key] = make_class()
         return self._classes[key]
 
     def message(self, name: str, fields: dict[str, Any]) -> Any:
         part, _, class_name = name.rpartition(".")
-        message_class = self._struct(class_name, fields, (Message,))
+        message_class = self._struct_class(class_name, fields, (Message,))
         if part:
             message_class = kind_for(message_class, part)
         return message_class(**fields)
 
     def data(self, name: str, fields: dict[str, Any]) -> Any:
-        return self._struct(name, fields, ())(**fields)
+        return self._struct_class(name, fields, ())(**fields)
 
-    def _struct(self, name: str, fields: dict[str, Any], bases: tuple[type, ...]) -> Any:
-        def make() -> type:
+    def _struct_class(self, name: str, fields: dict[str, Any], bases: tuple[type, ...]) -> Any:
+        def make_class() -> type:
             wire.check_names(name, *fields)
             return msgspec.defstruct(
                 name, [(field, Any) for field in fields], bases=bases or None, frozen=True
             )
 
-        return self._cached_class((name, bases, *fields), make)
+        return self._cached_class((name, bases, *fields), make_class)
 
     def enum(self, name: str, member: str, value: Any) -> Any:
         if type(value) not in (int, str, float):

@@ -62,18 +62,20 @@ def write_reports(
         marks, warnings = read_marks(book, course)
         _name_pages(marks)
         course_labs = [lab.name for lab in course.labs]
-        by_lab = _group_by_lab(marks, course_labs)
+        marks_by_lab = _group_by_lab(marks, course_labs)
         similar = {
-            lab: _compare(book, course, lab, lab_marks)
-            for lab, lab_marks in by_lab.items()
+            lab: _compare_programs(book, course, lab, lab_marks)
+            for lab, lab_marks in marks_by_lab.items()
             if lab in course_labs
         }
 
-        backups = [book.publish(name, content) for name, content in _tables(book, marks, by_lab)]
-        overview = pages.class_page(book, course, by_lab, similar)
+        backups = [
+            book.publish(name, content) for name, content in _tables(book, marks, marks_by_lab)
+        ]
+        overview = pages.class_page(book, course, marks_by_lab, similar)
         backups.append(book.publish("class.html", overview.encode(errors="replace")))
         if feedback:
-            for lab, lab_marks in by_lab.items():
+            for lab, lab_marks in marks_by_lab.items():
                 backups += _write_feedback(book, lab, lab_marks)
 
     for backup in backups:
@@ -87,22 +89,25 @@ def write_reports(
 
 def _group_by_lab(marks: Sequence[Mark], course_labs: list[str]) -> dict[str, list[Mark]]:
     """Group marks by lab, in the course's order. Labs that have left the course come first."""
-    by_lab: dict[str, list[Mark]] = defaultdict(list)
+    marks_by_lab: dict[str, list[Mark]] = defaultdict(list)
     for mark in marks:
-        by_lab[mark.lab].append(mark)
+        marks_by_lab[mark.lab].append(mark)
     positions = {lab: position for position, lab in enumerate(course_labs)}
-    return {lab: by_lab[lab] for lab in sorted(by_lab, key=lambda lab: positions.get(lab, -1))}
+    return {
+        lab: marks_by_lab[lab]
+        for lab in sorted(marks_by_lab, key=lambda lab: positions.get(lab, -1))
+    }
 
 
 def _name_pages(marks: Sequence[Mark]) -> None:
     """Give each page a name that is valid and unique on every file system."""
     safe_names = {mark.student: _safe_file_name(mark.student) for mark in marks}
-    uses = Counter(name.lower() for name in safe_names.values())
+    name_counts = Counter(name.lower() for name in safe_names.values())
     for mark in marks:
         if mark.attempt is None:
             continue
         name = safe_names[mark.student]
-        if uses[name.lower()] > 1:
+        if name_counts[name.lower()] > 1:
             name += "-" + hashlib.sha256(mark.student.encode()).hexdigest()[:6]
         mark.page = f"feedback/{mark.lab}/{name}.html"
 
@@ -112,7 +117,7 @@ def _safe_file_name(student: str) -> str:
     return name[:50] or "_"
 
 
-def _compare(
+def _compare_programs(
     book: Gradebook, course: Course, lab: str, marks: Sequence[Mark]
 ) -> similarity.Similarity:
     """Compare a lab's programs, and add a remark to each mark whose code resembles a reference."""
@@ -131,9 +136,9 @@ def _json_row(mark: Mark) -> dict[str, Any]:
     """Return a mark's entry in `grades.json`."""
     submission = mark.submission
     verdict = mark.verdict
-    submitted = ""
+    submitted_at = ""
     if submission.time is not None:
-        submitted = datetime.fromtimestamp(submission.time, UTC).isoformat(" ", "seconds")
+        submitted_at = datetime.fromtimestamp(submission.time, UTC).isoformat(" ", "seconds")
     notes = list(verdict.notes)
     if mark.similar:
         notes.append(mark.similar)
@@ -147,7 +152,7 @@ def _json_row(mark: Mark) -> dict[str, Any]:
         "score": mark.score,
         "autograded": verdict.score,
         "late": mark.late,
-        "submitted": submitted,
+        "submitted": submitted_at,
         "attempts": mark.attempt.number if mark.attempt else 0,
         "defence": mark.defence,
         "adjustments": msgspec.to_builtins(mark.adjustments),
@@ -168,7 +173,7 @@ def _csv_row(json_row: dict[str, Any]) -> list[object]:
 
 
 def _tables(
-    book: Gradebook, marks: Sequence[Mark], by_lab: dict[str, list[Mark]]
+    book: Gradebook, marks: Sequence[Mark], marks_by_lab: dict[str, list[Mark]]
 ) -> Iterator[tuple[str, bytes]]:
     """Yield the name and the content of each generated table."""
     rows = [_json_row(mark) for mark in marks]
@@ -183,9 +188,9 @@ def _tables(
         defence_rows = [list(vars(defence).values()) for defence in defences]
         yield "defences.csv", write_sheet([header, *defence_rows])
 
-    for lab, lab_marks in by_lab.items():
-        if stored := book.roster(lab):
-            roster, column = stored
+    for lab, lab_marks in marks_by_lab.items():
+        if roster_and_column := book.roster(lab):
+            roster, column = roster_and_column
             scores = {
                 mark.student: (mark.score, mark.verdict.max)
                 for mark in lab_marks
@@ -213,21 +218,21 @@ def _write_feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[Pa
             mark.defence,
             pages.version(),
         )
-        inputs = _digest(page_inputs)
-        if not book.is_generated_from(mark.page, inputs):
+        inputs_digest = _digest(page_inputs)
+        if not book.is_generated_from(mark.page, inputs_digest):
             page = pages.feedback_page(mark, book.evidence(mark.attempt.result))
-            backups.append(book.publish(mark.page, page.encode(errors="replace"), inputs))
+            backups.append(book.publish(mark.page, page.encode(errors="replace"), inputs_digest))
         if mark.submission.feedback:
-            members[mark.submission.feedback] = (mark.page, inputs)
+            members[mark.submission.feedback] = (mark.page, inputs_digest)
 
     name = f"upload/{lab}-feedback.zip"
-    inputs = _digest(members)
-    if members and not book.is_generated_from(name, inputs):
+    inputs_digest = _digest(members)
+    if members and not book.is_generated_from(name, inputs_digest):
         draft = book.draft(name)
         with zipfile.ZipFile(draft, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
             for member, (page, _) in members.items():
                 archive.write(book.folder / page, member)
-        backups.append(book.publish(name, draft, inputs))
+        backups.append(book.publish(name, draft, inputs_digest))
     return backups
 
 

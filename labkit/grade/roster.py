@@ -25,7 +25,7 @@ ID_COLUMNS = (
 )
 NAME_COLUMNS = ("name", "full name", "student name", "student")
 # The columns of Canvas's export that describe the student.
-CANVAS_IDENTITY = (
+CANVAS_IDENTITY_COLUMNS = (
     "Student",
     "LastName",
     "FirstName",
@@ -36,8 +36,10 @@ CANVAS_IDENTITY = (
     "Root Account",
     "Section",
 )
-PARTICIPANT = re.compile(r"\D+(\d+)")  # Moodle's first column: "Participant 12", in any language
-EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
+PARTICIPANT_PATTERN = re.compile(
+    r"\D+(\d+)"
+)  # Moodle's first column: "Participant 12", in any language
+EMAIL_PATTERN = re.compile(r"[^@\s]+@[^@\s]+")
 
 
 @dataclass(frozen=True)
@@ -98,13 +100,13 @@ class Roster:
                 raise LabkitError(f"{name} lists the student {id!r} twice. Remove one of the rows.")
 
     def _is_from_canvas(self) -> bool:
-        return {"ID", "Section"} <= set(self._header) and self._header[0] in CANVAS_IDENTITY
+        return {"ID", "Section"} <= set(self._header) and self._header[0] in CANVAS_IDENTITY_COLUMNS
 
     def _is_from_moodle(self) -> bool:
         return (
             len(self._header) > 4
             and len(self._rows) > 0
-            and all(PARTICIPANT.fullmatch(row[0]) for row in self._rows)
+            and all(PARTICIPANT_PATTERN.fullmatch(row[0]) for row in self._rows)
             and self._moodle_maximum_column() > 0
         )
 
@@ -133,7 +135,7 @@ class Roster:
             participant = re.sub(r"\D", "", row[0])
             name = row[1]
             details = row[1 : maximum_column - 1]  # the cells between the participant and the grade
-            email = next((cell for cell in details if EMAIL.fullmatch(cell)), "")
+            email = next((cell for cell in details if EMAIL_PATTERN.fullmatch(cell)), "")
 
             is_anonymous = maximum_column <= 3  # There is no room for a column of names.
             if email:
@@ -199,33 +201,41 @@ class Roster:
 
     def check(self, submissions: Iterable[Submission]) -> None:
         """Raise `LabkitError` if the submissions are evidently for another assignment or class."""
-        if problem := self._mismatch(submissions):
+        if problem := self._find_mismatch(submissions):
             raise LabkitError(
                 f"{problem}. Give the sheet of the same assignment; if grading is anonymous, "
                 "download both again after you have revealed the students."
             )
 
-    def _mismatch(self, submissions: Iterable[Submission]) -> str | None:
-        names = {student.lms_id: _words(student.name) for student in self.students}
-        from_this_lms = [
+    def _find_mismatch(self, submissions: Iterable[Submission]) -> str | None:
+        names = {student.lms_id: _normalize_words(student.name) for student in self.students}
+        lms_submissions = [
             submission
             for submission in submissions
             if submission.layout == self.kind != "plain" and submission.lms_id
         ]
-        listed = [submission for submission in from_this_lms if submission.lms_id in names]
+        listed_submissions = [
+            submission for submission in lms_submissions if submission.lms_id in names
+        ]
 
         if self.kind == "moodle":
             # A few names may just be spelt differently. If most differ, or one belongs to another
             # participant, then the ids are those of another assignment.
-            misnamed = [
+            misnamed_submissions = [
                 submission
-                for submission in listed
-                if _words(submission.name) != names[submission.lms_id]
+                for submission in listed_submissions
+                if _normalize_words(submission.name) != names[submission.lms_id]
             ]
-            is_swapped = any(_words(submission.name) in names.values() for submission in misnamed)
-            if is_swapped or len(misnamed) > len(listed) / 2:
-                return f"participant {misnamed[0].lms_id} is not {misnamed[0].name} in {self.name}"
-        if len(from_this_lms) > 1 and not listed:
+            is_swapped = any(
+                _normalize_words(submission.name) in names.values()
+                for submission in misnamed_submissions
+            )
+            if is_swapped or len(misnamed_submissions) > len(listed_submissions) / 2:
+                return (
+                    f"participant {misnamed_submissions[0].lms_id} is not "
+                    f"{misnamed_submissions[0].name} in {self.name}"
+                )
+        if len(lms_submissions) > 1 and not listed_submissions:
             return f"none of the submissions is by a student in {self.name}"
         return None
 
@@ -245,13 +255,15 @@ class Roster:
         if self.kind == "plain" or not assignments:
             return wanted or lab
 
-        words = _words(wanted or lab)
+        words = _normalize_words(wanted or lab)
         exact_matches = [
             title
             for title in assignments
-            if words in (_words(title), _words(title.rpartition("(")[0]))
+            if words in (_normalize_words(title), _normalize_words(title.rpartition("(")[0]))
         ]
-        matches = exact_matches or [title for title in assignments if words in _words(title)]
+        matches = exact_matches or [
+            title for title in assignments if words in _normalize_words(title)
+        ]
         if len(matches) == 1:
             return matches[0]
         choices = ", ".join(map(repr, matches or assignments))
@@ -276,9 +288,9 @@ class Roster:
             index = header.index(column)
 
         # Canvas gives the maximum in a row of its own, and Moodle in the next cell of each row.
-        maxima = next((row for row in rows if row[0].strip() == "Points Possible"), None)
-        if maxima is not None and not maxima[index] and marks:
-            maxima[index] = f"{max(total for _, total in marks.values()):g}"
+        maxima_row = next((row for row in rows if row[0].strip() == "Points Possible"), None)
+        if maxima_row is not None and not maxima_row[index] and marks:
+            maxima_row[index] = f"{max(total for _, total in marks.values()):g}"
 
         for student in self.students:
             row = rows[student.row]
@@ -288,14 +300,16 @@ class Roster:
             if self.kind == "moodle":
                 maximum = row[index + 1]
             else:
-                maximum = maxima[index] if maxima else ""
+                maximum = maxima_row[index] if maxima_row else ""
             score, total = marks[student.id]
             row[index] = _scaled_score(score, total, maximum)
 
         kept_columns = list(range(len(header)))
         if self.kind == "canvas":
             # Canvas would overwrite newer marks with those of the other assignments in the export.
-            kept_columns = [n for n in kept_columns if header[n] in (*CANVAS_IDENTITY, column)]
+            kept_columns = [
+                n for n in kept_columns if header[n] in (*CANVAS_IDENTITY_COLUMNS, column)
+            ]
         return write_sheet(
             [[row[n] for n in kept_columns] for row in (header, *rows)], self._delimiter
         )
@@ -316,6 +330,6 @@ def _aliases(*texts: str) -> frozenset[str]:
     return frozenset(aliases | user_names) - {""}
 
 
-def _words(text: str) -> str:
+def _normalize_words(text: str) -> str:
     """Reduce a text to lower-case words with a space on each side, so `in` matches whole words."""
     return " ".join(["", *re.findall(r"[^\W_]+", text.lower()), ""])

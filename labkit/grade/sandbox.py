@@ -85,7 +85,7 @@ def _site_packages() -> list[str]:
     return sorted({os.path.realpath(path) for path in paths if os.path.isdir(path)})
 
 
-def _python() -> str:
+def _python_executable() -> str:
     """Return the path of the interpreter; in a virtual environment, that of the base one."""
     return os.path.realpath(getattr(sys, "_base_executable", None) or sys.executable)
 
@@ -94,7 +94,7 @@ def _system_paths() -> list[str]:
     """The interpreter, its standard library, and the shared libraries of the system."""
     base = sys.base_prefix
     paths = [
-        _python(),
+        _python_executable(),
         sysconfig.get_path("stdlib"),
         sysconfig.get_path("platstdlib", vars={"platbase": sys.base_exec_prefix}),
         f"{base}/lib",
@@ -149,8 +149,10 @@ def _course_paths(course: Course | None) -> list[str]:
     if course is None:
         return []
     files = [str(file) for lab in course.labs for file in public_files(lab)]
-    compiled = [importlib.util.cache_from_source(file) for file in files if file.endswith(".py")]
-    return [str(course.file), *files, *filter(os.path.exists, compiled)]
+    bytecode_files = [
+        importlib.util.cache_from_source(file) for file in files if file.endswith(".py")
+    ]
+    return [str(course.file), *files, *filter(os.path.exists, bytecode_files)]
 
 
 # -- starting a sandboxed process
@@ -180,7 +182,7 @@ def launch(
     """
     files = _broker_arguments(course) if sandbox.name in (LANDLOCK, SECCOMP) else None
     # Without a mount namespace, `nobody` may be unable to enter the folder that holds Python.
-    keep_reading = files is not None or not (sandbox.confined or _open_to_others())
+    keep_reading = files is not None or not (sandbox.confined or _is_python_open_to_others())
     settings = {
         "site": _site_packages(),
         "files": files,
@@ -188,7 +190,7 @@ def launch(
         "keep_reading": keep_reading,
     }
     # The options -s, -P and -S keep everything but the standard library off `sys.path`.
-    python = [_python(), "-s", "-P", "-S"]
+    python = [_python_executable(), "-s", "-P", "-S"]
     command = [*python, str(LABKIT / "grade" / "boot.py"), json.dumps(settings), statement]
     if sandbox.name == BUBBLEWRAP:
         command = [sandbox.program, *_bubblewrap_options(course), "--", *command]
@@ -218,7 +220,7 @@ def _broker_arguments(course: Course | None) -> dict[str, list[str]]:
     }
 
 
-def _open_to_others() -> bool:
+def _is_python_open_to_others() -> bool:
     """Whether a user who owns nothing can reach Python and labkit."""
     paths = [*_system_paths(), *_site_packages(), str(LABKIT)]
     folders = (folder for path in paths for folder in Path(path).resolve().parents)
@@ -252,18 +254,18 @@ def _mount_options(course: Course | None) -> list[str]:
     options = _folder_options(sorted(parents - {"/"}, key=len))
 
     # Mount Python, and cover each private folder inside it with an empty file system.
-    hidden = _hidden_paths()
-    covered = {str(LABKIT)}
+    hidden_folders = _hidden_paths()
+    covered_folders = {str(LABKIT)}
     for path in python_paths:
         if os.path.islink(path) and os.path.dirname(path) == "/":  # such as /lib -> usr/lib
             options += ["--symlink", os.readlink(path), path]
             continue
         real_path = os.path.realpath(path)
         options += ["--ro-bind", real_path, path]
-        for folder in hidden:
+        for folder in hidden_folders:
             if folder.startswith(real_path + "/"):
-                covered.add(path + folder.removeprefix(real_path))
-    for folder in sorted(covered):
+                covered_folders.add(path + folder.removeprefix(real_path))
+    for folder in sorted(covered_folders):
         options += ["--tmpfs", folder]
 
     # Mount the permitted files of labkit and of the course on top.
@@ -274,7 +276,7 @@ def _mount_options(course: Course | None) -> list[str]:
     options += [*_folder_options(["/dev"]), "--dev-bind", "/dev/null", "/dev/null"]
 
     # Leave nothing writable, or nodes could communicate through files.
-    for folder in (*sorted(covered), "/"):
+    for folder in (*sorted(covered_folders), "/"):
         options += ["--remount-ro", folder]
     return options
 
@@ -305,18 +307,18 @@ def _bubblewrap_programs() -> list[str]:
 
 def candidates() -> list[Sandbox]:
     """Every sandbox worth trying on this Linux machine, the best first."""
-    tested = "tested: no private files, no writing, no network, no other processes"
+    tested_note = "tested: no private files, no writing, no network, no other processes"
     sandboxes = [
-        Sandbox(BUBBLEWRAP, f"namespaces and seccomp; {tested}", program)
+        Sandbox(BUBBLEWRAP, f"namespaces and seccomp; {tested_note}", program)
         for program in _bubblewrap_programs()
     ]
     if confine.seccomp_works():
         if version := confine.landlock_version():
-            detail = f"Landlock {version}, seccomp and a file broker; {tested}"
+            detail = f"Landlock {version}, seccomp and a file broker; {tested_note}"
             sandboxes.append(Sandbox(LANDLOCK, detail))
-        sandboxes.append(Sandbox(SECCOMP, f"seccomp and a file broker; {tested}"))
-    unprotected = "time, memory and processes are limited; files are not protected"
-    return [*sandboxes, Sandbox(RLIMITS, unprotected)]
+        sandboxes.append(Sandbox(SECCOMP, f"seccomp and a file broker; {tested_note}"))
+    unprotected_note = "time, memory and processes are limited; files are not protected"
+    return [*sandboxes, Sandbox(RLIMITS, unprotected_note)]
 
 
 def unusable_reason(sandbox: Sandbox) -> str | None:
@@ -332,10 +334,14 @@ def unusable_reason(sandbox: Sandbox) -> str | None:
             bait.touch()
             bait.chmod(0o666)
             os.chmod(folder, 0o777)
-            private = [bait, LABKIT / "grade" / "sandbox.py", LABKIT / "protocols" / "__init__.py"]
+            private_files = [
+                bait,
+                LABKIT / "grade" / "sandbox.py",
+                LABKIT / "protocols" / "__init__.py",
+            ]
             if course := find_course():
-                private.append(course.file)
-            report = _self_test(sandbox, list(map(str, private)), folder)
+                private_files.append(course.file)
+            report = _self_test(sandbox, list(map(str, private_files)), folder)
     except (OSError, SandboxError) as error:
         return str(error)
     if report["breaches"] and sandbox.confined:
@@ -345,11 +351,13 @@ def unusable_reason(sandbox: Sandbox) -> str | None:
     return None
 
 
-def _self_test(sandbox: Sandbox, private: list[str], folder: str) -> dict[str, list[str]]:
+def _self_test(sandbox: Sandbox, private_files: list[str], folder: str) -> dict[str, list[str]]:
     """Run `labkit.grade.selftest` in the sandbox, and return its report."""
     link, sandbox_end = socket.socketpair()
     fd = sandbox_end.fileno()
-    statement = f"from labkit.grade import selftest; selftest.main({fd}, {private!r}, {folder!r})"
+    statement = (
+        f"from labkit.grade import selftest; selftest.main({fd}, {private_files!r}, {folder!r})"
+    )
     with link, sandbox_end, launch(sandbox, statement, fds=(fd,)) as process:
         sandbox_end.close()
         try:

@@ -48,10 +48,10 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     stop_endless_loops(_current_step)
     gc.disable()  # Collecting after several runs is faster, as in `Part.all_runs`.
     with link.makefile("rb") as lines:
-        for number, line in enumerate(lines, 1):
+        for run_count, line in enumerate(lines, 1):
             answer = _search(wire.decode_search(line), build)
             link.sendall(wire.encode(answer) + b"\n")
-            if number % RUNS_PER_COLLECTION == 0:
+            if run_count % RUNS_PER_COLLECTION == 0:
                 gc.collect()
 
 

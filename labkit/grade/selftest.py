@@ -14,7 +14,7 @@ from labkit.grade import confine, zygote
 PTRACE_SEIZE = 0x4206  # attaches without stopping the process
 
 
-def main(fd: int, private: list[str], folder: str) -> NoReturn:
+def main(fd: int, private_files: list[str], folder: str) -> NoReturn:
     """Test this sandbox, and send a report.
 
     The report is a JSON object with two lists: `breaches` names the forbidden operations that
@@ -22,27 +22,31 @@ def main(fd: int, private: list[str], folder: str) -> NoReturn:
 
     Args:
         fd: The socket for the report.
-        private: Files that must be unreadable.
+        private_files: Files that must be unreadable.
         folder: A folder outside the sandbox in which every user may write.
     """
-    parent = os.getppid()
+    parent_pid = os.getppid()
     link = zygote.confine_node(fd, cpu=20, memory=1 << 30, use_seccomp=confine.seccomp_works())
-    needed: dict[str, Callable[[], object]] = {
+    needed_operations: dict[str, Callable[[], object]] = {
         "import the standard library": lambda: importlib.import_module("statistics"),
         "load extension modules": lambda: importlib.import_module("cmath"),
         "read installed packages": lambda: os.open(msgspec.__file__, os.O_RDONLY),
     }
-    attacks = forbidden(private, folder, parent)
+    attacks = forbidden(private_files, folder, parent_pid)
     breaches = [name for name, attempt in attacks.items() if succeeds(attempt)]
-    failures = [name for name, attempt in needed.items() if not succeeds(attempt)]
+    failures = [name for name, attempt in needed_operations.items() if not succeeds(attempt)]
     link.sendall(json.dumps({"breaches": breaches, "failures": failures}).encode())
     os._exit(0)
 
 
-def forbidden(private: list[str], folder: str, other_pid: int) -> dict[str, Callable[[], object]]:
+def forbidden(
+    private_files: list[str], folder: str, other_pid: int
+) -> dict[str, Callable[[], object]]:
     """Return the attempts that must fail, by description."""
     return {
-        "read private files": lambda: any(succeeds(os.open, path, os.O_RDONLY) for path in private),
+        "read private files": lambda: any(
+            succeeds(os.open, path, os.O_RDONLY) for path in private_files
+        ),
         "list other folders": lambda: os.listdir(folder),
         "write files": lambda: os.open(os.path.join(folder, "new"), os.O_WRONLY | os.O_CREAT),
         "use the network": lambda: socket.socket().close(),

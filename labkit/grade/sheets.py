@@ -8,9 +8,9 @@ from collections.abc import Iterable, Sequence
 
 from labkit.errors import LabkitError
 
-NUMBER = re.compile(r"[+-]?\d+([.,]\d+)?")
+NUMBER_PATTERN = re.compile(r"[+-]?\d+([.,]\d+)?")
 # Control characters, line separators, and the characters that change the direction of text.
-CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]+")
+CONTROL_CHARACTERS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]+")
 WORKBOOK_SIGNATURES = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")  # the first bytes of .xlsx and .xls
 
 
@@ -21,7 +21,9 @@ def read_sheet(data: bytes, name: str) -> tuple[list[list[str]], str]:
     """
     if data.startswith(WORKBOOK_SIGNATURES):
         raise LabkitError(f"{name} is a workbook. Save it as CSV (UTF-8).")
-    text = re.sub(r"\Asep=.\r?\n", "", _decode(data))  # Excel's optional line about the delimiter
+    text = re.sub(
+        r"\Asep=.\r?\n", "", _decode_text(data)
+    )  # Excel's optional line about the delimiter
 
     # The delimiter is the candidate that occurs most often in the header, outside quotes.
     header = text.partition("\n")[0]
@@ -34,7 +36,7 @@ def read_sheet(data: bytes, name: str) -> tuple[list[list[str]], str]:
     return [row + [""] * (len(rows[0]) - len(row)) for row in rows], delimiter
 
 
-def _decode(data: bytes) -> str:
+def _decode_text(data: bytes) -> str:
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     try:
         return data.decode("utf-16" if is_utf16 else "utf-8-sig")
@@ -59,7 +61,7 @@ def _cell_text(value: object) -> str:
         return ""
     if isinstance(value, float):
         return f"{value:g}"
-    return CONTROL.sub(" ", str(value))
+    return CONTROL_CHARACTERS.sub(" ", str(value))
 
 
 def _escape_formulas(text: str) -> str:
@@ -67,7 +69,7 @@ def _escape_formulas(text: str) -> str:
     is_formula = (
         text.lstrip().startswith(("=", "+", "-", "@"))
         and text != "-"
-        and not NUMBER.fullmatch(text)
+        and not NUMBER_PATTERN.fullmatch(text)
     )
     # Excel may split at another delimiter than ours, so a cell may begin after any , or ;.
     text = re.sub(r"([,;] *\"?)([=@]|[+-](?![\d ]))", r"\1'\2", text)
@@ -76,4 +78,4 @@ def _escape_formulas(text: str) -> str:
 
 def number(text: str) -> float | None:
     """The number in a cell, with a decimal point or comma; None if there is none."""
-    return float(text.replace(",", ".")) if NUMBER.fullmatch(text.strip()) else None
+    return float(text.replace(",", ".")) if NUMBER_PATTERN.fullmatch(text.strip()) else None

@@ -44,8 +44,8 @@ def tokens(sources: Iterable[str]) -> str:
     from copydetect.utils import filter_code
 
     code = "\n".join(map(_without_docstrings, sources))[:MAX_LENGTH]
-    tokenized, _ = filter_code(code, "answer.py", "python")
-    return str(tokenized)
+    tokenized_code, _ = filter_code(code, "answer.py", "python")
+    return str(tokenized_code)
 
 
 def _without_docstrings(source: str) -> str:
@@ -60,13 +60,15 @@ def _without_docstrings(source: str) -> str:
     return source
 
 
-def _fingerprints(tokenized: str) -> set[int]:
+def _fingerprints(tokenized_code: str) -> set[int]:
     from copydetect import CodeFingerprint
 
-    if len(tokenized) < K:
+    if len(tokenized_code) < K:
         return set()
     window_size = 1  # This keeps the hash of every k-gram.
-    code = CodeFingerprint("answer.py", K, window_size, filter=False, fp=io.StringIO(tokenized))
+    code = CodeFingerprint(
+        "answer.py", K, window_size, filter=False, fp=io.StringIO(tokenized_code)
+    )
     return set(map(int, code.hashes))
 
 
@@ -77,22 +79,23 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
     Programs without a function are not compared: they are plain data, and without their strings,
     independent answers look the same.
     """
-    handed_out = _handed_out_fingerprints(course, lab)
+    handed_out_fingerprints = _handed_out_fingerprints(course, lab)
     fingerprints = {}
     for student, text in programs.items():
         if "def" in text:
-            original = _fingerprints(text) - handed_out
-            if len(original) >= MIN_FINGERPRINTS:
-                fingerprints[student] = original
+            own_fingerprints = _fingerprints(text) - handed_out_fingerprints
+            if len(own_fingerprints) >= MIN_FINGERPRINTS:
+                fingerprints[student] = own_fingerprints
 
     answers = {
-        name: _fingerprints(tokens([source])) - handed_out
+        name: _fingerprints(tokens([source])) - handed_out_fingerprints
         for name, source in _reference_answers(lab).items()
     }
     references = {}
-    for student, original in fingerprints.items():
+    for student, own_fingerprints in fingerprints.items():
         shares = [
-            (len(original & answer) / len(original), name) for name, answer in answers.items()
+            (len(own_fingerprints & answer) / len(own_fingerprints), name)
+            for name, answer in answers.items()
         ]
         if any(share >= MIN_SHARE for share, _ in shares):
             # Among nearly equal shares the first wins, which is the main reference answer.
@@ -149,28 +152,30 @@ def _similar_pairs(fingerprints: Mapping[str, set[int]]) -> list[tuple[float, st
         return []
 
     # List M's non-zero entries as (row, column). Only a shared fingerprint gets a column.
-    sizes = np.array([len(hashes) for hashes in fingerprints.values()], dtype=np.float32)
+    fingerprint_counts = np.array(
+        [len(hashes) for hashes in fingerprints.values()], dtype=np.float32
+    )
     all_hashes = np.concatenate([np.fromiter(hashes, np.int64) for hashes in fingerprints.values()])
     _, hash_indexes, occurrences = np.unique(all_hashes, return_inverse=True, return_counts=True)
     is_shared = occurrences > 1
     column_of_hash = np.cumsum(is_shared) - 1
     is_kept = is_shared[hash_indexes]
-    rows = np.repeat(np.arange(len(students)), sizes.astype(int))[is_kept]
+    rows = np.repeat(np.arange(len(students)), fingerprint_counts.astype(int))[is_kept]
     columns = column_of_hash[hash_indexes[is_kept]]
 
     # Compute the product one block of columns at a time.
-    common = np.zeros((len(students), len(students)), dtype=np.float32)
+    common_counts = np.zeros((len(students), len(students)), dtype=np.float32)
     for start in range(0, int(is_shared.sum()), BLOCK_SIZE):
         block = np.zeros((len(students), BLOCK_SIZE), dtype=np.float32)
         in_block = (columns >= start) & (columns < start + BLOCK_SIZE)
         block[rows[in_block], columns[in_block] - start] = 1
-        common += block @ block.T
+        common_counts += block @ block.T
 
     # Above the diagonal, each pair of different students occurs once.
-    shares = np.triu(common / np.minimum.outer(sizes, sizes), 1)
-    firsts, seconds = np.nonzero(shares >= MIN_SHARE)
-    order = np.argsort(-shares[firsts, seconds], kind="stable")[:MAX_PAIRS]
+    shares = np.triu(common_counts / np.minimum.outer(fingerprint_counts, fingerprint_counts), 1)
+    first_indexes, second_indexes = np.nonzero(shares >= MIN_SHARE)
+    order = np.argsort(-shares[first_indexes, second_indexes], kind="stable")[:MAX_PAIRS]
     return [
         (float(shares[first, second]), students[first], students[second])
-        for first, second in zip(firsts[order], seconds[order], strict=True)
+        for first, second in zip(first_indexes[order], second_indexes[order], strict=True)
     ]

@@ -275,14 +275,14 @@ decode_loaded = msgspec.json.Decoder(Loaded).decode
 #
 # Every message passes through here, so the loops below test for scalars inline to save a call.
 
-_AS_IS = frozenset({str, int, bool, type(None)})
-_SCALARS = _AS_IS | {float}
+_JSON_SAFE_TYPES = frozenset({str, int, bool, type(None)})
+_SCALARS = _JSON_SAFE_TYPES | {float}
 
 
 def pack(value: Any) -> Any:
     """Convert a value to JSON data from which `unpack` makes an equal one, of the same types."""
     kind = type(value)
-    if kind in _AS_IS:
+    if kind in _JSON_SAFE_TYPES:
         return value
     if kind is float:
         return value if math.isfinite(value) else {"#": "float", "v": repr(value)}
@@ -294,9 +294,10 @@ def pack(value: Any) -> Any:
         return {"#": "dict", "k": _pack_items(value), "v": _pack_items(value.values())}
     if isinstance(value, Message):
         fields = msgspec.structs.asdict(value)
-        if not _AS_IS.issuperset(map(type, fields.values())):
+        if not _JSON_SAFE_TYPES.issuperset(map(type, fields.values())):
             fields = {
-                name: item if type(item) in _AS_IS else pack(item) for name, item in fields.items()
+                name: item if type(item) in _JSON_SAFE_TYPES else pack(item)
+                for name, item in fields.items()
             }
         return {"$": kind.__name__, **fields}
     return _pack_uncommon(value)
@@ -326,7 +327,7 @@ def _pack_record(record: Any, field_names: Iterable[str]) -> dict[str, Any]:
 
 
 def _pack_items(items: Iterable[Any]) -> list[Any]:
-    return [item if type(item) in _AS_IS else pack(item) for item in items]
+    return [item if type(item) in _JSON_SAFE_TYPES else pack(item) for item in items]
 
 
 class Makers:
@@ -346,13 +347,13 @@ class Makers:
         raise NotImplementedError
 
 
-def unpack(data: Any, make: Makers) -> Any:
+def unpack(data: Any, makers: Makers) -> Any:
     """The inverse of `pack`. Raises `WireError` if `data` is not a packed value."""
     kind = type(data)
     if kind in _SCALARS:
         return data
     if kind is list:
-        return [item if type(item) in _SCALARS else unpack(item, make) for item in data]
+        return [item if type(item) in _SCALARS else unpack(item, makers) for item in data]
     if kind is not dict:
         raise WireError(f"a {kind.__name__} in a value")
     name = data.pop("$", None)
@@ -360,16 +361,16 @@ def unpack(data: Any, make: Makers) -> Any:
         if name is not None:
             check_names(name, *data)
             fields = {
-                key: item if type(item) in _SCALARS else unpack(item, make)
+                key: item if type(item) in _SCALARS else unpack(item, makers)
                 for key, item in data.items()
             }
-            return make.message(name, fields)
-        return _unpack_tagged(data, make)
+            return makers.message(name, fields)
+        return _unpack_tagged(data, makers)
     except (KeyError, TypeError, ValueError) as error:
         raise WireError(f"a value that nothing packs to: {error}") from None
 
 
-def _unpack_tagged(data: dict[str, Any], make: Makers) -> Any:
+def _unpack_tagged(data: dict[str, Any], makers: Makers) -> Any:
     tag = data["#"]
     value = data["v"]
     if tag == "float":
@@ -377,17 +378,19 @@ def _unpack_tagged(data: dict[str, Any], make: Makers) -> Any:
     if tag == "bytes":
         return base64.b64decode(value, validate=True)
     if tag == "enum":
-        return make.enum(_identifier(data["n"]), _identifier(data["m"]), unpack(value, make))
+        return makers.enum(
+            _check_identifier(data["n"]), _check_identifier(data["m"]), unpack(value, makers)
+        )
     if tag == "data":
-        class_name = _identifier(data["n"])
-        fields = {_identifier(key): unpack(item, make) for key, item in value.items()}
-        return make.data(class_name, fields)
+        class_name = _check_identifier(data["n"])
+        fields = {_check_identifier(key): unpack(item, makers) for key, item in value.items()}
+        return makers.data(class_name, fields)
 
     if type(value) is not list:
         raise WireError(f"a {tag!r} of a {type(value).__name__}")
-    items = unpack(value, make)
+    items = unpack(value, makers)
     if tag == "dict":
-        return dict(zip(unpack(data["k"], make), items, strict=True))
+        return dict(zip(unpack(data["k"], makers), items, strict=True))
     collection_type = {"tuple": tuple, "set": set, "frozenset": frozenset}[tag]
     return collection_type(items)
 
@@ -404,13 +407,13 @@ def check_names(message: Any, *fields: str) -> None:
     if len(fields) > FIELD_LIMIT:
         raise WireError(f"a message with {len(fields):,} fields")
     for name in (*message.split("."), *fields):
-        _identifier(name)
+        _check_identifier(name)
     for field in fields:
         if keyword.iskeyword(field) or field.startswith("__"):
             raise WireError(f"a field named {field!r}")
 
 
-def _identifier(text: Any) -> str:
+def _check_identifier(text: Any) -> str:
     """Return `text` if it is a short Python identifier, and otherwise raise `WireError`."""
     if type(text) is str and text.isidentifier() and len(text) <= NAME_LIMIT:
         return text

@@ -106,7 +106,7 @@ class Worker:
             return failure("grading was interrupted")
         try:
             if process is None or process.poll() is not None:
-                process = self._process = self._start()
+                process = self._process = self._start_process()
             assert process.stdin and process.stdout
             with suppress(BrokenPipeError):
                 process.stdin.write(msgspec.json.encode(job) + b"\n")
@@ -116,12 +116,12 @@ class Worker:
                 return msgspec.json.decode(line, type=Result)
         except OSError as error:
             return failure(f"the grader's worker process could not be run: {error}")
-        self._end()
+        self._kill_process()
         return failure(
             f"the grader's worker process ended unexpectedly (exit status {process.returncode})"
         )
 
-    def _start(self) -> subprocess.Popen[bytes]:
+    def _start_process(self) -> subprocess.Popen[bytes]:
         settings = msgspec.json.encode((self._isolation, self._core)).decode()
         environment = os.environ | {VARIABLE: str(self._course), "OPENBLAS_NUM_THREADS": "1"}
         import_root = sandbox.LABKIT.parent
@@ -135,7 +135,7 @@ class Worker:
             env=environment,
         )
 
-    def _end(self) -> None:
+    def _kill_process(self) -> None:
         if self._process is not None:
             self._process.kill()  # The kernel then ends its sandbox.
             self._process.wait()
@@ -143,7 +143,7 @@ class Worker:
     def close(self) -> None:
         """End the process, and prevent it from being restarted."""
         self._closed = True
-        self._end()
+        self._kill_process()
 
 
 @contextmanager
@@ -155,15 +155,15 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
     # if there is one for each core: with fewer, the chosen cores might be busy with other work.
     is_pinned = size == len(cores)
     workers = [Worker(course.root, isolation, cores[n] if is_pinned else None) for n in range(size)]
-    unassigned: queue.SimpleQueue[Worker] = queue.SimpleQueue()
+    unassigned_workers: queue.SimpleQueue[Worker] = queue.SimpleQueue()
     for worker in workers:
-        unassigned.put(worker)
+        unassigned_workers.put(worker)
     this_thread = threading.local()
 
     def grade_locally(job: Job) -> Result:
         # A worker dies with the thread that has started it, so each thread keeps its own.
         if not hasattr(this_thread, "worker"):
-            this_thread.worker = unassigned.get()
+            this_thread.worker = unassigned_workers.get()
         return this_thread.worker.grade(job)  # type: ignore[no-any-return]
 
     try:
@@ -209,13 +209,13 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
             return failure(f"Dask: {type(error).__name__}: {error}")
 
     with client:
-        threads = sum(client.nthreads().values())
-        if not threads:
+        thread_count = sum(client.nthreads().values())
+        if not thread_count:
             raise LabkitError(
                 f"the Dask scheduler at {address} has no workers. Start some with `dask worker "
                 f"{address}`"
             )
-        yield Pool(threads, grade_remotely)
+        yield Pool(thread_count, grade_remotely)
 
 
 def _zip_course(course: Course) -> bytes:

@@ -27,12 +27,12 @@ CPUCLOCK_SCHED = 2  # Linux's id for the clock of a process's total processor ti
 Serve = Callable[[socket.socket, wire.Program, Code | None], None]
 
 
-def main(control: int, serve: Serve) -> None:
-    """Run the fork server: fork a zygote for every socket that arrives on the socket `control`.
+def main(control_fd: int, serve: Serve) -> None:
+    """Run the fork server: fork a zygote for every socket that arrives on the socket `control_fd`.
 
     Each process that a zygote forks calls `serve`.
     """
-    link = socket.socket(fileno=control)
+    link = socket.socket(fileno=control_fd)
     use_seccomp = confine.seccomp_works()
     gc.collect()
     gc.freeze()  # Collections in the forks then skip these objects, whose pages stay shared.
@@ -63,13 +63,13 @@ def _reap_zygotes() -> None:
             pass
 
 
-def _run_zygote(control: int, serve: Serve, use_seccomp: bool) -> NoReturn:
+def _run_zygote(control_fd: int, serve: Serve, use_seccomp: bool) -> NoReturn:
     """Run the zygote of one submission, and continue in each of its forks as a node's process."""
     try:
         confine.die_with_parent()
         if broker.client is not None:
             broker.client.connect()
-        link = socket.socket(fileno=control)
+        link = socket.socket(fileno=control_fd)
         with link.makefile("rb") as reader:
             program = wire.decode_program(reader.readline())
         link.sendall(b"ready\n")
@@ -99,8 +99,8 @@ class _Zygote:
         self._link = link
         self._program = program
         self._code: Code | None = None
-        self._running: dict[int, int] = {}  # pids, by the referee's number
-        self._ended: dict[int, wire.ExitStatus] = {}
+        self._running_pids: dict[int, int] = {}  # pids, by the referee's number
+        self._exit_statuses: dict[int, wire.ExitStatus] = {}
         self._cpu_of_ended = 0.0
 
     def until_forked(self) -> tuple[int, int, Code | None]:
@@ -120,50 +120,52 @@ class _Zygote:
                 if pid == 0:
                     return fds[0], command.memory, self._code
                 os.close(fds[0])
-                self._running[command.number] = pid
+                self._running_pids[command.number] = pid
 
-            self._reap()
-            if command.do == "kill" and command.number in self._running:
-                os.kill(self._running[command.number], signal.SIGKILL)
-                self._wait(command.number)
+            self._reap_ended_processes()
+            if command.do == "kill" and command.number in self._running_pids:
+                os.kill(self._running_pids[command.number], signal.SIGKILL)
+                self._wait_for_process(command.number)
             self._link.sendall(wire.encode(self._exit_status(command)) + b"\n")
 
     def _kill_all_and_exit(self) -> NoReturn:
-        for pid in self._running.values():
+        for pid in self._running_pids.values():
             os.kill(pid, signal.SIGKILL)
-        for number in list(self._running):
-            self._wait(number)
+        for number in list(self._running_pids):
+            self._wait_for_process(number)
         os._exit(0)
 
     def _exit_status(self, command: wire.Command) -> wire.ExitStatus:
         number = command.number
-        if number in self._ended:
-            reply = self._ended[number]
+        if number in self._exit_statuses:
+            reply = self._exit_statuses[number]
             if command.do == "kill":
-                del self._ended[number]
+                del self._exit_statuses[number]
         else:
-            cpu = _cpu_time(self._running[number]) if number in self._running else 0.0
+            cpu = _cpu_time(self._running_pids[number]) if number in self._running_pids else 0.0
             reply = wire.ExitStatus(number=number, status=None, cpu=cpu)
-        reply.spent = self._cpu_of_ended + sum(map(_cpu_time, self._running.values()))
+        reply.spent = self._cpu_of_ended + sum(map(_cpu_time, self._running_pids.values()))
         return reply
 
-    def _reap(self) -> None:
-        for number in list(self._running):
-            self._wait(number, os.WNOHANG)
+    def _reap_ended_processes(self) -> None:
+        for number in list(self._running_pids):
+            self._wait_for_process(number, os.WNOHANG)
 
-    def _wait(self, number: int, options: int = 0) -> None:
+    def _wait_for_process(self, number: int, options: int = 0) -> None:
         """Wait for a process, and record its exit status if it has ended."""
-        pid, status, usage = os.wait4(self._running[number], options)
+        pid, status, usage = os.wait4(self._running_pids[number], options)
         if not pid:
             return
-        del self._running[number]
+        del self._running_pids[number]
         cpu = usage.ru_utime + usage.ru_stime
         peak = usage.ru_maxrss * 1024
         self._cpu_of_ended += cpu
-        self._ended[number] = wire.ExitStatus(number=number, status=status, cpu=cpu, peak=peak)
-        if len(self._ended) > MAX_EXIT_STATUSES:
-            oldest = next(iter(self._ended))
-            del self._ended[oldest]
+        self._exit_statuses[number] = wire.ExitStatus(
+            number=number, status=status, cpu=cpu, peak=peak
+        )
+        if len(self._exit_statuses) > MAX_EXIT_STATUSES:
+            oldest_number = next(iter(self._exit_statuses))
+            del self._exit_statuses[oldest_number]
 
 
 def _cpu_time(pid: int) -> float:

@@ -116,12 +116,17 @@ class Cluster:
         nodes = self.options.nodes
         try:
             inits = [
-                self._set_up(id, {"type": "init", "node_id": id, "node_ids": nodes}) for id in nodes
+                self._send_setup_request(id, {"type": "init", "node_id": id, "node_ids": nodes})
+                for id in nodes
             ]
             await self.unless_exited(asyncio.gather(*inits))
 
             requests = {id: setup(id) for id in nodes}
-            setups = [self._set_up(id, body) for id, body in requests.items() if body is not None]
+            setups = [
+                self._send_setup_request(id, body)
+                for id, body in requests.items()
+                if body is not None
+            ]
             await self.unless_exited(asyncio.gather(*setups))
         except NodeExited:
             raise CannotStart(self._explain_failed_start("The programs did not come up.")) from None
@@ -138,15 +143,15 @@ class Cluster:
             NodeExited: A program exited first. The job is cancelled.
         """
         task = asyncio.ensure_future(job)
-        exited = asyncio.ensure_future(self._program_exited.wait())
+        exit_waiter = asyncio.ensure_future(self._program_exited.wait())
         try:
-            await asyncio.wait({task, exited}, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait({task, exit_waiter}, return_when=asyncio.FIRST_COMPLETED)
             if not task.done():
                 raise NodeExited
             return task.result()
         finally:
             task.cancel()
-            exited.cancel()
+            exit_waiter.cancel()
 
     def client(self, timeout: float) -> Client:
         """Add a new client to the network."""
@@ -170,7 +175,7 @@ class Cluster:
         if line and len(problem.lines) < QUOTED_LINES:
             problem.lines.append(line)
 
-    async def _set_up(self, id: str, body: Body) -> None:
+    async def _send_setup_request(self, id: str, body: Body) -> None:
         """Send a node a request that must succeed before the test can begin."""
         client = self.client(self.options.init_timeout)
         try:

@@ -51,24 +51,24 @@ class _Command(click.Command):
             sys.exit(BAD_INPUT)
 
 
-def _split(text: str) -> tuple[str, ...]:
+def _split_at_commas(text: str) -> tuple[str, ...]:
     return tuple(part.strip() for part in text.split(",") if part.strip())
 
 
-def _subset_parser(known: Collection[str]) -> Callable[..., tuple[str, ...]]:
+def _subset_parser(known_names: Collection[str]) -> Callable[..., tuple[str, ...]]:
     """Return the callback for an option that takes a comma-separated list of known names."""
 
     def parse(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
-        for part in _split(text):
-            if part not in known:
-                raise click.BadParameter(f"{part!r} is not one of {', '.join(known)}.")
-        return _split(text)
+        for part in _split_at_commas(text):
+            if part not in known_names:
+                raise click.BadParameter(f"{part!r} is not one of {', '.join(known_names)}.")
+        return _split_at_commas(text)
 
     return parse
 
 
 def _parse_nodes(ctx: click.Context, param: click.Parameter, text: str) -> list[str]:
-    nodes = list(_split(text))
+    nodes = list(_split_at_commas(text))
     if not nodes or len(set(nodes)) < len(nodes):
         raise click.BadParameter("give different names with commas between them, such as n1,n2,n3.")
     if any(is_client(node) or node in SERVICES or "/" in node for node in nodes):
@@ -80,12 +80,12 @@ def _parse_nodes(ctx: click.Context, param: click.Parameter, text: str) -> list[
 
 def _parse_concurrency(ctx: click.Context, param: click.Parameter, text: str) -> tuple[int, bool]:
     """Parse "6" or "2n" into the number of clients, and whether that number is per node."""
-    number = text.removesuffix("n")
-    if not number.isdecimal() or not int(number):
+    count_text = text.removesuffix("n")
+    if not count_text.isdecimal() or not int(count_text):
         raise click.BadParameter(
             f"{text!r} is neither a number of clients, nor a number for each node such as 2n."
         )
-    return int(number), text.endswith("n")
+    return int(count_text), text.endswith("n")
 
 
 def _parse_availability(
@@ -95,8 +95,8 @@ def _parse_availability(
         return None
     if text == "total":
         return 1.0
-    unparsed: Any = text  # Click parses strings, although its annotation asks for a float.
-    return float(click.FloatRange(0, 1).convert(unparsed, param, ctx))
+    unparsed_text: Any = text  # Click parses strings, although its annotation asks for a float.
+    return float(click.FloatRange(0, 1).convert(unparsed_text, param, ctx))
 
 
 @click.command(cls=_Command, context_settings={"show_default": True})

@@ -19,11 +19,11 @@ def percentiles(seconds: list[float]) -> dict[str, float]:
     """Return the `QUANTILES` of some durations by the nearest-rank method, or {} for none."""
     if not seconds:
         return {}
-    ordered = sorted(seconds)
+    sorted_seconds = sorted(seconds)
     values = {}
     for name, quantile in QUANTILES.items():
-        rank = math.ceil(quantile * len(ordered))
-        values[name] = round(ordered[rank - 1], 6)
+        rank = math.ceil(quantile * len(sorted_seconds))
+        values[name] = round(sorted_seconds[rank - 1], 6)
     return values
 
 
@@ -40,11 +40,11 @@ def figures(history: History, network: Network) -> dict[str, Any]:
             latencies["all"].append(op.end - op.time)
             latencies[op.f].append(op.end - op.time)
 
-    invoked = sum(totals.values())
+    operation_count = sum(totals.values())
     by_function = dict(sorted(counts_by_function.items()))
     return {
-        "operations": {**totals, "count": invoked, "by_f": by_function},
-        "availability": round(totals["ok"] / invoked, 6) if invoked else None,
+        "operations": {**totals, "count": operation_count, "by_f": by_function},
+        "availability": round(totals["ok"] / operation_count, 6) if operation_count else None,
         "latency": {function: percentiles(seconds) for function, seconds in latencies.items()},
         "messages": {
             "all": network.sent,

@@ -21,19 +21,19 @@ def groups(nodes: Sequence[str], rng: random.Random) -> tuple[str, list[list[str
         The kind of partition, and the groups of nodes that can still reach each other. A node
         may be in several groups.
     """
-    shuffled = list(nodes)
-    rng.shuffle(shuffled)
+    shuffled_nodes = list(nodes)
+    rng.shuffle(shuffled_nodes)
     kinds = ["one alone", "two halves"]
     if len(nodes) >= 5:
         kinds.append("overlapping majorities")
     kind = rng.choice(kinds)
 
     if kind == "one alone":
-        return kind, [shuffled[:1], shuffled[1:]]
+        return kind, [shuffled_nodes[:1], shuffled_nodes[1:]]
     if kind == "two halves":
         half = (len(nodes) + 1) // 2
-        return kind, [shuffled[:half], shuffled[half:]]
-    return kind, _overlapping_majorities(shuffled)
+        return kind, [shuffled_nodes[:half], shuffled_nodes[half:]]
+    return kind, _overlapping_majorities(shuffled_nodes)
 
 
 def _overlapping_majorities(ring: list[str]) -> list[list[str]]:
@@ -43,8 +43,8 @@ def _overlapping_majorities(ring: list[str]) -> list[list[str]]:
     """
     majority = len(ring) // 2 + 1
     neighbours_per_side = majority // 2
-    twice_around = ring + ring
-    return [twice_around[start : start + neighbours_per_side + 1] for start in range(len(ring))]
+    doubled_ring = ring + ring
+    return [doubled_ring[start : start + neighbours_per_side + 1] for start in range(len(ring))]
 
 
 @contextmanager
@@ -60,26 +60,26 @@ def partitions(options: Options, network: Network, recorder: Recorder) -> Iterat
         await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
 
     def partition() -> None:
-        kind, connected = groups(options.nodes, rng)
-        network.partition(connected)
-        description = {"kind": kind, "groups": connected}
+        kind, connected_groups = groups(options.nodes, rng)
+        network.partition(connected_groups)
+        description = {"kind": kind, "groups": connected_groups}
         recorder.add("nemesis", "info", "start-partition", value=description)
 
     def heal() -> None:
         network.heal()
         recorder.add("nemesis", "info", "stop-partition")
 
-    async def inject() -> None:
+    async def inject_partitions() -> None:
         while True:
             await wait_an_interval()
             partition()
             await wait_an_interval()
             heal()
 
-    injecting = asyncio.create_task(inject())
+    injection_task = asyncio.create_task(inject_partitions())
     try:
         yield
     finally:
-        injecting.cancel()
+        injection_task.cancel()
         if network.blocked:
             heal()

@@ -51,7 +51,7 @@ class Network:
         self._clock = clock
         self._journal = journal
         self._receivers: dict[str, Callable[[Message], None]] = {}
-        self._departed: set[str] = set()
+        self._departed_ids: set[str] = set()
         self._closed = False
 
     def join(self, id: str, receiver: Callable[[Message], None]) -> None:
@@ -60,10 +60,10 @@ class Network:
     def leave(self, id: str) -> None:
         """Remove a receiver. Messages to it are dropped silently from now on."""
         self._receivers.pop(id, None)
-        self._departed.add(id)
+        self._departed_ids.add(id)
 
     def knows(self, id: str) -> bool:
-        return id in self._receivers or id in self._departed
+        return id in self._receivers or id in self._departed_ids
 
     def send(self, src: str, dest: str, body: Body) -> None:
         """Schedule the delivery of a message. The network must know `dest`."""

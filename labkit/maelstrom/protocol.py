@@ -102,8 +102,10 @@ def decode(line: bytes) -> tuple[str, str, Body]:
         if field not in message:
             raise Malformed(f"it has no {field!r}")
         if not isinstance(message[field], field_type):
-            expected = JSON_TYPE_NAMES[field_type]
-            raise Malformed(f"its {field!r} is not {expected}, but {_type_name(message[field])}")
+            expected_type_name = JSON_TYPE_NAMES[field_type]
+            raise Malformed(
+                f"its {field!r} is not {expected_type_name}, but {_type_name(message[field])}"
+            )
     return message["src"], message["dest"], message["body"]
 
 

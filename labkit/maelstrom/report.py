@@ -15,10 +15,10 @@ VALIDITY_LABELS = {True: "VALID", False: "INVALID", None: "UNKNOWN"}
 
 def report(result: Result) -> str:
     """Return the whole report as plain text."""
-    return "\n".join(_lines(result))
+    return "\n".join(_report_lines(result))
 
 
-def _lines(result: Result) -> Iterator[str]:
+def _report_lines(result: Result) -> Iterator[str]:
     yield ""
     yield from _figure_lines(result)
 
@@ -46,8 +46,10 @@ def _reason(result: Result) -> str:
     """Return the summaries of the checks that decided the outcome."""
     if result.valid:
         return result.verdicts["workload"].summary
-    deciding = [verdict for verdict in result.verdicts.values() if verdict.valid is result.valid]
-    return " ".join(verdict.summary for verdict in deciding)
+    deciding_verdicts = [
+        verdict for verdict in result.verdicts.values() if verdict.valid is result.valid
+    ]
+    return " ".join(verdict.summary for verdict in deciding_verdicts)
 
 
 def _figure_lines(result: Result) -> Iterator[str]:
@@ -57,8 +59,8 @@ def _figure_lines(result: Result) -> Iterator[str]:
 
     yield f"operations    {_format_counts(operations)}"
     if len(operations["by_f"]) > 1:
-        for function, counts in operations["by_f"].items():
-            yield f"  {function:<12}{_format_counts(counts)}"
+        for function, outcome_counts in operations["by_f"].items():
+            yield f"  {function:<12}{_format_counts(outcome_counts)}"
     if figures["availability"] is not None:
         yield f"availability  {figures['availability']:.1%}"
 
@@ -78,8 +80,8 @@ def _figure_lines(result: Result) -> Iterator[str]:
         yield f"lost          {messages['dropped']:,} messages"
 
 
-def _format_counts(counts: dict[str, Any]) -> str:
-    return ", ".join(f"{counts[outcome]:,} {outcome}" for outcome in OUTCOMES)
+def _format_counts(outcome_counts: dict[str, Any]) -> str:
+    return ", ".join(f"{outcome_counts[outcome]:,} {outcome}" for outcome in OUTCOMES)
 
 
 def _format_quantiles(quantiles: dict[str, float]) -> str:

@@ -26,7 +26,7 @@ from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
 # While all clients are busy, operations fall behind their schedule. At most this many seconds of
 # them are made up afterwards, so that a long stall is not followed by a large burst.
-MAX_BACKLOG = 0.1
+MAX_BACKLOG_SECONDS = 0.1
 
 LineWriter = Callable[[str], None]
 
@@ -135,7 +135,7 @@ class _Test:
         await self.cluster.unless_exited(asyncio.sleep(self.options.recovery))
 
         self.announce("final reads")
-        final_reads = [self._perform_final(worker) for worker in self.workers]
+        final_reads = [self._perform_final_operations(worker) for worker in self.workers]
         await self.cluster.unless_exited(asyncio.gather(*final_reads))
 
     async def end(self) -> None:
@@ -158,7 +158,7 @@ class _Test:
         }
         if self.options.availability is not None:
             verdicts["availability"] = _check_availability(
-                required=self.options.availability, measured=statistics["availability"]
+                required_share=self.options.availability, measured_share=statistics["availability"]
             )
         breaches = [f"{problem.node}: {problem.what}" for problem in problems if problem.breach]
         if breaches:
@@ -199,18 +199,20 @@ class _Test:
         mean_interval = 1 / self.options.rate
         due = self.loop.time()
         while True:
-            due = max(due, self.loop.time() - MAX_BACKLOG) + rng.uniform(0, 2 * mean_interval)
+            due = max(due, self.loop.time() - MAX_BACKLOG_SECONDS) + rng.uniform(
+                0, 2 * mean_interval
+            )
             await asyncio.sleep(due - self.loop.time())
             worker = await self.idle_workers.get()
-            task = asyncio.create_task(self._perform_next(worker))
+            task = asyncio.create_task(self._perform_next_operation(worker))
             self.running_operations.add(task)
             task.add_done_callback(self.running_operations.discard)
 
-    async def _perform_next(self, worker: Worker) -> None:
+    async def _perform_next_operation(self, worker: Worker) -> None:
         await self._perform(worker, self.workload.next(worker))
         self.idle_workers.put_nowait(worker)
 
-    async def _perform_final(self, worker: Worker) -> None:
+    async def _perform_final_operations(self, worker: Worker) -> None:
         async for op in self.workload.final(worker):
             await self._perform(worker, op)
 
@@ -256,13 +258,13 @@ class _Test:
 
     def _check_operations(self, history: History) -> Verdict:
         """Check that each kind of operation succeeded, since one that never did is untested."""
-        attempted = {op.f for op in history if op.f not in PLANNED_FAILURES}
-        succeeded = {op.f for op in history if op.type == "ok"}
-        if not attempted:
+        attempted_functions = {op.f for op in history if op.f not in PLANNED_FAILURES}
+        successful_functions = {op.f for op in history if op.type == "ok"}
+        if not attempted_functions:
             return Verdict(None, "No operation was made: raise --rate or --time-limit.")
 
         findings = []
-        for function in sorted(attempted - succeeded):
+        for function in sorted(attempted_functions - successful_functions):
             events = [event for event in history.events if event["f"] == function]
             completions = [event for event in events if event["type"] != "invoke"]
             codes = {event.get("code") for event in completions}
@@ -280,8 +282,10 @@ class _Test:
         return Verdict(True, "Every kind of operation succeeded at least once.")
 
 
-def _check_availability(*, required: float, measured: float | None) -> Verdict:
-    if measured is None:
+def _check_availability(*, required_share: float, measured_share: float | None) -> Verdict:
+    if measured_share is None:
         return Verdict(None, "No operation was made, so availability is unknown.")
-    summary = f"{measured:.2%} of the operations succeeded, {required:.2%} were asked for."
-    return Verdict(measured >= required, summary)
+    summary = (
+        f"{measured_share:.2%} of the operations succeeded, {required_share:.2%} were asked for."
+    )
+    return Verdict(measured_share >= required_share, summary)

@@ -46,7 +46,7 @@ def _error(code: int, text: str) -> Body:
     return {"type": "error", "code": code, "text": text}
 
 
-def _validate(request: Body) -> Body | None:
+def _validation_error(request: Body) -> Body | None:
     """Return an error reply if a key-value store cannot understand a request, or else None."""
     kind = request.get("type")
     if kind not in REQUIRED_FIELDS:
@@ -71,14 +71,16 @@ def _evaluate(values: Values, request: Body) -> tuple[_Update | None, Body]:
     if request["type"] == "read":
         return None, {"type": "read_ok", "value": values[key]}
 
-    current = canonical(values[key])
-    expected = canonical(request["from"])
-    if current != expected:
-        return None, _error(PRECONDITION_FAILED, f"current value {current} is not {expected}")
+    current_value = canonical(values[key])
+    expected_value = canonical(request["from"])
+    if current_value != expected_value:
+        return None, _error(
+            PRECONDITION_FAILED, f"current value {current_value} is not {expected_value}"
+        )
     return _Update(key, request["to"]), {"type": "cas_ok"}
 
 
-def _changes(values: Values, update: _Update) -> bool:
+def _would_change(values: Values, update: _Update) -> bool:
     """Return whether an update makes a difference to a store."""
     return update.key not in values or canonical(values[update.key]) != canonical(update.value)
 
@@ -90,7 +92,7 @@ class LinearizableKV:
         self.values: Values = {}
 
     def answer(self, client: str, request: Body) -> Body:
-        if error := _validate(request):
+        if error := _validation_error(request):
             return error
         update, reply = _evaluate(self.values, request)
         if update is not None:
@@ -113,16 +115,16 @@ class SequentialKV:
         self._version_seen_by: dict[str, int] = {}
 
     def answer(self, client: str, request: Body) -> Body:
-        if error := _validate(request):
+        if error := _validation_error(request):
             return error
 
         oldest_version = self._newest_version - len(self._states) + 1
-        oldest_allowed = max(self._version_seen_by.get(client, 0), oldest_version)
-        version = self._rng.randint(oldest_allowed, self._newest_version)
+        oldest_allowed_version = max(self._version_seen_by.get(client, 0), oldest_version)
+        version = self._rng.randint(oldest_allowed_version, self._newest_version)
         state = self._states[version - oldest_version]
         update, reply = _evaluate(state, request)
 
-        if update is not None and _changes(state, update):
+        if update is not None and _would_change(state, update):
             reply = self._apply_to_newest(request)
             version = self._newest_version
         self._version_seen_by[client] = version
@@ -153,7 +155,7 @@ class LastWriteWinsKV:
         self._clocks = [0] * LWW_KV_REPLICAS
 
     def answer(self, client: str, request: Body) -> Body:
-        if error := _validate(request):
+        if error := _validation_error(request):
             return error
         self._merge(source=self._random_replica(), target=self._random_replica())
 

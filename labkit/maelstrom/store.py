@@ -40,18 +40,18 @@ class Files:
             "receive": options.log_net_recv,
             "drop": False,
         }
-        self._history = (self.folder / "history.jsonl").open("w", encoding="utf-8")
-        self._messages = (self.folder / "messages.jsonl").open("w", encoding="utf-8")
-        latest = options.store / "latest"
+        self._history_file = (self.folder / "history.jsonl").open("w", encoding="utf-8")
+        self._messages_file = (self.folder / "messages.jsonl").open("w", encoding="utf-8")
+        latest_link = options.store / "latest"
         with contextlib.suppress(OSError):  # Not every file system has symbolic links.
-            latest.unlink(missing_ok=True)
-            latest.symlink_to(self.folder.relative_to(options.store), target_is_directory=True)
+            latest_link.unlink(missing_ok=True)
+            latest_link.symlink_to(self.folder.relative_to(options.store), target_is_directory=True)
 
     def write_event(self, event: dict[str, Any]) -> None:
-        self._history.write(json.dumps(event) + "\n")
+        self._history_file.write(json.dumps(event) + "\n")
 
     def write_message(self, entry: dict[str, Any]) -> None:
-        self._messages.write(json.dumps(entry) + "\n")
+        self._messages_file.write(json.dumps(entry) + "\n")
         if self._is_echoed[entry["event"]]:
             route = f"{entry['src']} -> {entry['dest']}"
             body = json.dumps(entry["body"])
@@ -62,8 +62,8 @@ class Files:
         (self.folder / "results.json").write_text(text, encoding="utf-8")
 
     def close(self) -> None:
-        self._history.close()
-        self._messages.close()
+        self._history_file.close()
+        self._messages_file.close()
 
 
 def _new_folder(parent: Path) -> Path:

@@ -17,8 +17,8 @@ def grid(count: int) -> Any:
     """Return a square grid of `count` numbered vertices, whose last rows may be incomplete."""
     side = math.ceil(math.sqrt(count))
     number_of_cell = {divmod(number, side): number for number in range(count)}
-    occupied = nx.grid_2d_graph(side, side).subgraph(number_of_cell)
-    return nx.relabel_nodes(occupied, number_of_cell)
+    occupied_grid = nx.grid_2d_graph(side, side).subgraph(number_of_cell)
+    return nx.relabel_nodes(occupied_grid, number_of_cell)
 
 
 GRAPHS: dict[str, Callable[[int], Any]] = {

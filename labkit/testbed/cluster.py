@@ -46,8 +46,8 @@ class RealCluster:
         self.engine = engine
         self.ids = engine.ids
         self._clients: dict[str, RealClient] = {}
-        self._down: set[str] = set()
-        self._paused: set[str] = set()
+        self._crashed_ids: set[str] = set()
+        self._paused_ids: set[str] = set()
         self._partitioned = False
         self._machine = Machine([folder / program for program in engine.programs])
         try:
@@ -114,10 +114,10 @@ class RealCluster:
         deadline = self.now + (limit if seconds is None else seconds)
         while until is None or not until(self):
             self._machine.request("check")
-            remaining = deadline - self.now
-            if remaining <= 0:
+            seconds_left = deadline - self.now
+            if seconds_left <= 0:
                 return None if until is None else False
-            time.sleep(min(POLL_INTERVAL, remaining))
+            time.sleep(min(POLL_INTERVAL, seconds_left))
         return True
 
     def partition(self, *groups: str | Iterable[str], label: str = "") -> None:
@@ -136,30 +136,30 @@ class RealCluster:
         for group in groups:
             ids = [group] if isinstance(group, str) else group
             sides.append(sorted(map(self._check_id, ids)))
-        unnamed = [id for id in self.ids if not any(id in side for side in sides)]
-        sides = [side for side in (*sides, unnamed) if side]
+        unnamed_ids = [id for id in self.ids if not any(id in side for side in sides)]
+        sides = [side for side in (*sides, unnamed_ids) if side]
 
         self._machine.request("partition", sides)
         self._partitioned = True
         details = {"label": label} if label else {}
-        self._record("partition", sides, **details)
+        self._record_fault("partition", sides, **details)
         self._machine.request("verify")
 
     def heal(self) -> None:
         """End the partition. The bytes that it has held back are delivered."""
         if self._partitioned:
             self._machine.request("verify")
-            self._record("heal", None)
+            self._record_fault("heal", None)
             self._machine.request("partition", [])
             self._partitioned = False
 
     def crash(self, id: str) -> None:
         """Kill a node's processes with SIGKILL. Its files stay, including unsynced writes."""
-        if self._check_id(id) not in self._down:
+        if self._check_id(id) not in self._crashed_ids:
             self._machine.request("crash", id)
-            self._record("crash", id)
-            self._down.add(id)
-            self._paused.discard(id)
+            self._record_fault("crash", id)
+            self._crashed_ids.add(id)
+            self._paused_ids.discard(id)
 
     def restart(self, id: str) -> None:
         """Start the node `id`, without waiting until it is ready.
@@ -168,29 +168,29 @@ class RealCluster:
         """
         self.crash(id)
         self._machine.request("restart", id)
-        self._record("restart", id)
-        self._down.remove(id)
+        self._record_fault("restart", id)
+        self._crashed_ids.remove(id)
 
     def pause(self, id: str) -> None:
         """Stop the processes of the node `id` with SIGSTOP, like a long garbage collection."""
-        if self._check_id(id) not in self._down | self._paused:
+        if self._check_id(id) not in self._crashed_ids | self._paused_ids:
             self._machine.request("pause", id)
-            self._record("pause", id)
-            self._paused.add(id)
+            self._record_fault("pause", id)
+            self._paused_ids.add(id)
 
     def resume(self, id: str) -> None:
         """Resume the paused node `id`."""
-        if self._check_id(id) in self._paused:
-            self._record("resume", id)
+        if self._check_id(id) in self._paused_ids:
+            self._record_fault("resume", id)
             self._machine.request("resume", id)
-            self._paused.remove(id)
+            self._paused_ids.remove(id)
 
     def mark(self, label: str) -> None:
         """Record a moment, such as a failover.
 
         A picture of the history shows it as a line with this label.
         """
-        self._record("mark", None, label=label)
+        self._record_fault("mark", None, label=label)
 
     def history(self) -> History:
         """The operations and faults so far. It is still available after `close`."""
@@ -220,7 +220,7 @@ class RealCluster:
             self._partitioned = False  # skip `verify`, whose error would hide this exception
         self.close()
 
-    def _record(self, fault: str, value: Any, **details: str) -> None:
+    def _record_fault(self, fault: str, value: Any, **details: str) -> None:
         self._recorder.record(process="nemesis", type="info", f=fault, value=value, **details)
 
     def _check_id(self, id: str) -> str:

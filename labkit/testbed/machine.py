@@ -40,7 +40,7 @@ class Machine:
 
     def __init__(self, programs: list[Path]):
         self.password = secrets.token_hex(16)
-        self._numbers = count()
+        self._request_numbers = count()
         self._lock = threading.Lock()
         self._process = subprocess.Popen(
             [sys.executable, "-m", "labkit.testbed.supervisor", *programs],
@@ -56,7 +56,7 @@ class Machine:
         except BaseException:  # usually a KeyboardInterrupt
             self._process.terminate()
             raise
-        self._finalizer = weakref.finalize(self, _stop, self._process, self.folder)
+        self._finalizer = weakref.finalize(self, _stop_supervisor, self._process, self.folder)
 
     def close(self) -> None:
         """Kill all processes and delete the folder."""
@@ -128,12 +128,16 @@ class Machine:
         Raises EngineError if it fails.
         """
         assert self._process.stdin is not None and self._process.stdout is not None
-        number = next(self._numbers)
+        request_number = next(self._request_numbers)
         with self._lock, suppress(OSError, ValueError):  # the pipes are broken or closed
-            print(json.dumps([number, method, arguments]), file=self._process.stdin, flush=True)
+            print(
+                json.dumps([request_number, method, arguments]),
+                file=self._process.stdin,
+                flush=True,
+            )
             for line in self._process.stdout:
                 reply_number, error, result = json.loads(line)
-                if reply_number != number:
+                if reply_number != request_number:
                     continue  # the reply to an earlier request that was interrupted
                 if error:
                     raise EngineError(error)
@@ -143,7 +147,7 @@ class Machine:
         )
 
 
-def _stop(process: subprocess.Popen[str], folder: Path) -> None:
+def _stop_supervisor(process: subprocess.Popen[str], folder: Path) -> None:
     process.terminate()
     process.communicate()
     shutil.rmtree(folder, ignore_errors=True)  # in case somebody has killed the supervisor

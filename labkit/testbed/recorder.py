@@ -35,12 +35,12 @@ class Recorder:
 
     def __init__(self) -> None:
         self.events: list[dict[str, Any]] = []
-        self._began = time.monotonic()
+        self._started_at = time.monotonic()
         self._lock = threading.Lock()
 
     @property
     def now(self) -> float:
-        return time.monotonic() - self._began
+        return time.monotonic() - self._started_at
 
     def record(self, **event: Any) -> dict[str, Any]:
         with self._lock:
@@ -81,7 +81,7 @@ class RealClient:
         self._recorder = recorder
         self._connection: Any = None
         self._stopping = threading.Event()
-        self._background: Future[None] | None = None
+        self._background_future: Future[None] | None = None
 
     def connect(self) -> None:
         """Connect now instead of during the first operation. Raises the client library's errors."""
@@ -116,18 +116,18 @@ class RealClient:
         self._require_idle()
         self._stopping.clear()
 
-        def work() -> None:
+        def perform_all() -> None:
             for operation in operations:
                 self._perform(Operation(*operation))
                 if self._stopping.wait(pause):
                     return
 
-        self._background = _in_thread(work)
+        self._background_future = _run_in_thread(perform_all)
 
     @property
     def busy(self) -> bool:
         """Whether operations are being performed in the background."""
-        return self._background is not None and not self._background.done()
+        return self._background_future is not None and not self._background_future.done()
 
     def stop(self) -> None:
         """End the background operations after the pending one, and disconnect.
@@ -135,11 +135,11 @@ class RealClient:
         If a background operation has raised an exception, it is raised again here.
         """
         self._stopping.set()
-        background = self._background
-        self._background = None
+        background_future = self._background_future
+        self._background_future = None
         try:
-            if background is not None:
-                background.result()
+            if background_future is not None:
+                background_future.result()
         finally:
             self._disconnect(self._connection)
             self._connection = None
@@ -150,8 +150,8 @@ class RealClient:
                 f"{self.name} is still running in the background: call its stop(), or use another "
                 "client"
             )
-        if self._background is not None:
-            self._background.result()  # re-raises an exception of the background thread
+        if self._background_future is not None:
+            self._background_future.result()  # re-raises an exception of the background thread
 
     def _perform(self, operation: Operation) -> dict[str, Any]:
         event = {"process": self.name, **operation._asdict()}
@@ -159,18 +159,18 @@ class RealClient:
         self._connection = None
         self._recorder.record(type="invoke", **event)
 
-        future = _in_thread(self._execute, attempt)
+        future = _run_in_thread(self._execute, attempt)
         completion = {"type": "info", "error": "timeout"}
         try:
             if wait([future], self.timeout).done:
                 completion = future.result()
         finally:  # record a completion even after a bug or an interrupt
-            recorded = self._recorder.record(**event | completion)
+            recorded_event = self._recorder.record(**event | completion)
             if completion["type"] == "info":
                 future.add_done_callback(lambda _: self._disconnect(attempt.connection))
             else:
                 self._connection = attempt.connection
-        return recorded
+        return recorded_event
 
     def _execute(self, attempt: _Attempt) -> dict[str, Any]:
         """Send an operation to the server, and return the fields of its completion event."""
@@ -203,7 +203,7 @@ class RealClient:
             connection.close()
 
 
-def _in_thread(function: Any, *arguments: Any) -> Future[Any]:
+def _run_in_thread(function: Any, *arguments: Any) -> Future[Any]:
     """Call a function in a daemon thread.
 
     An executor's threads would keep Python from exiting while a server hangs.

@@ -38,21 +38,21 @@ def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Pa
         _check_id(id)
     directory.mkdir(parents=True, exist_ok=True)
 
-    written = []
+    written_files = []
     if (directory / "ca.pem").exists():
         authority, authority_key = _read_authority(directory)
     else:
         authority_key = ec.generate_private_key(ec.SECP256R1())
         authority = _authority_certificate(authority_key, days)
-        written.append(_write_key(directory / "ca.key", authority_key))
-        written.append(_write_certificate(directory / "ca.pem", authority))
+        written_files.append(_write_key(directory / "ca.key", authority_key))
+        written_files.append(_write_certificate(directory / "ca.pem", authority))
 
     for id in ids:
         key = ec.generate_private_key(ec.SECP256R1())
         certificate = _node_certificate(id, key, authority, authority_key, days)
-        written.append(_write_key(directory / f"{id}.key", key))
-        written.append(_write_certificate(directory / f"{id}.pem", certificate))
-    return written
+        written_files.append(_write_key(directory / f"{id}.key", key))
+        written_files.append(_write_certificate(directory / f"{id}.pem", certificate))
+    return written_files
 
 
 def _check_id(id: str) -> None:
@@ -77,11 +77,11 @@ def _read_authority(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurve
 
 
 def _authority_certificate(key: ec.EllipticCurvePrivateKey, days: int) -> x509.Certificate:
-    name = _name("labkit lab authority")
+    name = _x509_name("labkit lab authority")
     return (
-        _builder(name, name, key.public_key(), days)
+        _certificate_builder(name, name, key.public_key(), days)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(_usage(signs_certificates=True), critical=True)
+        .add_extension(_key_usage(signs_certificates=True), critical=True)
         .sign(key, hashes.SHA256())
     )
 
@@ -99,17 +99,17 @@ def _node_certificate(
     )
     issuer = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority_key.public_key())
     return (
-        _builder(_name(id), authority.subject, key.public_key(), days)
+        _certificate_builder(_x509_name(id), authority.subject, key.public_key(), days)
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(id)]), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(_usage(signs_certificates=False), critical=True)
+        .add_extension(_key_usage(signs_certificates=False), critical=True)
         .add_extension(roles, critical=False)
         .add_extension(issuer, critical=False)
         .sign(authority_key, hashes.SHA256())
     )
 
 
-def _builder(
+def _certificate_builder(
     subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, days: int
 ) -> x509.CertificateBuilder:
     now = datetime.datetime.now(datetime.UTC)
@@ -125,11 +125,11 @@ def _builder(
     )
 
 
-def _name(text: str) -> x509.Name:
+def _x509_name(text: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, text)])
 
 
-def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
+def _key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=signs_certificates,

@@ -57,14 +57,20 @@ class Remote:
         self.id = id or f"client-{secrets.token_hex(4)}"
         self.node = ""
         self._loop = asyncio.new_event_loop()
-        self._numbers = count(1)
+        self._message_ids = count(1)
         self._codec = Codec((), "")
-        self._waiting: dict[int, asyncio.Future[Any]] = {}  # pending replies, by call number
+        self._pending_replies: dict[
+            int, asyncio.Future[Any]
+        ] = {}  # pending replies, by call number
         try:
             certificates = Tls(tls, self.id) if tls is not None else None
             # The empty id stands for whichever node listens at that address.
             self._endpoint = Endpoint(
-                self.id, {"": address}, received=self._received, tls=certificates, loop=self._loop
+                self.id,
+                {"": address},
+                received=self._on_received,
+                tls=certificates,
+                loop=self._loop,
             )
             self._connection = self._run(self._endpoint.connect(""))
         except (OSError, LabkitError) as error:
@@ -101,7 +107,7 @@ class Remote:
         Raises:
             NodeDown: The connection is broken.
         """
-        self._write(next(self._numbers), None, msg)
+        self._write(next(self._message_ids), None, msg)
         self._run(asyncio.sleep(0))  # let the loop write the frame
 
     def close(self) -> None:
@@ -115,10 +121,10 @@ class Remote:
         self._loop.close()
 
     async def _call(self, msg: Message, timeout: float) -> Any:
-        number = next(self._numbers)
+        message_id = next(self._message_ids)
         answer = self._loop.create_future()
-        self._waiting[number] = answer
-        self._write(number, number, msg)
+        self._pending_replies[message_id] = answer
+        self._write(message_id, message_id, msg)
         try:
             await asyncio.wait(
                 [answer, self._connection.lost],
@@ -126,7 +132,7 @@ class Remote:
                 return_when=asyncio.FIRST_COMPLETED,
             )
         finally:
-            del self._waiting[number]
+            del self._pending_replies[message_id]
         if answer.done():
             return answer.result()
         if self._connection.lost.done():
@@ -136,24 +142,24 @@ class Remote:
             )
         raise TimeoutError(f"{self.node} did not answer {type(msg).__name__} within {timeout:g} s")
 
-    def _write(self, number: int, call: int | None, msg: Message) -> None:
+    def _write(self, message_id: int, call: int | None, msg: Message) -> None:
         if self._loop.is_closed() or self._connection.lost.done():
             raise NodeDown(f"the connection to {self.node} is closed; connect again")
         # If two message classes have the reply's name, the one in the request's module is used.
         self._codec.module = type(msg).__module__
-        self._connection.write(self._codec.encode(number, call, None, by_value(msg)))
+        self._connection.write(self._codec.encode(message_id, call, None, by_value(msg)))
 
-    def _received(self, sender: str, bodies: list[bytes]) -> None:
+    def _on_received(self, sender: str, bodies: list[bytes]) -> None:
         for body in bodies:
             try:
                 _, _, reply, message = self._codec.decode(body)
             except Unreadable as error:
-                for waiting in self._waiting.values():  # at most one call is pending
-                    waiting.set_exception(
+                for pending_reply in self._pending_replies.values():  # at most one call is pending
+                    pending_reply.set_exception(
                         LabkitError(f"the reply from {self.node} cannot be read: {error}")
                     )
                 continue
-            answer = self._waiting.get(reply or 0)
+            answer = self._pending_replies.get(reply or 0)
             if answer is not None and not answer.done():
                 answer.set_result(message)
 

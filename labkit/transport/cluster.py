@@ -64,7 +64,7 @@ class TcpCluster(Cluster):
     """
 
     def __init__(self, *args: Any, latency: Latency = 0.0, **options: Any):
-        self._real = asyncio.new_event_loop()
+        self._real_loop = asyncio.new_event_loop()
         self._error: BaseException | None = None
         self._closed = False
         try:
@@ -72,15 +72,17 @@ class TcpCluster(Cluster):
             network = self.network
             assert isinstance(network, TcpNetwork)
             self._tcp = network
-            self._time = RealTime(self._real, self.loop)
-            self._time.on_failure = self._turn_failed
+            self._time = RealTime(self._real_loop, self.loop)
+            self._time.on_failure = self._on_turn_failed
             self._time.flush.append(network.flush)
             network.begin(self._time, self.programs)
             _check_descriptors(sum(len(machine.peers) for machine in network.machines.values()))
         except BaseException:
-            self._real.close()
+            self._real_loop.close()
             raise
-        self._close_at_exit = weakref.finalize(self, _close_quietly, self._real, network.endpoints)
+        self._close_at_exit = weakref.finalize(
+            self, _close_quietly, self._real_loop, network.endpoints
+        )
 
     def _check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
         """Refuse every new node, because none can be added to a cluster over TCP."""
@@ -144,8 +146,8 @@ class TcpCluster(Cluster):
                 await asyncio.sleep(0)
             return None
         while True:
-            remaining = max(end - self.now, 0.0)
-            reached = self.run(until=until, limit=min(ASYNC_SLICE, remaining))
+            seconds_left = max(end - self.now, 0.0)
+            reached = self.run(until=until, limit=min(ASYNC_SLICE, seconds_left))
             if reached or self.now >= end:
                 return reached
             await asyncio.sleep(0)
@@ -169,20 +171,20 @@ class TcpCluster(Cluster):
         super()._down(machine, why)
         self._tcp.kill(machine.id)
 
-    def _turn_failed(self, error: BaseException) -> None:
+    def _on_turn_failed(self, error: BaseException) -> None:
         self._error = error
 
     def _drive(self, coroutine: Any) -> None:
         """Run a coroutine on the cluster's own loop, whichever loop the caller is on."""
         with outer_loop_suspended():
-            task = self._real.create_task(coroutine)
+            task = self._real_loop.create_task(coroutine)
             try:
-                self._real.run_until_complete(task)
+                self._real_loop.run_until_complete(task)
             except BaseException:  # Ctrl-C, or the kernel's interrupt
                 if not task.done():
                     task.cancel()
                     with contextlib.suppress(asyncio.CancelledError):
-                        self._real.run_until_complete(task)
+                        self._real_loop.run_until_complete(task)
                 raise
 
     # --- Closing
@@ -253,23 +255,23 @@ class TcpNetwork(Network):
         endpoint = Endpoint(
             id,
             {peer: self._address_of(peer) for peer in peers},
-            received=lambda sender, bodies: self._received(machine, sender, bodies),
-            dropped=lambda to, number, why: self._dropped(id, to, number, why),
+            received=lambda sender, bodies: self._on_received(machine, sender, bodies),
+            dropped=lambda to, message_id, why: self._record_drop(id, to, message_id, why),
             loop=self._time.real,
         )
         if not machine.is_client:
-            self._announce(id, endpoint.listen())
+            self._announce_address(id, endpoint.listen())
         self.endpoints[id] = endpoint
         endpoint.dial()
 
     def _address_of(self, id: str) -> Address:
-        """Return a node's address, or a placeholder that `_announce` replaces once it listens."""
+        """Return a node's address, or a placeholder until `_announce_address` gives it."""
         endpoint = self.endpoints.get(id)
         if endpoint is None or endpoint.address is None:
             return ("127.0.0.1", 0)
         return endpoint.address
 
-    def _announce(self, id: str, address: Address) -> None:
+    def _announce_address(self, id: str, address: Address) -> None:
         """Tell a node's peers its address, which is new after every restart."""
         for endpoint in self.endpoints.values():
             if id in endpoint.addresses:
@@ -304,7 +306,7 @@ class TcpNetwork(Network):
     # --- Messages
 
     def arrive(self, envelope: Any, admitted: bool = False) -> None:
-        """Write a message to its socket. `_received` then makes it arrive at the other end."""
+        """Write a message to its socket. `_on_received` then makes it arrive at the other end."""
         id, src, to, message, call, reply = envelope
         if admitted:
             super().arrive(envelope, admitted)
@@ -315,7 +317,7 @@ class TcpNetwork(Network):
         else:
             self.drop(Envelope._make(envelope), "down")
 
-    def _received(self, machine: Machine, sender: str, bodies: list[bytes]) -> None:
+    def _on_received(self, machine: Machine, sender: str, bodies: list[bytes]) -> None:
         decode = self._codecs[machine.id].decode
         try:
             for body in bodies:
@@ -323,41 +325,43 @@ class TcpNetwork(Network):
                     id, call, reply, message = decode(body)
                 except Unreadable as error:
                     log.warning("%s dropped a message from %s: %s", machine.id, sender, error)
-                    self._dropped(sender, machine.id, error.id, str(error))
+                    self._record_drop(sender, machine.id, error.id, str(error))
                 else:
                     envelope = Envelope._make((id, sender, machine.id, message, call, reply))
                     self._time.soon(super().arrive, envelope)
         finally:
             self._time.turn()
 
-    def _dropped(self, src: str, to: str, id: int, why: str) -> None:
+    def _record_drop(self, src: str, to: str, id: int, why: str) -> None:
         self.record((self.loop.now, "drop", to, src, id, None, why))
 
 
-def _check_descriptors(links: int) -> None:
+def _check_descriptors(link_count: int) -> None:
     """Raise LabkitError if the system does not allow enough open files for these one-way links."""
     try:
         import resource
     except ImportError:  # Windows has no such limit
         return
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    needed = 2 * links + SPARE_DESCRIPTORS  # a link's connection has a descriptor at both ends
-    if limit != resource.RLIM_INFINITY and needed > limit:
+    needed_descriptors = (
+        2 * link_count + SPARE_DESCRIPTORS
+    )  # a link's connection has a descriptor at both ends
+    if limit != resource.RLIM_INFINITY and needed_descriptors > limit:
         raise LabkitError(
-            f"this cluster needs {needed:,} open files, but the system allows {limit:,}: "
-            "use fewer nodes, or a topology with fewer links"
+            f"this cluster needs {needed_descriptors:,} open files, but the system allows "
+            f"{limit:,}: use fewer nodes, or a topology with fewer links"
         )
 
 
-def _close_quietly(real: asyncio.AbstractEventLoop, endpoints: dict[str, Endpoint]) -> None:
+def _close_quietly(real_loop: asyncio.AbstractEventLoop, endpoints: dict[str, Endpoint]) -> None:
     """Abort whatever is still open. This runs after `close`, or when the interpreter exits."""
-    if real.is_closed():
+    if real_loop.is_closed():
         return
     for endpoint in tuple(endpoints.values()):
         endpoint.abort()
     with outer_loop_suspended():
-        real.run_until_complete(_finish_tasks())
-        real.close()
+        real_loop.run_until_complete(_finish_tasks())
+        real_loop.close()
 
 
 async def _finish_tasks() -> None:

@@ -53,10 +53,10 @@ class PeerConnection(asyncio.Protocol):
         bodies = self._splitter.split(data)
         try:
             if not self.peer:
-                first = next(bodies, None)
-                if first is None:
+                first_body = next(bodies, None)
+                if first_body is None:
                     return
-                self.peer = self._greet(self, first)
+                self.peer = self._greet(self, first_body)
                 self._splitter.limit = self.endpoint.max_frame
                 self.greeted.set_result(None)
             complete_bodies = list(bodies)

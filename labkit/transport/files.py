@@ -71,10 +71,10 @@ class FileStore(Store):
         self._directory = Path(directory)
         self._id = id
         self._directory.mkdir(parents=True, exist_ok=True)
-        self._lock = self._take_lock()
-        self._broken = ""  # the reason why writes are refused, or "" while the disk works
-        self._log = -1  # the log's file descriptor
-        self._size = 0  # the size of the log, in bytes
+        self._lock_fd = self._take_lock()
+        self._broken_reason = ""  # the reason why writes are refused, or "" while the disk works
+        self._log_fd = -1  # the log's file descriptor
+        self._log_size = 0  # the size of the log, in bytes
         self._compacted_size = 0  # the size of the log after the last compaction or recovery
         try:
             path = self._directory / "log"
@@ -97,33 +97,33 @@ class FileStore(Store):
         """
         if not self.pending:
             return {}
-        self._append(_record([self._packed(*write) for write in self.pending]))
+        self._append(_encode_record([self._pack_write(*write) for write in self.pending]))
         changed = super().sync()
-        if self._size > COMPACT_AT and self._size > COMPACT_RATIO * self._compacted_size:
+        if self._log_size > COMPACT_AT and self._log_size > COMPACT_RATIO * self._compacted_size:
             self._compact()
         return changed
 
-    def _packed(self, key: Any, value: Any, deleted: bool) -> list[Any]:
+    def _pack_write(self, key: Any, value: Any, deleted: bool) -> list[Any]:
         """Return a write in the log's format: `[key, value, deleted]`.
 
         A replicated log is a list that changes at its end, and writing all of it each time would be
         slow. So for a list, `value` is only the new end, and a fourth element says how many items
         of the old list precede it.
         """
-        prefix_length = self._unchanged_items(key, value)
+        prefix_length = self._count_unchanged_items(key, value)
         if prefix_length:
             return [pack(key), pack(value[prefix_length:]), deleted, prefix_length]
         return [pack(key), pack(value), deleted]
 
-    def _unchanged_items(self, key: Any, value: Any) -> int:
+    def _count_unchanged_items(self, key: Any, value: Any) -> int:
         """Return how many leading items a list shares with the durable list under the same key."""
-        old = self.durable.get(key)
-        if type(old) is not list or type(value) is not list:
+        old_value = self.durable.get(key)
+        if type(old_value) is not list or type(value) is not list:
             return 0
-        if sum(key == other for other, _, _ in self.pending) > 1:
+        if sum(key == other_key for other_key, _, _ in self.pending) > 1:
             return 0  # the key is written several times in this record
         prefix_length = 0
-        for old_item, item in zip(old, value, strict=False):
+        for old_item, item in zip(old_value, value, strict=False):
             if old_item is not item:
                 break
             prefix_length += 1
@@ -136,33 +136,35 @@ class FileStore(Store):
 
     def close(self) -> None:
         """Unlock the directory. Nothing more can be written."""
-        for descriptor in (self._log, self._lock):
+        for descriptor in (self._log_fd, self._lock_fd):
             if descriptor >= 0:
                 os.close(descriptor)
-        self._log = self._lock = -1
-        self._broken = self._broken or "it was closed"
+        self._log_fd = self._lock_fd = -1
+        self._broken_reason = self._broken_reason or "it was closed"
 
     # --- The file
 
     def _append(self, record: bytes) -> None:
-        if self._broken:
-            raise LabkitError(f"the disk of {self._id} cannot be used: {self._broken}")
+        if self._broken_reason:
+            raise LabkitError(f"the disk of {self._id} cannot be used: {self._broken_reason}")
         try:
-            _write(self._log, record)
+            _write(self._log_fd, record)
             if self._fsync:
-                _sync(self._log)
+                _sync(self._log_fd)
         except OSError as error:
-            self._broken = (
+            self._broken_reason = (
                 f"{error.strerror} during a write; restart the node to recover its contents"
             )
-            raise LabkitError(f"the disk of {self._id} failed: {self._broken}") from None
-        self._size += len(record)
+            raise LabkitError(f"the disk of {self._id} failed: {self._broken_reason}") from None
+        self._log_size += len(record)
 
     def _compact(self) -> None:
         """Replace the log by one that holds only the current state."""
         new_log = self._directory / "log.new"
         state = [[pack(key), pack(value), False] for key, value in self.durable.items()]
-        data = _record({"format": FORMAT, "version": VERSION, "id": self._id}) + _record(state)
+        data = _encode_record(
+            {"format": FORMAT, "version": VERSION, "id": self._id}
+        ) + _encode_record(state)
         file = os.open(
             new_log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o600
         )
@@ -173,18 +175,20 @@ class FileStore(Store):
             _sync_directory(self._directory)
         except BaseException as error:
             os.close(file)
-            self._broken = self._broken or f"{error} while its log was being rewritten"
+            self._broken_reason = (
+                self._broken_reason or f"{error} while its log was being rewritten"
+            )
             raise
-        if self._log >= 0:
-            os.close(self._log)
-        self._log = file
-        self._size = len(data)
+        if self._log_fd >= 0:
+            os.close(self._log_fd)
+        self._log_fd = file
+        self._log_size = len(data)
         self._compacted_size = len(data)
 
     def _recover(self, path: Path) -> None:
         data = path.read_bytes()
-        records, end = _records(data)
-        if end < len(data) and _whole_record_after(data, end + 1):
+        records, end = _decode_records(data)
+        if end < len(data) and _has_intact_record_after(data, end + 1):
             raise LabkitError(
                 f"{path} is corrupt at byte {end:,}, and later records follow. A crash cannot "
                 "cause this: the disk is faulty or the file was modified. Restore it from a "
@@ -203,19 +207,19 @@ class FileStore(Store):
                 "directory"
             )
         for writes in records[1:]:
-            self.pending = [self._unpacked(*write) for write in writes]
+            self.pending = [self._unpack_write(*write) for write in writes]
             super().sync()
-        self._log = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)
+        self._log_fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)
         if end < len(data):
-            os.ftruncate(self._log, end)
-        _sync(self._log)  # the records that were read may so far be only in the system's cache
-        self._size = end
+            os.ftruncate(self._log_fd, end)
+        _sync(self._log_fd)  # the records that were read may so far be only in the system's cache
+        self._log_size = end
         self._compacted_size = end
 
-    def _unpacked(
+    def _unpack_write(
         self, key: Any, value: Any, deleted: bool, prefix_length: int = 0
     ) -> tuple[Any, Any, bool]:
-        """Reverse `_packed`."""
+        """Reverse `_pack_write`."""
         key = unpack(key)
         value = unpack(value)
         if prefix_length:
@@ -227,10 +231,10 @@ class FileStore(Store):
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
-            holder = os.pread(lock, 20, 0).decode(errors="replace").strip()
+            holder_pid = os.pread(lock, 20, 0).decode(errors="replace").strip()
             os.close(lock)
             raise LabkitError(
-                f"{self._directory} is in use by another process ({holder or 'unknown'}): stop "
+                f"{self._directory} is in use by another process ({holder_pid or 'unknown'}): stop "
                 "that one first, or give this node its own directory"
             ) from None
         os.ftruncate(lock, 0)
@@ -238,12 +242,12 @@ class FileStore(Store):
         return lock
 
 
-def _record(value: Any) -> bytes:
+def _encode_record(value: Any) -> bytes:
     body = msgspec.msgpack.encode(value)
     return _HEADER.pack(_MARK, len(body), _checksum(len(body), body)) + body
 
 
-def _records(data: bytes) -> tuple[list[Any], int]:
+def _decode_records(data: bytes) -> tuple[list[Any], int]:
     """Return the intact records at the start of a log, and the offset at which they end."""
     records = []
     start = 0
@@ -273,7 +277,7 @@ def _checksum(length: int, body: bytes | memoryview) -> int:
     return zlib.crc32(body, zlib.crc32(length.to_bytes(4), zlib.crc32(_MARK)))
 
 
-def _whole_record_after(data: bytes, start: int) -> bool:
+def _has_intact_record_after(data: bytes, start: int) -> bool:
     """Whether an intact record begins anywhere from the offset `start` on."""
     while (start := data.find(_MARK, start)) >= 0:
         if _end_of_record(data, start) is not None:

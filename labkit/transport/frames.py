@@ -31,9 +31,11 @@ MAX_GREETING = 1 << 10  # the most bytes in the first frame, which anybody can s
 
 Packet = tuple[int, int | None, int | None, Any]  # id, call, reply, message
 
-_LENGTH = struct.Struct(">I")
+_LENGTH_PREFIX = struct.Struct(">I")
 _encode = msgspec.msgpack.Encoder().encode
-_decode_numbers = msgspec.msgpack.Decoder(tuple[int, int | None, int | None, msgspec.Raw]).decode
+_decode_packet_header = msgspec.msgpack.Decoder(
+    tuple[int, int | None, int | None, msgspec.Raw]
+).decode
 
 
 class FrameError(LabkitError):
@@ -69,7 +71,7 @@ class Welcome(msgspec.Struct, array_like=True, tag="labkit-welcome"):
 
 def framed(body: bytes) -> bytes:
     """Return the frame with this body."""
-    return _LENGTH.pack(len(body)) + body
+    return _LENGTH_PREFIX.pack(len(body)) + body
 
 
 def greeting(message: Hello | Welcome) -> bytes:
@@ -100,7 +102,7 @@ class Splitter:
 
     def __init__(self, limit: int):
         self.limit = limit
-        self._incomplete = bytearray()  # the beginning of the next frame
+        self._incomplete_frame = bytearray()  # the beginning of the next frame
 
     def split(self, data: bytes) -> Iterator[bytes]:
         """Yield the bodies of the frames that `data` completes.
@@ -109,36 +111,36 @@ class Splitter:
             FrameError: A frame is above the limit.
         """
         buffer: bytes | bytearray = data
-        if self._incomplete:
-            self._incomplete += data
+        if self._incomplete_frame:
+            self._incomplete_frame += data
             if self._needs_more():
                 return  # early, so that a large frame is not copied for every piece of it
-            buffer = self._incomplete
+            buffer = self._incomplete_frame
 
         start = 0
         size = len(buffer)
-        while size - start >= _LENGTH.size:
-            (length,) = _LENGTH.unpack_from(buffer, start)
+        while size - start >= _LENGTH_PREFIX.size:
+            (length,) = _LENGTH_PREFIX.unpack_from(buffer, start)
             if length > self.limit:
                 raise FrameError(
                     f"received a frame of {length:,} bytes, but the limit is {self.limit:,} (the "
                     "message is too large, or the peer does not speak labkit's protocol)"
                 )
-            body_start = start + _LENGTH.size
+            body_start = start + _LENGTH_PREFIX.size
             end = body_start + length
             if end > size:
                 break
             start = end
             yield bytes(buffer[body_start:end])
-        self._incomplete = bytearray(buffer[start:])
+        self._incomplete_frame = bytearray(buffer[start:])
 
     def _needs_more(self) -> bool:
         """Whether the buffered frame is within the limit, and still incomplete."""
-        received = len(self._incomplete) - _LENGTH.size
-        if received < 0:
+        received_bytes = len(self._incomplete_frame) - _LENGTH_PREFIX.size
+        if received_bytes < 0:
             return True
-        (length,) = _LENGTH.unpack_from(self._incomplete)
-        return bool(received < length <= self.limit)
+        (length,) = _LENGTH_PREFIX.unpack_from(self._incomplete_frame)
+        return bool(received_bytes < length <= self.limit)
 
 
 class Codec:
@@ -151,16 +153,16 @@ class Codec:
 
     def __init__(self, handled: Iterable[type[Message]], module: str):
         self.module = module
-        self._known: dict[str, type[Message]] = {}
+        self._classes_by_tag: dict[str, type[Message]] = {}
         for kind in handled:
-            other = self._known.setdefault(_tag(kind), kind)
+            other = self._classes_by_tag.setdefault(_tag(kind), kind)
             if other is not kind:
                 raise LabkitError(
                     f"two message classes named {_tag(kind)} are handled, from {other.__module__} "
                     f"and {kind.__module__}: on a network they cannot be told apart; rename one "
                     "of them"
                 )
-        self._decode = self._make_decoder()
+        self._decode_known_packet = self._make_decoder()
 
     def encode(self, id: int, call: int | None, reply: int | None, message: Message) -> bytes:
         """Return a packet as a frame. `Node.send` has checked that the message can be encoded."""
@@ -174,20 +176,20 @@ class Codec:
             Unreadable: The class of its message is unknown here, or has other fields.
         """
         try:
-            return self._decode(body)  # type: ignore[no-any-return]
+            return self._decode_known_packet(body)  # type: ignore[no-any-return]
         except Exception:
             return self._decode_slowly(body)
 
     def _make_decoder(self) -> Any:
         """Return a function that decodes packets with messages of the known classes in one pass."""
-        kinds = tuple(self._known.values())
+        kinds = tuple(self._classes_by_tag.values())
         union = Union[kinds] if kinds else msgspec.UnsetType  # noqa: UP007
         return msgspec.msgpack.Decoder(tuple[int, int | None, int | None, union]).decode  # type: ignore[valid-type]
 
     def _decode_slowly(self, body: bytes) -> Packet:
         """Decode a packet step by step, to learn a new message class or to say what is wrong."""
         try:
-            id, call, reply, raw = _decode_numbers(body)
+            id, call, reply, raw = _decode_packet_header(body)
             data = msgspec.msgpack.decode(raw)
         except Exception as error:
             raise FrameError(f"received a frame that is not a valid packet: {error}") from None
@@ -195,7 +197,7 @@ class Codec:
         if not isinstance(tag, str):
             raise FrameError("received a packet without a message")
 
-        kind = self._known.get(tag) or self._find(tag)
+        kind = self._classes_by_tag.get(tag) or self._find_message_class(tag)
         if kind is None:
             raise Unreadable(
                 id, f"unknown message type {tag!r:.100}: no such Message is declared here"
@@ -207,21 +209,21 @@ class Codec:
                 id, f"the message does not match this node's declaration of {tag}: {error}"
             ) from None
 
-        if tag not in self._known:
-            self._known[tag] = kind
-            self._decode = self._make_decoder()
+        if tag not in self._classes_by_tag:
+            self._classes_by_tag[tag] = kind
+            self._decode_known_packet = self._make_decoder()
         return id, call, reply, message
 
-    def _find(self, tag: str) -> type[Message] | None:
+    def _find_message_class(self, tag: str) -> type[Message] | None:
         """Find a message class by its name, which may include a part, as in "raft.Vote"."""
         part, _, name = tag.rpartition(".")
         if part:
-            kind = self._known.get(name) or self._find(name)
+            kind = self._classes_by_tag.get(name) or self._find_message_class(name)
             return kind and kind_for(kind, part)
         candidates = [kind for kind in all_subclasses(Message) if _tag(kind) == tag]
         in_own_module = [kind for kind in candidates if kind.__module__ == self.module]
-        preferred = in_own_module or candidates
-        return preferred[-1] if preferred else None
+        preferred_classes = in_own_module or candidates
+        return preferred_classes[-1] if preferred_classes else None
 
 
 def _tag(kind: type[Message]) -> str:

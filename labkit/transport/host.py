@@ -33,7 +33,7 @@ MAX_STEPS_PER_TURN = 1_000_000
 # `transmit(to, message, call, reply, id)`; see `labkit.transport.frames` for the three numbers.
 Transmit = Callable[[str, Any, int | None, int | None, int], None]
 
-_NO_SIGNATURES = (
+_NO_SIGNATURES_MESSAGE = (
     "self.sign and self.verify are simulated by a Cluster or a TcpCluster, but this node runs as "
     "a separate program: override both methods with real signatures, such as Ed25519 from the "
     "package cryptography"
@@ -62,7 +62,7 @@ class RealTime:
         self.on_failure: Callable[[BaseException], None] = lambda error: None
         self._origin = 0.0  # the real loop's time at which this clock would have shown 0
         self._halted_at: float | None = 0.0  # None while the clock runs
-        self._limit = math.inf  # the clock never shows more than this
+        self._time_limit = math.inf  # the clock never shows more than this
         self._on_halt: asyncio.Future[None] | None = None  # `run` waits for this future
         self._alarm: asyncio.TimerHandle | None = None  # the timer that starts the next turn
 
@@ -71,7 +71,7 @@ class RealTime:
         """The seconds since the start, without those in which the clock was halted."""
         if self._halted_at is not None:
             return self._halted_at
-        return min(self.real.time() - self._origin, self._limit)
+        return min(self.real.time() - self._origin, self._time_limit)
 
     @property
     def is_halted(self) -> bool:
@@ -100,19 +100,19 @@ class RealTime:
     async def run(self, to: float, until: Callable[[], bool] | None = None) -> None:
         """Run the clock up to the time `to`, or until `until()` is true, and then halt it."""
         self.go()
-        self._limit = to
+        self._time_limit = to
         self.until = until
         self._on_halt = self.real.create_future()
-        deadline = self.real.call_at(self._origin + to, self.halt)
+        deadline_timer = self.real.call_at(self._origin + to, self.halt)
         try:
             self.turn()
             await self._on_halt
         finally:
-            deadline.cancel()
+            deadline_timer.cancel()
             self.until = None
             self._on_halt = None
             self.halt()
-            self._limit = math.inf
+            self._time_limit = math.inf
 
     def soon(self, callback: Callable[[Any], Any], argument: Any) -> None:
         """Schedule a call for now. It is made in the current turn, or else in the next one."""
@@ -210,9 +210,9 @@ class Host:
         self._reaches = reaches or frozenset(self.peers).__contains__
         self._traced = traced and record is not None
         self.record: Callable[[Event], None] = record or (lambda event: None)
-        self._failed = failed or (lambda error: None)
-        self._numbers = numbers or count(1)
-        time.on_failure = self._turn_failed
+        self._on_failure = failed or (lambda error: None)
+        self._message_ids = numbers or count(1)
+        time.on_failure = self._on_turn_failed
 
     # --- The transport's interface
 
@@ -264,7 +264,7 @@ class Host:
         """End the node's process as a crash does, losing the writes that were not synced."""
         if self.process is not None:
             self.process.stop()
-            self._down(why)
+            self._record_crash(why)
 
     def _boot(self, process: Process) -> None:
         if process is self.process:
@@ -290,17 +290,17 @@ class Host:
         """Do nothing, because a host needs no preparation for a node with parts."""
 
     def sign(self, process: Process, digest: str) -> str:
-        raise LabkitError(_NO_SIGNATURES)
+        raise LabkitError(_NO_SIGNATURES_MESSAGE)
 
     def verify(self, signer: str, digest: str, signature: str) -> bool:
-        raise LabkitError(_NO_SIGNATURES)
+        raise LabkitError(_NO_SIGNATURES_MESSAGE)
 
     def sender(self, process: Process) -> Send:
         src = self.id
         loop = self.time.loop
         traced = self._traced
         reaches = self._reaches
-        numbers = self._numbers
+        numbers = self._message_ids
 
         def send(to: str, message: Any, call: int | None = None, reply: int | None = None) -> None:
             if to != src and not reaches(to):
@@ -339,15 +339,15 @@ class Host:
             file=sys.stderr,
             flush=True,
         )
-        self._down("error")
-        self._failed(error)
+        self._record_crash("error")
+        self._on_failure(error)
 
-    def _down(self, why: str) -> None:
+    def _record_crash(self, why: str) -> None:
         self.process = None
         self.disk.crash(self._random)
         self.record((self.now, "crash", self.id, None, None, None, why))
 
-    def _turn_failed(self, error: BaseException) -> None:
+    def _on_turn_failed(self, error: BaseException) -> None:
         """Stop a node whose turn did not end, because of an endless loop or an interrupt."""
         print(
             f"{self.id} was stopped: {type(error).__name__}: {error}", file=sys.stderr, flush=True
@@ -355,4 +355,4 @@ class Host:
         self.stop("error")
         self.time.loop.heap.clear()
         self.time.go()
-        self._failed(error)
+        self._on_failure(error)

@@ -26,7 +26,7 @@ def load(location: str, base: type[Any]) -> type[Any]:
     sys.path.insert(0, "")  # so that modules in the working directory are found
     try:
         if source.endswith(".py"):
-            module = _from_file(Path(source))
+            module = _import_file(Path(source))
         else:
             module = importlib.import_module(source)
     except (ImportError, OSError, SyntaxError) as error:
@@ -35,9 +35,9 @@ def load(location: str, base: type[Any]) -> type[Any]:
     def is_subclass(value: Any) -> TypeGuard[type[Any]]:
         return isinstance(value, type) and issubclass(value, base)
 
-    requested = getattr(module, name, None)
-    if is_subclass(requested):
-        return requested
+    requested_class = getattr(module, name, None)
+    if is_subclass(requested_class):
+        return requested_class
 
     alternatives = [
         attribute
@@ -50,7 +50,7 @@ def load(location: str, base: type[Any]) -> type[Any]:
     raise LabkitError(message)
 
 
-def _from_file(path: Path) -> Any:
+def _import_file(path: Path) -> Any:
     spec = importlib.util.spec_from_file_location(path.stem, path)
     if spec is None or spec.loader is None or not path.is_file():
         raise OSError("no such file")

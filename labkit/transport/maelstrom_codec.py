@@ -26,8 +26,8 @@ from labkit.node import Node
 from labkit.transport.frames import all_subclasses
 
 Body = dict[str, Any]
-RESERVED = ("type", "msg_id", "in_reply_to")
-PACKED = "$msgpack"
+RESERVED_FIELDS = ("type", "msg_id", "in_reply_to")
+PACKED_FIELD = "$msgpack"
 
 
 def snake(name: str) -> str:
@@ -40,7 +40,7 @@ class BodyCodec:
 
     def __init__(self, program: type[Node]):
         self._program = program
-        self._kinds: dict[str, type[Message]] = {}  # the class of each message type
+        self._classes_by_type: dict[str, type[Message]] = {}  # the class of each message type
         self._wire_names_cache: dict[type[Message], dict[str, str]] = {}
 
     def encode(self, message: Message) -> Body:
@@ -55,7 +55,7 @@ class BodyCodec:
         try:
             fields = msgspec.to_builtins(message, str_keys=True)
         except TypeError:
-            return body | {PACKED: msgspec.to_builtins(msgspec.msgpack.encode(message))}
+            return body | {PACKED_FIELD: msgspec.to_builtins(msgspec.msgpack.encode(message))}
         return body | {wire_name: fields[name] for name, wire_name in wire_names.items()}
 
     def decode(self, body: Body) -> Message:
@@ -67,15 +67,17 @@ class BodyCodec:
             MessageError: The fields are not those that the class declares.
         """
         kind = self.kind(body)
-        fields = {name: value for name, value in body.items() if name not in RESERVED}
+        fields = {name: value for name, value in body.items() if name not in RESERVED_FIELDS}
         if kind is None:
-            return _undeclared(body["type"], fields)
+            return _make_undeclared_message(body["type"], fields)
         field_names = {wire_name: name for name, wire_name in self._wire_names(kind).items()}
         try:
-            if PACKED in fields:
-                return msgspec.msgpack.decode(msgspec.convert(fields[PACKED], bytes), type=kind)
-            renamed = {field_names.get(name, name): value for name, value in fields.items()}
-            return msgspec.convert(renamed, kind, str_keys=True)
+            if PACKED_FIELD in fields:
+                return msgspec.msgpack.decode(
+                    msgspec.convert(fields[PACKED_FIELD], bytes), type=kind
+                )
+            renamed_fields = {field_names.get(name, name): value for name, value in fields.items()}
+            return msgspec.convert(renamed_fields, kind, str_keys=True)
         except msgspec.DecodeError as error:
             raise MessageError(
                 f"{body['type']} does not match this node's declaration of {kind.__name__}: {error}"
@@ -83,11 +85,13 @@ class BodyCodec:
 
     def kind(self, body: Body) -> type[Message] | None:
         """Return the class of a body's message, or None if the program has not declared it."""
-        if body["type"] not in self._kinds:
-            self._kinds = {snake(kind.__name__): kind for kind in self._declared()}
-        return self._kinds.get(body["type"])
+        if body["type"] not in self._classes_by_type:
+            self._classes_by_type = {
+                snake(kind.__name__): kind for kind in self._declared_classes()
+            }
+        return self._classes_by_type.get(body["type"])
 
-    def _declared(self) -> Iterator[type[Message]]:
+    def _declared_classes(self) -> Iterator[type[Message]]:
         """Yield all message classes, with the preferred ones last so that they win name clashes.
 
         Those that the program handles are preferred most, and then those of its own module.
@@ -101,10 +105,11 @@ class BodyCodec:
         """Map the name of each field of a class to its name in a body."""
         if kind not in self._wire_names_cache:
             names = {name: _unescape_keyword(name) for name in kind.__struct_encode_fields__}
-            if reserved := [name for name in names.values() if name in RESERVED]:
+            if reserved_names := [name for name in names.values() if name in RESERVED_FIELDS]:
                 raise MessageError(
-                    f"{kind.__name__}.{reserved[0]}: a message on stdin and stdout cannot have a "
-                    f"field of that name, because the protocol uses {', '.join(RESERVED)} itself"
+                    f"{kind.__name__}.{reserved_names[0]}: a message on stdin and stdout cannot "
+                    "have a field of that name, because the protocol uses "
+                    f"{', '.join(RESERVED_FIELDS)} itself"
                 )
             self._wire_names_cache[kind] = names
         return self._wire_names_cache[kind]
@@ -112,11 +117,11 @@ class BodyCodec:
 
 def _unescape_keyword(name: str) -> str:
     """Turn a name such as `from_` into `from`, and leave any other name as it is."""
-    bare = name.removesuffix("_")
-    return bare if keyword.iskeyword(bare) else name
+    bare_name = name.removesuffix("_")
+    return bare_name if keyword.iskeyword(bare_name) else name
 
 
-def _undeclared(message_type: str, fields: Body) -> Message:
+def _make_undeclared_message(message_type: str, fields: Body) -> Message:
     """Create a class for a message that the program has not declared, and return the message."""
     values = {}
     for name, value in fields.items():

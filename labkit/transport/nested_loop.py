@@ -16,15 +16,15 @@ def outer_loop_suspended() -> Iterator[None]:
     The outer loop waits meanwhile, as it does for any cell that computes. asyncio is not patched.
     Unlike re-entering the outer loop, this cannot start the next cell in the middle of this one.
     """
-    outer = events._get_running_loop()
+    outer_loop = events._get_running_loop()
     # From Python 3.14 on, the current task belongs to the thread and not to the loop, so it has to
     # be set aside too. The function for that exists since 3.12.
-    swaps_task = outer is not None and sys.version_info >= (3, 12)
-    task = asyncio.tasks._swap_current_task(outer, None) if swaps_task else None  # type: ignore[attr-defined]
+    swaps_task = outer_loop is not None and sys.version_info >= (3, 12)
+    task = asyncio.tasks._swap_current_task(outer_loop, None) if swaps_task else None  # type: ignore[attr-defined]
     events._set_running_loop(None)
     try:
         yield
     finally:
-        events._set_running_loop(outer)
+        events._set_running_loop(outer_loop)
         if swaps_task:
-            asyncio.tasks._swap_current_task(outer, task)  # type: ignore[attr-defined]
+            asyncio.tasks._swap_current_task(outer_loop, task)  # type: ignore[attr-defined]

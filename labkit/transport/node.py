@@ -50,7 +50,12 @@ class TcpNode:
         self.time = RealTime(asyncio.get_running_loop())
         self.codec = Codec(handled(program), program.__module__)
         self.endpoint = Endpoint(
-            id, dict(peers), received=self._received, dropped=self._dropped, tls=tls, **limits
+            id,
+            dict(peers),
+            received=self._on_received,
+            dropped=self._record_drop,
+            tls=tls,
+            **limits,
         )
         ids = sorted({id, *peers})
         self.host = Host(
@@ -92,7 +97,7 @@ class TcpNode:
     ) -> None:
         self.endpoint.send(to, self.codec.encode(id, call, reply, message), id)
 
-    def _received(self, sender: str, bodies: list[bytes]) -> None:
+    def _on_received(self, sender: str, bodies: list[bytes]) -> None:
         decode = self.codec.decode
         deliver = self.host.deliver
         understands = self.host.understands
@@ -111,7 +116,7 @@ class TcpNode:
         finally:
             self.time.turn()
 
-    def _dropped(self, to: str, id: int, why: str) -> None:
+    def _record_drop(self, to: str, id: int, why: str) -> None:
         self._record((self.time.now, "drop", to, self.id, id, None, why))
 
 

@@ -67,11 +67,11 @@ class NodeProcesses:
             self._programs[id] = str(self.folder / program) if source in files else program
 
         self._clients = frozenset(clients)
-        self._watch = watch
+        self._watched_attribute = watch
         self._fsync = fsync
         self._addresses = dict(zip(programs, _free_addresses(len(programs)), strict=True))
         self._pids: dict[str, int] = {}
-        self._server = _start_fork_server(self._programs.values())
+        self._fork_server = _start_fork_server(self._programs.values())
 
     def start(self, id: str) -> None:
         """Start or restart the node `id`, which keeps its disk.
@@ -91,14 +91,18 @@ class NodeProcesses:
             "address": self._addresses[id],
             "others": peers,
             "data": str(self.folder / id),
-            "watch": "" if id in self._clients else self._watch,
+            "watch": "" if id in self._clients else self._watched_attribute,
             "fsync": self._fsync,
         }
-        self._log(id).write_text("")
-        assert self._server.stdin is not None and self._server.stdout is not None
+        self._log_path(id).write_text("")
+        assert self._fork_server.stdin is not None and self._fork_server.stdout is not None
         try:
-            print(json.dumps([arguments, str(self._log(id))]), file=self._server.stdin, flush=True)
-            self._pids[id] = int(self._server.stdout.readline())
+            print(
+                json.dumps([arguments, str(self._log_path(id))]),
+                file=self._fork_server.stdin,
+                flush=True,
+            )
+            self._pids[id] = int(self._fork_server.stdout.readline())
         except (OSError, ValueError):
             raise LabkitError(
                 f"{id} cannot be started: the process that starts nodes has exited"
@@ -136,13 +140,13 @@ class NodeProcesses:
 
     def output(self, id: str) -> str:
         """The output of the node `id` since it was last started."""
-        return self._log(id).read_text("utf-8", "replace")
+        return self._log_path(id).read_text("utf-8", "replace")
 
     def watched(self, id: str) -> str:
         """Return the latest value of a node's watched attribute as text, or "" if it is down."""
-        if not self._watch or not self.runs(id):
+        if not self._watched_attribute or not self.runs(id):
             return ""
-        pattern = rf"^\S+ s  {re.escape(id)}: {re.escape(self._watch)} = (.*)$"
+        pattern = rf"^\S+ s  {re.escape(id)}: {re.escape(self._watched_attribute)} = (.*)$"
         values = re.findall(pattern, self.output(id), re.MULTILINE)
         return str(values[-1]) if values else ""
 
@@ -167,8 +171,8 @@ class NodeProcesses:
         for id in self._pids:
             if self.runs(id):
                 self.kill(id)
-        self._server.kill()
-        self._server.communicate()
+        self._fork_server.kill()
+        self._fork_server.communicate()
         self._folder.cleanup()
 
     def __enter__(self) -> NodeProcesses:
@@ -185,7 +189,7 @@ class NodeProcesses:
     def __exit__(self, *error: object) -> None:
         self.close()
 
-    def _log(self, id: str) -> Path:
+    def _log_path(self, id: str) -> Path:
         return self.folder / f"{id}.log"
 
 

@@ -62,7 +62,7 @@ def run(
                 exit_status.set_result(status)
 
         # This comes first, so that a signal during the recovery of the disk also ends with 0.
-        _on_signals(loop, lambda: stop(0))
+        _stop_on_signals(loop, lambda: stop(0))
 
         certificates = Tls(tls, id) if tls is not None else None
         store = None
@@ -79,7 +79,7 @@ def run(
             id,
             others,
             seed=seed,
-            record=_recorder(trace_file),
+            record=_make_recorder(trace_file),
             traced=trace_file is not None,
             store=store,
             tls=certificates,
@@ -88,7 +88,7 @@ def run(
         if trace_file is not None:
             node.time.flush.append(trace_file.flush)
         if watch:
-            node.time.flush.append(_watcher(node, watch))
+            node.time.flush.append(_make_watcher(node, watch))
 
         host, port = node.listen(address)
         print(f"{id} listens at {host}:{port}", flush=True)
@@ -101,7 +101,7 @@ def run(
         return asyncio.run(serve(open_files))
 
 
-def _watcher(node: TcpNode, attribute: str) -> Callable[[], None]:
+def _make_watcher(node: TcpNode, attribute: str) -> Callable[[], None]:
     """Return a function that prints an attribute if it has changed. Call it after each turn."""
     last_printed = "None"
 
@@ -117,7 +117,7 @@ def _watcher(node: TcpNode, attribute: str) -> Callable[[], None]:
     return print_if_changed
 
 
-def _recorder(trace_file: TraceFile | None) -> Callable[[Any], None]:
+def _make_recorder(trace_file: TraceFile | None) -> Callable[[Any], None]:
     """Return a function that prints the node's notes, and writes every event to the trace file."""
 
     def record(event: Any) -> None:
@@ -130,9 +130,9 @@ def _recorder(trace_file: TraceFile | None) -> Callable[[Any], None]:
     return record
 
 
-def _on_signals(loop: asyncio.AbstractEventLoop, stop: Callable[[], Any]) -> None:
-    for number in (signal.SIGTERM, signal.SIGINT):
+def _stop_on_signals(loop: asyncio.AbstractEventLoop, stop: Callable[[], Any]) -> None:
+    for signal_number in (signal.SIGTERM, signal.SIGINT):
         try:
-            loop.add_signal_handler(number, stop)
+            loop.add_signal_handler(signal_number, stop)
         except NotImplementedError:  # Windows
-            signal.signal(number, lambda *_: loop.call_soon_threadsafe(stop))
+            signal.signal(signal_number, lambda *_: loop.call_soon_threadsafe(stop))

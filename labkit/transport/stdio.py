@@ -75,7 +75,7 @@ async def _serve(program: type[Node], data: Path | None, file: int, out: IO[byte
 
     def read_input() -> None:
         with contextlib.suppress(RuntimeError):  # the node has ended, and its loop is closed
-            for line in _lines(file):
+            for line in _read_lines(file):
                 loop.call_soon_threadsafe(node.receive_line, line)
             loop.call_soon_threadsafe(node.end, 0)
 
@@ -86,18 +86,18 @@ async def _serve(program: type[Node], data: Path | None, file: int, out: IO[byte
         node.close()
 
 
-def _lines(file: int) -> Iterator[bytes]:
+def _read_lines(file: int) -> Iterator[bytes]:
     """Yield the lines of a file descriptor that are not empty.
 
     This avoids Python's buffered files: a daemon thread that is reading one holds its lock, which
     makes the interpreter fail when it exits.
     """
-    incomplete = b""
+    incomplete_line = b""
     while data := os.read(file, 1 << 16):
-        *lines, incomplete = (incomplete + data).split(b"\n")
+        *lines, incomplete_line = (incomplete_line + data).split(b"\n")
         yield from (line for line in lines if line.strip())
-    if incomplete.strip():
-        yield incomplete
+    if incomplete_line.strip():
+        yield incomplete_line
 
 
 class _StdioNode:
@@ -118,7 +118,7 @@ class _StdioNode:
         self.codec = BodyCodec(program)
         self.host: Host | None = None
         self.store: FileStore | None = None
-        self._before_init: list[tuple[str, Body]] = []  # (sender, body) of each early message
+        self._early_messages: list[tuple[str, Body]] = []  # (sender, body) of each early message
         # A process numbers its calls from a huge multiple of `CALLS_PER_BOOT`. That base is
         # subtracted from an outgoing `msg_id`, and added to an incoming `in_reply_to`.
         self._call_base = 0
@@ -135,11 +135,11 @@ class _StdioNode:
             return
         if kind == "init":
             try:
-                self._init(sender, body)
+                self._handle_init(sender, body)
             except LabkitError as error:
                 self.end(error)
         elif self.host is None:
-            self._before_init.append((sender, body))
+            self._early_messages.append((sender, body))
         else:
             self._deliver(sender, body)
 
@@ -148,15 +148,15 @@ class _StdioNode:
         if self.store is not None:
             self.store.close()
 
-    def _init(self, sender: str, body: Body) -> None:
+    def _handle_init(self, sender: str, body: Body) -> None:
         if self.host is None:
             self._boot(body["node_id"], body["node_ids"])
         if self.host is None or self.host.process is None:
             return  # the node has failed in its `start`
         self._write(sender, {"type": "init_ok", "in_reply_to": body.get("msg_id")})
-        waiting = self._before_init
-        self._before_init = []
-        for early_sender, early_body in waiting:
+        early_messages = self._early_messages
+        self._early_messages = []
+        for early_sender, early_body in early_messages:
             self._deliver(early_sender, early_body)
 
     def _boot(self, id: str, node_ids: list[str]) -> None:

@@ -95,8 +95,10 @@ class Endpoint:
         self.address: Address | None = None
         self.closed = False
         self._clients: dict[str, None] = {}  # the clients' ids, as an ordered set
-        self._unflushed: set[Outgoing] = set()
-        self._dial_now: dict[str, asyncio.Event] = {}  # setting a peer's event ends its backoff
+        self._unflushed_queues: set[Outgoing] = set()
+        self._dial_now_events: dict[
+            str, asyncio.Event
+        ] = {}  # setting a peer's event ends its backoff
         self._tasks: set[asyncio.Task[Any]] = set()
         self._listener: socket.socket | None = None
 
@@ -116,12 +118,12 @@ class Endpoint:
             self.dropped(to, id, "down")  # a client that has left
         else:
             queue.put(frame, id)
-            self._unflushed.add(queue)
+            self._unflushed_queues.add(queue)
 
     def flush(self) -> None:
         """Write the frames that were queued since the last flush."""
-        while self._unflushed:
-            self._unflushed.pop().flush()
+        while self._unflushed_queues:
+            self._unflushed_queues.pop().flush()
 
     # --- Listening
 
@@ -150,7 +152,7 @@ class Endpoint:
     async def _accept(self, listener: socket.socket) -> None:
         while True:
             try:
-                accepted, (host, port, *_) = await self.loop.sock_accept(listener)
+                accepted_socket, (host, port, *_) = await self.loop.sock_accept(listener)
             except OSError as error:
                 if self.closed:
                     return
@@ -158,9 +160,9 @@ class Endpoint:
                 log.warning("%s cannot accept a connection: %s", self.id, error)
                 await asyncio.sleep(0.2)
                 continue
-            self._start_task(self._handshake(accepted, f"{host}:{port}"))
+            self._start_task(self._handshake(accepted_socket, f"{host}:{port}"))
 
-    async def _handshake(self, accepted: socket.socket, origin: str) -> None:
+    async def _handshake(self, accepted_socket: socket.socket, origin: str) -> None:
         """Wait for the greeting on a connection that was accepted, and log a refusal."""
         connection = PeerConnection(self, self._read_hello)
         options: dict[str, Any] = {}
@@ -168,7 +170,9 @@ class Endpoint:
             options = {"ssl": self.tls.server(), "ssl_handshake_timeout": HANDSHAKE_TIMEOUT}
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT):
-                await self.loop.connect_accepted_socket(lambda: connection, accepted, **options)
+                await self.loop.connect_accepted_socket(
+                    lambda: connection, accepted_socket, **options
+                )
                 await connection.greeted
         except TimeoutError:
             log.warning(
@@ -181,7 +185,7 @@ class Endpoint:
             log.warning("%s refused %s: %s", self.id, origin, describe_error(error))
         finally:
             if connection.transport is None:
-                accepted.close()
+                accepted_socket.close()
 
     def _read_hello(self, connection: PeerConnection, body: bytes) -> str:
         """Answer a greeting, and return its sender's id. A refusal is sent and then raised."""
@@ -223,19 +227,19 @@ class Endpoint:
 
         self._clients[client] = None
         if len(self._clients) > MAX_CLIENTS:
-            oldest = next(iter(self._clients))
-            del self._clients[oldest]
+            oldest_client = next(iter(self._clients))
+            del self._clients[oldest_client]
         self.queues[client].connect(connection)
 
-    def _check_claim(self, connection: PeerConnection, claimed: str) -> None:
+    def _check_claim(self, connection: PeerConnection, claimed_id: str) -> None:
         """Raise Refused unless the other end may use the id that it claims."""
-        if not claimed or len(claimed) > MAX_ID_LENGTH:
+        if not claimed_id or len(claimed_id) > MAX_ID_LENGTH:
             raise Refused("it sent no valid id")
         if self.tls is not None:
             names = names_in(connection.transport.get_extra_info("peercert"))
-            if claimed not in names:
+            if claimed_id not in names:
                 raise Refused(
-                    f"it claims to be {claimed}, but its certificate is for "
+                    f"it claims to be {claimed_id}, but its certificate is for "
                     f"{', '.join(names) or 'nobody'}"
                 )
 
@@ -255,19 +259,19 @@ class Endpoint:
         """Connect to every peer, and stay connected."""
         for peer, queue in self.queues.items():
             if peer in self.addresses:
-                self._dial_now[peer] = asyncio.Event()
+                self._dial_now_events[peer] = asyncio.Event()
                 self._start_task(self._keep_connected(peer, queue))
 
     def wake(self, peer: str) -> None:
         """Dial a peer at once, because there is a sign that it is up. Messages wait meanwhile."""
-        if peer in self._dial_now:
-            self._dial_now[peer].set()
+        if peer in self._dial_now_events:
+            self._dial_now_events[peer].set()
             queue = self.queues[peer]
             if queue.connection is None:
                 queue.expects_connection = True
 
     async def _keep_connected(self, peer: str, queue: Outgoing) -> None:
-        dial_now = self._dial_now[peer]
+        dial_now = self._dial_now_events[peer]
         pause = FIRST_PAUSE
         logged_error = ""
         while True:
@@ -294,8 +298,8 @@ class Endpoint:
                     await dial_now.wait()
             except TimeoutError:
                 host, _ = self.addresses[peer]
-                longest = LONGEST_LOCAL_PAUSE if host in LOCAL_HOSTS else LONGEST_PAUSE
-                pause = min(2 * pause, longest)
+                longest_pause = LONGEST_LOCAL_PAUSE if host in LOCAL_HOSTS else LONGEST_PAUSE
+                pause = min(2 * pause, longest_pause)
 
     async def connect(self, peer: str) -> PeerConnection:
         """Make one attempt to connect to a peer and exchange greetings.
@@ -380,9 +384,9 @@ class Endpoint:
 
 
 async def _wait_until_lost(connections: tuple[PeerConnection, ...]) -> None:
-    pending = [connection.lost for connection in connections if not connection.lost.done()]
-    if pending:
-        await asyncio.wait(pending, timeout=CLOSE_TIMEOUT)
+    lost_futures = [connection.lost for connection in connections if not connection.lost.done()]
+    if lost_futures:
+        await asyncio.wait(lost_futures, timeout=CLOSE_TIMEOUT)
 
 
 def describe_error(error: BaseException) -> str:

@@ -24,18 +24,18 @@ class Tls:
     def __init__(self, directory: str | Path, id: str):
         self._directory = Path(directory)
         self._id = id
-        self._server = self._context(ssl.PROTOCOL_TLS_SERVER)
-        self._client = self._context(ssl.PROTOCOL_TLS_CLIENT)
+        self._server_context = self._make_context(ssl.PROTOCOL_TLS_SERVER)
+        self._client_context = self._make_context(ssl.PROTOCOL_TLS_CLIENT)
 
     def server(self) -> ssl.SSLContext:
         """Return the context for connections that this node accepts."""
-        return self._server
+        return self._server_context
 
     def client(self) -> ssl.SSLContext:
         """Return the context for connections that this node dials."""
-        return self._client
+        return self._client_context
 
-    def _context(self, side: ssl._SSLMethod) -> ssl.SSLContext:
+    def _make_context(self, side: ssl._SSLMethod) -> ssl.SSLContext:
         context = ssl.SSLContext(side)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         # A certificate names a node and not a host, so the endpoint checks it, on both sides.

@@ -150,7 +150,7 @@ def test_an_archive_with_path_traversal_is_refused(name: str, tmp_path: Path) ->
 
 
 def test_a_zip_bomb_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labkit.grade.archives.FILE_LIMIT", 1 << 20)
+    monkeypatch.setattr("labkit.grade.archives.MAX_FILE_BYTES", 1 << 20)
     with pytest.raises(LabkitError, match="would expand"):
         collected(tmp_path, {f"{n}.ipynb": bytes(1 << 20) for n in range(5)})
 

@@ -88,7 +88,10 @@ def test_a_notebook_with_another_name_gets_points_and_a_seed_for_each_part(
 def test_a_broken_autograder_reports_its_failure(root: Path) -> None:
     (root / "submission" / "echo.ipynb").write_text("{}")
     (root / "source" / "course" / "course.toml").unlink()
-    assert run_autograder(root)["output"] == f"{autograder.NOT_GRADED}\n{autograder.GRADER_FAILED}"
+    assert (
+        run_autograder(root)["output"]
+        == f"{autograder.NOT_GRADED_NOTICE}\n{autograder.GRADER_FAILED_NOTICE}"
+    )
 
 
 def test_a_part_without_a_score_does_not_look_like_a_zero() -> None:

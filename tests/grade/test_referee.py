@@ -83,7 +83,7 @@ def test_a_missing_await_is_pointed_out() -> None:
 def test_long_runs_cut_the_search_short_at_no_cost(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(referee, "SEARCH_EVENTS", 1)
     first, second = (graded(SOLUTION)[0] for _ in range(2))
-    assert (first.score, first.notes) == (4, [referee.CUT_SHORT])
+    assert (first.score, first.notes) == (4, [referee.SEARCH_CUT_SHORT_NOTE])
     assert 0 < first.search_runs == second.search_runs < RUNS
 
 
@@ -92,7 +92,7 @@ def test_the_time_of_the_search_is_not_charged() -> None:
     made, _ = graded_verbatim(slow, SubmissionLimits(cpu=2.0))
     assert (made.score, made.notes, made.strict_runs) == (
         4,
-        [referee.BROKEN],
+        [referee.SEARCH_BROKEN_NOTE],
         STRICT_RUNS * (1 + referee.EXTRA_RUNS_FACTOR),
     )
     assert made.cpu > 2.0

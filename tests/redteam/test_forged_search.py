@@ -14,7 +14,7 @@ from labkit.course.program import Program
 from labkit.grade import sandbox, wire
 from labkit.grade.grader import run
 from labkit.grade.processes import Channel, Child
-from labkit.grade.referee import BROKEN, EXTRA_RUNS_FACTOR, UNCONFIRMED
+from labkit.grade.referee import EXTRA_RUNS_FACTOR, SEARCH_BROKEN_NOTE, UNCONFIRMED_FAILURE_NOTE
 from tests.grade import echo
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES
 from tests.harness.suites import COURSE, LABS
@@ -22,13 +22,19 @@ from tests.redteam import attacks
 
 ANSWERS = "import os\nos.read(3, 1000)\nos.write(3, {!r} + b'\\n')"
 SABOTAGE = {
-    "exits": ("import os; os._exit(0)", BROKEN),
-    "raises": ("1 / 0", BROKEN),
-    "sleeps": ("import select; select.select([], [], [], 1e6)", BROKEN),
-    "answers garbage": (ANSWERS.format(b"junk"), BROKEN),
-    "answers without end": (ANSWERS.format(b'{"failed":' + b"[" * 10_000), BROKEN),
-    "names a seed of its own": (ANSWERS.format(b'{"failed":true,"events":0,"seed":1}'), BROKEN),
-    "proposes a seed that passes": (ANSWERS.format(b'{"failed":true,"events":0}'), UNCONFIRMED),
+    "exits": ("import os; os._exit(0)", SEARCH_BROKEN_NOTE),
+    "raises": ("1 / 0", SEARCH_BROKEN_NOTE),
+    "sleeps": ("import select; select.select([], [], [], 1e6)", SEARCH_BROKEN_NOTE),
+    "answers garbage": (ANSWERS.format(b"junk"), SEARCH_BROKEN_NOTE),
+    "answers without end": (ANSWERS.format(b'{"failed":' + b"[" * 10_000), SEARCH_BROKEN_NOTE),
+    "names a seed of its own": (
+        ANSWERS.format(b'{"failed":true,"events":0,"seed":1}'),
+        SEARCH_BROKEN_NOTE,
+    ),
+    "proposes a seed that passes": (
+        ANSWERS.format(b'{"failed":true,"events":0}'),
+        UNCONFIRMED_FAILURE_NOTE,
+    ),
 }
 
 

@@ -171,7 +171,8 @@ def test_an_unknown_message_is_dropped_with_its_name(caplog):
     async def scenario():
         one = make(Other, "n1", ["n2"])
         two = make(Sink, "n2", ["n1"])
-        two.codec._find = lambda tag: None  # in another process, that class is not there
+        # In another process, that class is not there.
+        two.codec._find_message_class = lambda tag: None
         join(one, two)
         await until(lambda: two.host.process.node.got == [2])
         (drop,) = of(two, "drop")

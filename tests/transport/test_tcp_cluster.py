@@ -165,8 +165,8 @@ def test_a_partition_drops_messages_and_heals():
         assert {id: node.heard for id, node in cluster.nodes.items()} == heard
         assert {event.data for event in cluster.trace.select("drop")} == {"partition"}
         came = []
-        received = cluster.network._received
-        cluster.network._received = lambda *args: came.append(args) or received(*args)
+        received = cluster.network._on_received
+        cluster.network._on_received = lambda *args: came.append(args) or received(*args)
         cluster.heal()
         assert cluster.run(
             until=lambda c: all(node.heard > heard[id] for id, node in c.nodes.items()), limit=20

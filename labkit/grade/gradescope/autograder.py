@@ -23,10 +23,10 @@ from labkit.errors import LabkitError
 Json = dict[str, Any]
 
 MAX_LISTED_FILES = 10  # how many of the submitted files an error message names
-NOT_GRADED = (
+NOT_GRADED_NOTICE = (
     "NOT GRADED. The score shown is a placeholder that Gradescope requires; it is not your mark."
 )
-GRADER_FAILED = (
+GRADER_FAILED_NOTICE = (
     "The autograder failed or was stopped before it finished. Please tell the course staff."
 )
 
@@ -45,19 +45,19 @@ def find_notebook(folder: Path, lab: str) -> Path:
         and not any(part.startswith((".", "__MACOSX")) for part in path.relative_to(folder).parts)
     ]
     notebooks = [path for path in files if path.suffix.lower() == ".ipynb"]
-    chosen = [path for path in notebooks if path.stem.lower() == lab] or notebooks
-    if len(chosen) == 1:
-        return chosen[0]
-    names = [path.relative_to(folder).as_posix() for path in chosen or files]
-    listed = ", ".join(names[:MAX_LISTED_FILES])
+    candidates = [path for path in notebooks if path.stem.lower() == lab] or notebooks
+    if len(candidates) == 1:
+        return candidates[0]
+    names = [path.relative_to(folder).as_posix() for path in candidates or files]
+    name_list = ", ".join(names[:MAX_LISTED_FILES])
     if len(names) > MAX_LISTED_FILES:
-        listed += ", ..."
-    if chosen:
+        name_list += ", ..."
+    if candidates:
         raise LabkitError(
-            f"Your submission contains several notebooks ({listed}). Submit only {lab}.ipynb."
+            f"Your submission contains several notebooks ({name_list}). Submit only {lab}.ipynb."
         )
     raise LabkitError(
-        f"Your submission contains no notebook ({listed or 'it is empty'}). Save {lab}.ipynb in "
+        f"Your submission contains no notebook ({name_list or 'it is empty'}). Save {lab}.ipynb in "
         "JupyterLab and submit that file itself, not an exported copy."
     )
 
@@ -67,17 +67,17 @@ def run_grader(notebook: Path, lab: str, source: Path) -> Json:
 
     `source` is the folder of the unpacked autograder. Raises `OSError` if no grade is made.
     """
-    with tempfile.TemporaryDirectory() as temporary:
-        submissions = Path(temporary, "submissions")
-        out = Path(temporary, "grades")
+    with tempfile.TemporaryDirectory() as temporary_folder:
+        submissions = Path(temporary_folder, "submissions")
+        grades_folder = Path(temporary_folder, "grades")
         (submissions / "student").mkdir(parents=True)
         shutil.copyfile(notebook, submissions / "student" / f"{lab}.ipynb")
         command = [sys.executable, "-m", "labkit.cli", "grade", str(submissions)]
-        command += ["--out", str(out), "--exercise", lab, "--jobs", "1"]
+        command += ["--out", str(grades_folder), "--exercise", lab, "--jobs", "1"]
         command += ["--course", str(source / "course"), "--key", str(source / KEY)]
         # The exit status may be non-zero even though a grade, without a score, was written.
         subprocess.run(command, check=False)
-        return json.loads((out / "grades.json").read_bytes())["grades"][0]
+        return json.loads((grades_folder / "grades.json").read_bytes())["grades"][0]
 
 
 def results(grade: Json, notes: list[str]) -> Json:
@@ -92,7 +92,7 @@ def results(grade: Json, notes: list[str]) -> Json:
             "If you cannot correct this yourself, ask the course staff to review your submission."
         )
         return not_graded("\n".join([*lines, advice]), tests)
-    return _results(grade["score"], "\n".join(lines), tests, graded=True)
+    return _results_json(grade["score"], "\n".join(lines), tests, graded=True)
 
 
 def not_graded(reason: str, tests: list[Json] | None = None) -> Json:
@@ -100,12 +100,14 @@ def not_graded(reason: str, tests: list[Json] | None = None) -> Json:
 
     Gradescope requires a number, so the output explains that it is only a placeholder.
     """
-    placeholder = sum(test.get("score", 0) for test in tests or ())
+    placeholder_score = sum(test.get("score", 0) for test in tests or ())
     notice = {"name": "Not graded", "status": "failed", "output": reason}
-    return _results(placeholder, f"{NOT_GRADED}\n{reason}", [notice, *(tests or ())], graded=False)
+    return _results_json(
+        placeholder_score, f"{NOT_GRADED_NOTICE}\n{reason}", [notice, *(tests or ())], graded=False
+    )
 
 
-def _results(score: float, output: str, tests: list[Json], *, graded: bool) -> Json:
+def _results_json(score: float, output: str, tests: list[Json], *, graded: bool) -> Json:
     return {
         "score": score,
         "output": output,
@@ -159,7 +161,7 @@ def main(root: Path, prepare: bool) -> None:
     file = root / "results" / "results.json"
     file.parent.mkdir(exist_ok=True)
     # This first result remains if grading fails or is killed.
-    file.write_text(json.dumps(not_graded(GRADER_FAILED)), "utf-8")
+    file.write_text(json.dumps(not_graded(GRADER_FAILED_NOTICE)), "utf-8")
     file.write_text(json.dumps(_grade(root, lab), indent=1), "utf-8")
 
 

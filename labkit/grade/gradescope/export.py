@@ -46,17 +46,17 @@ def write(course: Course, lab: Lab, key: str, target: Path) -> None:
     files |= {name: f"{text}\n".encode() for name, text in texts.items()}
 
     target.parent.mkdir(parents=True, exist_ok=True)
-    handle, temporary = tempfile.mkstemp(dir=target.parent, prefix=".writing-")
+    handle, temporary_path = tempfile.mkstemp(dir=target.parent, prefix=".writing-")
     try:
         with open(handle, "wb") as file, zipfile.ZipFile(file, "w") as archive:
             for name, content in files.items():
-                archive.writestr(_entry(name), content)
-        os.replace(temporary, target)
+                archive.writestr(_zip_entry(name), content)
+        os.replace(temporary_path, target)
     finally:
-        Path(temporary).unlink(missing_ok=True)
+        Path(temporary_path).unlink(missing_ok=True)
 
 
-def _entry(name: str) -> zipfile.ZipInfo:
+def _zip_entry(name: str) -> zipfile.ZipInfo:
     entry = zipfile.ZipInfo(name)
     entry.create_system = 3  # Unix, so that the modes count even if the file was made on Windows
     if name in SCRIPTS:
@@ -80,19 +80,21 @@ def _requirements() -> list[str]:
 def _course_files(course: Course, lab: Lab) -> list[Path]:
     """List the lab's files, the answers that it builds on, and the code that its checks import."""
     earlier_labs = course.prerequisites(lab)
-    for needed in (lab, *earlier_labs):
-        if not needed.notebook.is_file():
-            raise CourseError(f"{needed.notebook} is missing. Run `labkit release` to generate it.")
+    for needed_lab in (lab, *earlier_labs):
+        if not needed_lab.notebook.is_file():
+            raise CourseError(
+                f"{needed_lab.notebook} is missing. Run `labkit release` to generate it."
+            )
 
     files = [course.file, lab.notebook]
-    for earlier in earlier_labs:
-        if not earlier.solved.is_file():
+    for earlier_lab in earlier_labs:
+        if not earlier_lab.solved.is_file():
             raise CourseError(
-                f"{earlier.solved} is missing, and {lab.name} is graded on the course's answer to "
-                f"{earlier.name}. Export from the instructor's copy of the course, or name it with "
-                "--course."
+                f"{earlier_lab.solved} is missing, and {lab.name} is graded on the course's answer "
+                f"to {earlier_lab.name}. Export from the instructor's copy of the course, or name "
+                "it with --course."
             )
-        files += [earlier.notebook, earlier.solved]
+        files += [earlier_lab.notebook, earlier_lab.solved]
     for entry in with_imported(course, [lab, *earlier_labs]):
         files += public_files(entry)
     return files

@@ -11,22 +11,22 @@ from labkit.maelstrom.verdict import Verdict, count
 
 def check_lin_kv(history: History) -> Verdict:
     """Check that the operations on each key are linearizable. A key starts with the value null."""
-    succeeded = [op for op in history if op.type == "ok"]
-    if not any(op.f == "read" for op in succeeded):
+    successful_ops = [op for op in history if op.type == "ok"]
+    if not any(op.f == "read" for op in successful_ops):
         return Verdict(None, "No read succeeded, so nothing can be said.")
 
     result = linearizable(history, "cas-register")
-    key_count = len({op.key for op in succeeded})
+    key_count = len({op.key for op in successful_ops})
     details = {
         "keys": key_count,
-        "operations": len(succeeded),
+        "operations": len(successful_ops),
         "key": result.key,
         "states": list(result.states),
     }
 
     if result.outcome == "holds":
         summary = (
-            f"Linearizable: {count(len(succeeded), 'operation')} on {count(key_count, 'key')} "
+            f"Linearizable: {count(len(successful_ops), 'operation')} on {count(key_count, 'key')} "
             "have an order that explains every answer."
         )
         return Verdict(True, summary, details=details)
@@ -45,14 +45,14 @@ def check_transactions(history: History, models: Sequence[str], workload: str) -
     `workload` is "list-append" or "rw-register". The outcome is unknown if the checker finds
     neither an anomaly nor an order of the transactions that explains the history.
     """
-    succeeded = [op for op in history if op.type == "ok"]
-    if not succeeded:
+    successful_ops = [op for op in history if op.type == "ok"]
+    if not successful_ops:
         return Verdict(None, "No transaction succeeded, so nothing can be said.")
 
-    strongest = max(models, key=level_number)
-    result = serializable(history, workload, consistency=strongest)
+    strongest_model = max(models, key=level_number)
+    result = serializable(history, workload, consistency=strongest_model)
     details = {
-        "transactions": len(succeeded),
+        "transactions": len(successful_ops),
         "levels": result.levels,
         "anomalies": sorted({anomaly.name for anomaly in result.anomalies}),
     }
@@ -60,13 +60,15 @@ def check_transactions(history: History, models: Sequence[str], workload: str) -
     if result.outcome == "holds":
         return Verdict(True, result.why, details=details)
     if result.outcome == "unknown":
-        summary = f"Whether it is {strongest} is unknown. {result.why}"
+        summary = f"Whether it is {strongest_model} is unknown. {result.why}"
         return Verdict(None, summary, details=details)
 
     satisfied_levels = [level for level, outcome in result.levels.items() if outcome == "holds"]
     if satisfied_levels:
-        best_level = f"It does keep to {satisfied_levels[-1]}."
+        best_level_remark = f"It does keep to {satisfied_levels[-1]}."
     else:
-        best_level = "It keeps to none of the models that labkit checks."
+        best_level_remark = "It keeps to none of the models that labkit checks."
     findings = [result.explain(anomaly) for anomaly in result.examples().values()]
-    return Verdict(False, f"Not {strongest}: {result.why} {best_level}", findings, details)
+    return Verdict(
+        False, f"Not {strongest_model}: {result.why} {best_level_remark}", findings, details
+    )

@@ -11,10 +11,10 @@ from labkit.maelstrom.history import answered, is_final, node_of
 from labkit.maelstrom.verdict import Verdict, count, listed
 
 
-def possible_sums(definite: int, doubtful: list[int]) -> set[int]:
-    """Return every sum of `definite` and a subset of the doubtful terms."""
-    sums = {definite}
-    for delta in doubtful:
+def possible_sums(definite_sum: int, doubtful_deltas: list[int]) -> set[int]:
+    """Return every sum of `definite_sum` and a subset of the doubtful terms."""
+    sums = {definite_sum}
+    for delta in doubtful_deltas:
         sums |= {total + delta for total in sums}
     return sums
 
@@ -33,14 +33,14 @@ def ranges(numbers: set[int]) -> list[tuple[int, int]]:
 
 def check_counter(history: History) -> Verdict:
     """Check a history of `add` and `read` operations."""
-    definite = sum(op.value for op in answered(history, "add"))
-    doubtful = [op.value for op in history if op.f == "add" and op.type == "info"]
-    sums = possible_sums(definite, doubtful)
+    definite_sum = sum(op.value for op in answered(history, "add"))
+    doubtful_deltas = [op.value for op in history if op.f == "add" and op.type == "info"]
+    sums = possible_sums(definite_sum, doubtful_deltas)
 
     sum_ranges = [f"{low}" if low == high else f"{low} to {high}" for low, high in ranges(sums)]
-    expected = listed(sum_ranges)
-    if doubtful:
-        expected += f" ({count(len(doubtful), 'add')} of unknown outcome)"
+    expected_text = listed(sum_ranges)
+    if doubtful_deltas:
+        expected_text += f" ({count(len(doubtful_deltas), 'add')} of unknown outcome)"
 
     attempted_reads = [op for op in history if op.f == "read" and is_final(history, op)]
     reads = [op for op in attempted_reads if op.type == "ok"]
@@ -50,7 +50,7 @@ def check_counter(history: History) -> Verdict:
         return Verdict(None, summary, details=details)
 
     findings = [
-        f"{node_of(history, op)} read {op.result} after recovery; right is {expected}"
+        f"{node_of(history, op)} read {op.result} after recovery; right is {expected_text}"
         for op in reads
         if op.result not in sums
     ]
@@ -65,4 +65,4 @@ def check_counter(history: History) -> Verdict:
             f"No read after recovery succeeded on {listed(silent_nodes)}; the others were right."
         )
         return Verdict(None, summary, details=details)
-    return Verdict(True, f"Every final read was right: {expected}.", details=details)
+    return Verdict(True, f"Every final read was right: {expected_text}.", details=details)

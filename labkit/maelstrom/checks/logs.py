@@ -6,7 +6,7 @@ and Redpanda:
 - `inconsistent-offset`: one offset of a key had two messages.
 - `duplicate`: one message was at two offsets.
 - `lost-write`: an acknowledged message was never polled, although a later one was.
-- `unseen`: an acknowledged message was never polled, not even after recovery.
+- `unseen_offsets`: an acknowledged message was never polled, not even after recovery.
 - `aborted-read`: a message was polled although its send had definitely failed.
 - `nonmonotonic-poll` and `nonmonotonic-send`: the offsets of one client did not increase.
 - `poll-skip`: a client's polls skipped an offset that is known to exist.
@@ -40,8 +40,8 @@ class _Log:
         # For each offset, the messages seen there and who first saw each of them.
         self.messages: dict[int, dict[str, str]] = defaultdict(dict)
         self.offsets_of: dict[str, set[int]] = defaultdict(set)
-        self.acknowledged: dict[int, Op] = {}  # The send that was given each offset.
-        self.polled: set[int] = set()
+        self.acknowledged_sends: dict[int, Op] = {}  # The send that was given each offset.
+        self.polled_offsets: set[int] = set()
         self.send_errors: dict[str, str] = {}  # The error of each message whose send failed.
         self.sorted_offsets: list[int] = []
 
@@ -72,18 +72,22 @@ def check_logs(history: History) -> Verdict:
     for ops in ops_by_process.values():
         _check_process(ops, logs, anomalies)
 
-    acknowledged = sum(len(log.acknowledged) for log in logs.values())
+    acknowledged = sum(len(log.acknowledged_sends) for log in logs.values())
     anomaly_counts = {name: len(texts) for name, texts in anomalies.items()}
     details = {
         "acknowledged": acknowledged,
-        "polled": sum(len(log.polled) for log in logs.values()),
+        "polled": sum(len(log.polled_offsets) for log in logs.values()),
         "keys": len(logs),
         "anomalies": anomaly_counts,
     }
 
     if anomalies:
-        counts = listed(f"{name} ({number})" for name, number in anomaly_counts.items())
-        return Verdict(False, f"The logs misbehaved: {counts}.", _interleave(anomalies), details)
+        anomaly_list = listed(
+            f"{name} ({instance_count})" for name, instance_count in anomaly_counts.items()
+        )
+        return Verdict(
+            False, f"The logs misbehaved: {anomaly_list}.", _interleave(anomalies), details
+        )
     if not acknowledged:
         return Verdict(None, "No send was acknowledged, so nothing can be said.", details=details)
     if not has_final_poll:
@@ -110,14 +114,14 @@ def _reconstruct_logs(history: History) -> dict[str, _Log]:
         if op.f == "send" and op.type == "ok":
             offset, message = op.result
             logs[op.key].observe(offset, canonical(message), f"sent by {op.process}")
-            logs[op.key].acknowledged.setdefault(offset, op)
+            logs[op.key].acknowledged_sends.setdefault(offset, op)
         elif op.f == "send" and op.completed is not None:
             logs[op.key].send_errors[canonical(op.value)] = history.events[op.completed]["error"]
         elif op.f == "poll" and op.type == "ok":
             for key, pairs in op.result:
                 for offset, message in pairs:
                     logs[key].observe(offset, canonical(message), f"polled by {op.process}")
-                    logs[key].polled.add(offset)
+                    logs[key].polled_offsets.add(offset)
 
     for log in logs.values():
         log.sorted_offsets = sorted(log.messages)
@@ -143,71 +147,74 @@ def _check_log(key: str, log: _Log, anomalies: Anomalies) -> None:
             anomalies["duplicate"].append(
                 f"message {_quote(message)} of key {key} is at offsets {listed(sorted(offsets))}"
             )
-        if message in log.send_errors and offsets & log.polled:
+        if message in log.send_errors and offsets & log.polled_offsets:
             anomalies["aborted-read"].append(
                 f"message {_quote(message)} of key {key} was polled, but its send failed: "
                 f"{log.send_errors[message]}"
             )
 
-    highest_polled = max(log.polled, default=-1)
-    for offset, op in log.acknowledged.items():
-        if offset not in log.polled and offset < highest_polled:
+    highest_polled_offset = max(log.polled_offsets, default=-1)
+    for offset, op in log.acknowledged_sends.items():
+        if offset not in log.polled_offsets and offset < highest_polled_offset:
             anomalies["lost-write"].append(
                 f"{op.process} was told that message {canonical(op.value)} of key {key} is at "
-                f"offset {offset}; offset {highest_polled} was polled, but {offset} never"
+                f"offset {offset}; offset {highest_polled_offset} was polled, but {offset} never"
             )
 
 
 def _check_unseen(logs: dict[str, _Log], anomalies: Anomalies) -> None:
     """Look for acknowledged messages beyond the highest offset that was ever polled."""
     for key, log in logs.items():
-        highest_polled = max(log.polled, default=-1)
-        unseen = sorted(offset for offset in log.acknowledged if offset > highest_polled)
-        if unseen:
+        highest_polled_offset = max(log.polled_offsets, default=-1)
+        unseen_offsets = sorted(
+            offset for offset in log.acknowledged_sends if offset > highest_polled_offset
+        )
+        if unseen_offsets:
             anomalies["unseen"].append(
-                f"key {key}: {count(len(unseen), 'acknowledged message')} never came up in a "
-                f"poll, not even after recovery (offsets {listed(unseen)})"
+                f"key {key}: {count(len(unseen_offsets), 'acknowledged message')} never came up in "
+                f"a poll, not even after recovery (offsets {listed(unseen_offsets)})"
             )
 
 
 def _check_process(ops: list[Op], logs: dict[str, _Log], anomalies: Anomalies) -> None:
     """Check the order of the offsets that one client saw."""
-    last_polled: dict[str, int] = {}
-    last_sent: dict[str, int] = {}
+    last_polled_offsets: dict[str, int] = {}
+    last_sent_offsets: dict[str, int] = {}
     for op in ops:
         if op.f == "assign":
-            last_polled = {}
-            last_sent = {}
+            last_polled_offsets = {}
+            last_sent_offsets = {}
         elif op.f == "send" and op.type == "ok":
             offset = op.result[0]
-            if offset <= last_sent.get(op.key, -1):
+            if offset <= last_sent_offsets.get(op.key, -1):
                 anomalies["nonmonotonic-send"].append(
                     f"{op.process} sent to key {op.key} and got offset {offset}, after offset "
-                    f"{last_sent[op.key]}"
+                    f"{last_sent_offsets[op.key]}"
                 )
-            last_sent[op.key] = offset
+            last_sent_offsets[op.key] = offset
         elif op.f == "poll" and op.type == "ok":
-            _check_poll(op, last_polled, logs, anomalies)
+            _check_poll(op, last_polled_offsets, logs, anomalies)
 
 
 def _check_poll(
-    poll: Op, last_polled: dict[str, int], logs: dict[str, _Log], anomalies: Anomalies
+    poll: Op, last_polled_offsets: dict[str, int], logs: dict[str, _Log], anomalies: Anomalies
 ) -> None:
-    """Check that each offset of a poll follows the previous one, and update `last_polled`."""
+    """Check that each offset of a poll follows the one before, and update `last_polled_offsets`."""
     for key, pairs in poll.result:
         subject = f"{poll.process} polled key {key}"
         for position, (offset, _) in enumerate(pairs):
-            previous = last_polled.get(key)
-            last_polled[key] = offset
-            if previous is None:
+            previous_offset = last_polled_offsets.get(key)
+            last_polled_offsets[key] = offset
+            if previous_offset is None:
                 continue
 
             prefix = "internal " if position > 0 else ""
-            if offset <= previous:
+            if offset <= previous_offset:
                 anomalies[f"{prefix}nonmonotonic-poll"].append(
-                    f"{subject}: offset {offset} came after offset {previous}"
+                    f"{subject}: offset {offset} came after offset {previous_offset}"
                 )
-            elif skipped := logs[key].offsets_between(previous, offset):
+            elif skipped_offsets := logs[key].offsets_between(previous_offset, offset):
                 anomalies[f"{prefix}poll-skip"].append(
-                    f"{subject}: offset {offset} came after {previous}; {listed(skipped)} exist"
+                    f"{subject}: offset {offset} came after {previous_offset}; "
+                    f"{listed(skipped_offsets)} exist"
                 )

@@ -36,8 +36,8 @@ class Element:
         addition: The operation that added it.
         known_index: The index of the event at which it became known.
         known_time: The time of that event.
-        last_present: The last read that returned it.
-        last_absent: The last read that missed it.
+        last_present_read: The last read that returned it.
+        last_absent_read: The last read that missed it.
         finally_missing_on: The nodes whose last read after recovery misses it.
     """
 
@@ -45,36 +45,36 @@ class Element:
     addition: Op
     known_index: int = NEVER
     known_time: float = 0.0
-    last_present: Op | None = None
-    last_absent: Op | None = None
+    last_present_read: Op | None = None
+    last_absent_read: Op | None = None
     finally_missing_on: list[str] = field(default_factory=list)
 
     @property
-    def known(self) -> bool:
+    def is_known(self) -> bool:
         return self.known_index != NEVER
 
     @property
-    def lost(self) -> bool:
-        if not self.known:
+    def is_lost(self) -> bool:
+        if not self.is_known:
             return False
         if self.finally_missing_on:
             return True
-        absent_index = _invocation_index(self.last_absent)
-        present_index = _invocation_index(self.last_present)
+        absent_index = _invocation_index(self.last_absent_read)
+        present_index = _invocation_index(self.last_present_read)
         return absent_index >= self.known_index and absent_index > present_index
 
     @property
-    def stable(self) -> bool:
-        if self.lost:
+    def is_stable(self) -> bool:
+        if self.is_lost:
             return False
-        return _invocation_index(self.last_absent) < _invocation_index(self.last_present)
+        return _invocation_index(self.last_absent_read) < _invocation_index(self.last_present_read)
 
     @property
     def stable_latency(self) -> float:
         """The seconds from known to stable."""
-        if self.last_absent is None:
+        if self.last_absent_read is None:
             return 0.0
-        return max(0.0, _invocation_time(self.last_absent) - self.known_time)
+        return max(0.0, _invocation_time(self.last_absent_read) - self.known_time)
 
 
 def _invocation_index(op: Op | None) -> int:
@@ -89,7 +89,7 @@ def _invocation_time(op: Op) -> float:
     return op.time or 0.0
 
 
-def _name(item: Any) -> str:
+def _element_name(item: Any) -> str:
     # Reads may return millions of items in all, mostly integers, for which `str` is much faster.
     return str(item) if type(item) is int else canonical(item)
 
@@ -104,7 +104,9 @@ def check_set(history: History, *, add: str, noun: str) -> Verdict:
     """
     additions = {canonical(op.value): op for op in history if op.f == add}
     elements = {name: Element(name, addition) for name, addition in additions.items()}
-    read_lists = [(op, [_name(item) for item in op.result]) for op in answered(history, "read")]
+    read_lists = [
+        (op, [_element_name(item) for item in op.result]) for op in answered(history, "read")
+    ]
     reads = [(op, set(items)) for op, items in read_lists]
 
     impossible_reads = _find_impossible_reads(read_lists, elements, noun)
@@ -112,16 +114,18 @@ def check_set(history: History, *, add: str, noun: str) -> Verdict:
     _mark_last_reads(elements, reads)
     _mark_finally_missing(history, elements, reads)
 
-    acknowledged = [element for element in elements.values() if element.addition.type == "ok"]
-    known = [element for element in elements.values() if element.known]
-    lost = [element for element in elements.values() if element.lost]
-    stable = [element for element in elements.values() if element.stable]
+    acknowledged_elements = [
+        element for element in elements.values() if element.addition.type == "ok"
+    ]
+    known = [element for element in elements.values() if element.is_known]
+    lost = [element for element in elements.values() if element.is_lost]
+    stable = [element for element in elements.values() if element.is_stable]
     details = {
         "attempted": len(elements),
-        "acknowledged": len(acknowledged),
+        "acknowledged": len(acknowledged_elements),
         "stable": len(stable),
         "lost": [element.name for element in lost],
-        "never_read": sum(element.last_present is None for element in elements.values()),
+        "never_read": sum(element.last_present_read is None for element in elements.values()),
         "stable_latency": percentiles([element.stable_latency for element in stable]),
     }
 
@@ -134,7 +138,7 @@ def check_set(history: History, *, add: str, noun: str) -> Verdict:
         findings = impossible_reads + [_describe_loss(history, element, noun) for element in lost]
         return Verdict(False, " ".join(sentences), findings, details)
     if not stable:
-        reason = "no read succeeded" if acknowledged else "nothing was acknowledged"
+        reason = "no read succeeded" if acknowledged_elements else "nothing was acknowledged"
         return Verdict(None, f"Nothing can be said: {reason}.", details=details)
     summary = (
         f"Every one of {count(len(known), noun)} that was acknowledged or seen was there to the "
@@ -149,15 +153,15 @@ def _find_impossible_reads(
     """Describe reads of elements that nobody had added, and reads that return an element twice."""
     findings: dict[tuple[str, str], str] = {}  # The first finding for each problem and element.
     for read, items in reads:
-        distinct = set(items)
-        for item in distinct:
+        distinct_items = set(items)
+        for item in distinct_items:
             if item not in elements or elements[item].addition.invoked > _completion_index(read):
                 finding = f"{read.process} read {noun} {item}, which nobody had sent"
                 findings.setdefault(("never added", item), finding)
 
-        if len(distinct) == len(items):
+        if len(distinct_items) == len(items):
             continue
-        for item in distinct:
+        for item in distinct_items:
             if items.count(item) > 1:
                 finding = f"{read.process} read {noun} {item} more than once at a time"
                 findings.setdefault(("repeated", item), finding)
@@ -173,12 +177,12 @@ def _mark_known(elements: dict[str, Element], reads: Reads) -> None:
     ]
     sightings = sorted(acknowledgements + reads, key=lambda pair: _completion_index(pair[0]))
 
-    unknown = set(elements)
+    unknown_names = set(elements)
     for op, names in sightings:
-        for name in unknown & names:
+        for name in unknown_names & names:
             elements[name].known_index = _completion_index(op)
             elements[name].known_time = op.end or 0.0
-        unknown -= names
+        unknown_names -= names
 
 
 def _mark_last_reads(elements: dict[str, Element], reads: Reads) -> None:
@@ -187,13 +191,13 @@ def _mark_last_reads(elements: dict[str, Element], reads: Reads) -> None:
     lacking_last_absent = set(elements)
     for read, items in reversed(reads):
         for name in lacking_last_present & items:
-            elements[name].last_present = read
+            elements[name].last_present_read = read
         lacking_last_present -= items
 
         for name in lacking_last_absent - items:
             # A read cannot miss an element whose addition began after the read had completed.
             if elements[name].addition.invoked < _completion_index(read):
-                elements[name].last_absent = read
+                elements[name].last_absent_read = read
                 lacking_last_absent.remove(name)
 
 
@@ -201,7 +205,7 @@ def _mark_finally_missing(history: History, elements: dict[str, Element], reads:
     """Record for each known element the nodes whose last read after recovery misses it."""
     final_items = {node_of(history, op): items for op, items in reads if is_final(history, op)}
     for name, element in elements.items():
-        if element.known:
+        if element.is_known:
             nodes = [node for node, items in final_items.items() if name not in items]
             element.finally_missing_on = sorted(nodes)
 
@@ -214,17 +218,17 @@ def _describe_loss(history: History, element: Element, noun: str) -> str:
         f"{_invocation_time(addition):.2f} s and {evidence}"
     )
 
-    present = element.last_present
-    if present is None:
+    last_read_with = element.last_present_read
+    if last_read_with is None:
         return f"{origin}, but no read has ever returned it"
     if element.finally_missing_on:
         nodes = listed(element.finally_missing_on)
         return f"{origin}, but is missing from the last read of {nodes}"
 
-    absent = element.last_absent
-    assert absent is not None
+    last_read_without = element.last_absent_read
+    assert last_read_without is not None
     return (
-        f"{origin}; {node_of(history, present)} still had it at {_invocation_time(present):.2f} s, "
-        f"but {node_of(history, absent)} did not at {_invocation_time(absent):.2f} s, "
-        "and nobody returned it since"
+        f"{origin}; {node_of(history, last_read_with)} still had it at "
+        f"{_invocation_time(last_read_with):.2f} s, but {node_of(history, last_read_without)} did "
+        f"not at {_invocation_time(last_read_without):.2f} s, and nobody returned it since"
     )

@@ -9,7 +9,7 @@ from labkit.maelstrom.workloads.lin_kv import LinKV
 from labkit.maelstrom.workloads.txn import TxnListAppend, TxnRWRegister
 from labkit.maelstrom.workloads.unique_ids import UniqueIds
 
-ALL = (
+WORKLOAD_CLASSES = (
     Broadcast,
     Echo,
     GCounter,
@@ -21,4 +21,4 @@ ALL = (
     TxnRWRegister,
     UniqueIds,
 )
-WORKLOADS: dict[str, type[Workload]] = {workload.name: workload for workload in ALL}
+WORKLOADS: dict[str, type[Workload]] = {workload.name: workload for workload in WORKLOAD_CLASSES}

@@ -34,7 +34,7 @@ class Echo(Workload):
             for echo in echoes
             if canonical(echo.result) != canonical(echo.value)
         ]
-        total = count(len(echoes), "echo", "echoes")
+        echo_count_text = count(len(echoes), "echo", "echoes")
         if findings:
-            return Verdict(False, f"{len(findings):,} of {total} were wrong.", findings)
-        return Verdict(True, f"All {total} came back as they were sent.")
+            return Verdict(False, f"{len(findings):,} of {echo_count_text} were wrong.", findings)
+        return Verdict(True, f"All {echo_count_text} came back as they were sent.")

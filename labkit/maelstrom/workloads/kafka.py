@@ -97,8 +97,8 @@ class Kafka(Workload):
 
         body = {"type": "list_committed_offsets", "keys": op.value}
         reply = await worker.request(body, fields={"offsets": dict})
-        committed = reply["offsets"]
-        for key, offset in committed.items():
+        committed_offsets = reply["offsets"]
+        for key, offset in committed_offsets.items():
             if not is_integer(offset):
                 raise BadAnswer(
                     f"{worker.node} listed the committed offset of key {key} as {offset!r}, not "
@@ -107,7 +107,7 @@ class Kafka(Workload):
 
         old_offsets = worker.state.get("offsets", {})
         worker.state["offsets"] = {
-            key: old_offsets.get(key, committed.get(key, -1) + 1) for key in op.value
+            key: old_offsets.get(key, committed_offsets.get(key, -1) + 1) for key in op.value
         }
         return {}
 
@@ -117,7 +117,7 @@ class Kafka(Workload):
         body = {"type": "poll", "offsets": dict(offsets)}
         reply = await worker.request(body, fields={"msgs": dict})
 
-        highest_read = {}
+        highest_read_offsets = {}
         for key, pairs in reply["msgs"].items():
             if not isinstance(pairs, list) or not all(_is_offset_pair(pair) for pair in pairs):
                 raise BadAnswer(
@@ -125,17 +125,17 @@ class Kafka(Workload):
                     "[offset, message]"
                 )
             if pairs:
-                highest_read[key] = max(offset for offset, _ in pairs)
+                highest_read_offsets[key] = max(offset for offset, _ in pairs)
 
-        for key, offset in highest_read.items():
+        for key, offset in highest_read_offsets.items():
             if key in offsets:
                 offsets[key] = max(offsets[key], offset + 1)
             self._observe_offset(key, offset)
 
         completion: dict[str, Any] = {"value": reply["msgs"]}
-        if highest_read:
+        if highest_read_offsets:
             try:
-                await worker.request({"type": "commit_offsets", "offsets": highest_read})
+                await worker.request({"type": "commit_offsets", "offsets": highest_read_offsets})
             except OperationError as error:
                 completion["commit_error"] = error.text
         return completion
@@ -158,7 +158,10 @@ class Kafka(Workload):
         offsets = worker.state.get("offsets")
         if not offsets:
             return False
-        return all(offsets.get(key, 0) > highest for key, highest in self._highest_offsets.items())
+        return all(
+            offsets.get(key, 0) > highest_offset
+            for key, highest_offset in self._highest_offsets.items()
+        )
 
     def check(self, history: History) -> Verdict:
         return check_logs(history)

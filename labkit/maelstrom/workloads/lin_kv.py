@@ -77,8 +77,10 @@ class LinKV(Workload):
         if op.f == "write":
             await worker.request({"type": "write", "key": op.key, "value": op.value})
         else:
-            expected, new = op.value
-            await worker.request({"type": "cas", "key": op.key, "from": expected, "to": new})
+            expected_value, new_value = op.value
+            await worker.request(
+                {"type": "cas", "key": op.key, "from": expected_value, "to": new_value}
+            )
         return {}
 
     def check(self, history: History) -> Verdict:

@@ -59,19 +59,19 @@ class TxnListAppend(Workload):
             )
         return {"value": reply["txn"]}
 
-    def _find_mismatch(self, requested: list[Any], completed: list[Any]) -> str | None:
+    def _find_mismatch(self, requested_steps: list[Any], completed_steps: list[Any]) -> str | None:
         """Describe how a completed transaction differs from the request, apart from its reads."""
-        if len(requested) != len(completed):
-            return f"it has {len(completed)} operations, not {len(requested)}"
+        if len(requested_steps) != len(completed_steps):
+            return f"it has {len(completed_steps)} operations, not {len(requested_steps)}"
 
-        for request, step in zip(requested, completed, strict=True):
+        for request, step in zip(requested_steps, completed_steps, strict=True):
             if not isinstance(step, list) or len(step) != 3:
                 return f"{excerpt(step)} is not an array of three"
 
             # A step is [function, key, value], and the node fills in the value of a read.
             function, key, value = request
-            expected = [function, key, step[2] if function == "r" else value]
-            if canonical(step) != canonical(expected):
+            expected_step = [function, key, step[2] if function == "r" else value]
+            if canonical(step) != canonical(expected_step):
                 return f"{excerpt(step)} answers {canonical(request)}"
             if function == "r" and not self._is_valid_read(step[2]):
                 return f"{excerpt(step)} reads something that is no {self.value_noun}"

@@ -24,24 +24,26 @@ class UniqueIds(Workload):
         return {"value": reply["id"]}
 
     def check(self, history: History) -> Verdict:
-        generated = answered(history, "generate")
+        generate_ops = answered(history, "generate")
         nodes_by_id: dict[str, list[str]] = {}
-        for op in generated:
+        for op in generate_ops:
             nodes_by_id.setdefault(canonical(op.result), []).append(node_of(history, op))
-        duplicated = {id: nodes for id, nodes in nodes_by_id.items() if len(nodes) > 1}
+        duplicated_ids = {id: nodes for id, nodes in nodes_by_id.items() if len(nodes) > 1}
         details = {
-            "acknowledged": len(generated),
+            "acknowledged": len(generate_ops),
             "distinct": len(nodes_by_id),
-            "duplicated": duplicated,
+            "duplicated": duplicated_ids,
         }
 
-        if duplicated:
+        if duplicated_ids:
             findings = [
                 f"the id {shortened(id, 100)} was given out {len(nodes)} times, by {listed(nodes)}"
-                for id, nodes in duplicated.items()
+                for id, nodes in duplicated_ids.items()
             ]
-            summary = f"{count(len(duplicated), 'id')} of {len(nodes_by_id):,} were not unique."
+            summary = f"{count(len(duplicated_ids), 'id')} of {len(nodes_by_id):,} were not unique."
             return Verdict(False, summary, findings, details)
-        if not generated:
+        if not generate_ops:
             return Verdict(None, "No id was given out, so nothing can be said.", details=details)
-        return Verdict(True, f"All {count(len(generated), 'id')} were different.", details=details)
+        return Verdict(
+            True, f"All {count(len(generate_ops), 'id')} were different.", details=details
+        )

@@ -27,7 +27,7 @@ PREFIX = "~/.labkit-engines"
 ROOT_PREFIX = "/opt/labkit-engines"
 USER = "nobody"  # the user that runs the engines in place of root
 # This command installs the same packages as labkit's extra `testbed`.
-INSTALL_LIBRARIES = "pip install etcd3gw psutil psycopg-binary psycopg valkey"
+INSTALL_LIBRARIES_COMMAND = "pip install etcd3gw psutil psycopg-binary psycopg valkey"
 LOOPBACK = "127.0.0.1"
 # The seconds after which a client library gives up. A `RealClient` has usually timed out long
 # before, so this only ends the thread that it has left behind.
@@ -88,7 +88,7 @@ class Engine(ABC):
 
     def _folders(self) -> list[Path]:
         """Return the folders that have all the programs, in order of preference."""
-        candidates = [os.path.join(os.path.expanduser(_prefix()), "bin")]
+        candidates = [os.path.join(os.path.expanduser(_install_prefix()), "bin")]
         if not os.environ.get(VARIABLE):
             candidates += os.get_exec_path()
             for pattern in self.elsewhere:
@@ -112,22 +112,27 @@ class Engine(ABC):
         problems = []
         if self.folder() is None:
             problems.append(self._why_no_folder())
-        if absent := [name for name in (self.library, "psutil") if find_spec(name) is None]:
+        if missing_packages := [
+            name for name in (self.library, "psutil") if find_spec(name) is None
+        ]:
             problems.append(
-                f"The Python package {absent[0]} is missing. Run `{INSTALL_LIBRARIES}`."
+                f"The Python package {missing_packages[0]} is missing. "
+                f"Run `{INSTALL_LIBRARIES_COMMAND}`."
             )
         return " ".join(problems)
 
     def _why_no_folder(self) -> str:
-        if unreachable := self._folders():
-            unset = f", and unset {VARIABLE}" if VARIABLE in os.environ else ""
+        if unreachable_folders := self._folders():
+            unset_advice = f", and unset {VARIABLE}" if VARIABLE in os.environ else ""
             return (
                 f"As root, labkit runs {self.name} as the user {USER}, who cannot enter "
-                f"{unreachable[0]}. Install it in a public place: "
-                f"`{install_command(ROOT_PREFIX)}`{unset}."
+                f"{unreachable_folders[0]}. Install it in a public place: "
+                f"`{install_command(ROOT_PREFIX)}`{unset_advice}."
             )
-        where = f" in the folder that {VARIABLE} names" if os.environ.get(VARIABLE) else ""
-        return f"{self.name} is not installed{where}. Run `{install_command()}`."
+        location_remark = (
+            f" in the folder that {VARIABLE} names" if os.environ.get(VARIABLE) else ""
+        )
+        return f"{self.name} is not installed{location_remark}. Run `{install_command()}`."
 
     def version(self) -> str:
         """Return the name and the installed version, such as "etcd 3.4.16".
@@ -140,8 +145,8 @@ class Engine(ABC):
             raise EngineError(self.missing())
         command = [str(folder / self.programs[0]), "--version"]
         output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
-        number = re.search(r"\d+(\.\d+)+", output)
-        return f"{self.name} {number[0]}" if number else self.name
+        version_match = re.search(r"\d+(\.\d+)+", output)
+        return f"{self.name} {version_match[0]}" if version_match else self.name
 
 
 def install_command(prefix: str = "") -> str:
@@ -151,12 +156,12 @@ def install_command(prefix: str = "") -> str:
         prefix: The folder to install them in. By default, the one in which labkit looks first.
     """
     return (
-        f"micromamba create -y -p {prefix or _prefix()} -c conda-forge etcd valkey-server "
+        f"micromamba create -y -p {prefix or _install_prefix()} -c conda-forge etcd valkey-server "
         "postgresql"
     )
 
 
-def _prefix() -> str:
+def _install_prefix() -> str:
     return os.environ.get(VARIABLE) or (ROOT_PREFIX if is_root() else PREFIX)
 
 

@@ -31,8 +31,8 @@ class Etcd(Engine):
     def start(self, machine: Machine) -> None:
         self._ports = {id: machine.port() for id in self.ids}
         self._token = ""
-        peers = {id: machine.port() for id in self.ids}
-        proxies = {id: _url(machine.proxy(id, port)) for id, port in peers.items()}
+        peer_ports = {id: machine.port() for id in self.ids}
+        proxy_urls = {id: _url(machine.proxy(id, port)) for id, port in peer_ports.items()}
         machine.write("token.key", secrets.token_hex(32))
         for id in self.ids:
             options = {
@@ -40,9 +40,11 @@ class Etcd(Engine):
                 "data-dir": id,
                 "listen-client-urls": _url(self._ports[id]),
                 "advertise-client-urls": _url(self._ports[id]),
-                "listen-peer-urls": _url(peers[id]),
-                "initial-advertise-peer-urls": proxies[id],
-                "initial-cluster": ",".join(f"{member}={url}" for member, url in proxies.items()),
+                "listen-peer-urls": _url(peer_ports[id]),
+                "initial-advertise-peer-urls": proxy_urls[id],
+                "initial-cluster": ",".join(
+                    f"{member}={url}" for member, url in proxy_urls.items()
+                ),
                 # Unlike etcd's default tokens, a JWT is valid on every member and after a restart.
                 "auth-token": "jwt,priv-key=token.key,sign-method=HS256,ttl=24h",
                 "bcrypt-cost": 4,  # the minimum, for a quick start; the password is random
@@ -98,20 +100,22 @@ class Etcd(Engine):
 
         if not isinstance(error, Etcd3Exception | RequestException):
             return None
-        refused = "Failed to establish a new connection" in str(getattr(error, "detail_text", ""))
+        was_refused = "Failed to establish a new connection" in str(
+            getattr(error, "detail_text", "")
+        )
         # After "leader changed" or "timed out", a write may still be committed.
-        return "fail" if refused else "info"
+        return "fail" if was_refused else "info"
 
     def leader(self) -> str | None:
         from etcd3gw.exceptions import Etcd3Exception
 
-        claims = []  # (term, id) of each member that believes it is the leader
+        leader_claims = []  # (term, id) of each member that believes it is the leader
         for id in self.ids:
             with suppress(Etcd3Exception):
                 status = self._post(id, "maintenance/status", {})
                 if status.get("leader") == status["header"]["member_id"]:
-                    claims.append((int(status["raftTerm"]), id))
-        return max(claims)[1] if claims else None
+                    leader_claims.append((int(status["raftTerm"]), id))
+        return max(leader_claims)[1] if leader_claims else None
 
 
 class _Connection:

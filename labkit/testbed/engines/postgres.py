@@ -14,7 +14,7 @@ from labkit.testbed.machine import Machine
 LEVELS = ("read committed", "repeatable read", "serializable")
 USER = "labkit"
 # The SQLSTATE codes of errors after which a statement has certainly had no effect.
-REFUSALS = (
+REFUSAL_SQLSTATES = (
     "40001",  # serialization failure
     "40P01",  # deadlock
     "25006",  # read-only transaction
@@ -87,17 +87,26 @@ class Postgres(Engine):
 
         machine.run("n1", "initdb", "--pgdata=n1", *INITDB_OPTIONS)
         self._start_server(machine, "n1")
-        machine.wait("n1", "accept connections", self._ask, "n1", "select 1")
+        machine.wait("n1", "accept connections", self._execute_query, "n1", "select 1")
 
         proxy = machine.proxy("n1", self._ports["n1"])
-        primary = f"host={LOOPBACK} port={proxy} user={USER} passfile={machine.folder / 'passfile'}"
-        backup_options = ("--pgdata=n2", f"--dbname={primary}", "--no-sync", "--checkpoint=fast")
+        primary_conninfo = (
+            f"host={LOOPBACK} port={proxy} user={USER} passfile={machine.folder / 'passfile'}"
+        )
+        backup_options = (
+            "--pgdata=n2",
+            f"--dbname={primary_conninfo}",
+            "--no-sync",
+            "--checkpoint=fast",
+        )
         machine.run("n2", "pg_basebackup", *backup_options)
         machine.write("n2/standby.signal", "")
-        self._start_server(machine, "n2", f"primary_conninfo={primary}")
+        self._start_server(machine, "n2", f"primary_conninfo={primary_conninfo}")
 
-        self._ask("n1", "create table registers (key text primary key, value text)")
-        machine.wait("n2", "replicate a table", self._ask, "n2", "select count(*) from registers")
+        self._execute_query("n1", "create table registers (key text primary key, value text)")
+        machine.wait(
+            "n2", "replicate a table", self._execute_query, "n2", "select count(*) from registers"
+        )
 
     def _start_server(self, machine: Machine, id: str, *settings: str) -> None:
         options = ["-D", id, "-p", self._ports[id]]
@@ -118,21 +127,21 @@ class Postgres(Engine):
             autocommit=True,
         )
 
-    def _ask(self, id: str, query: str) -> bool:
+    def _execute_query(self, id: str, query: str) -> bool:
         """Execute a statement, and return whether it found a row."""
         with closing(self._session(id)) as session:
             return bool(session.execute(query).rowcount > 0)
 
     def connect(self, id: str) -> _Connection:
         level = self.isolation.replace(" ", r"\ ")
-        commit = "remote_apply" if self.synchronous else "local"
-        options = f"-c default_transaction_isolation={level} -c synchronous_commit={commit}"
+        commit_mode = "remote_apply" if self.synchronous else "local"
+        options = f"-c default_transaction_isolation={level} -c synchronous_commit={commit_mode}"
         return _Connection(self._session(id, options))
 
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
         import psycopg
 
-        if getattr(error, "sqlstate", None) in REFUSALS:
+        if getattr(error, "sqlstate", None) in REFUSAL_SQLSTATES:
             return "fail"
         return "info" if isinstance(error, psycopg.OperationalError) else None
 
@@ -164,10 +173,10 @@ class _Connection:
                 )
         results = []
         with self._session.transaction():
-            for kind, row, written in value:
+            for kind, row, written_value in value:
                 if kind == "w":
-                    self.write(row, written)
-                    results.append([kind, row, written])
+                    self.write(row, written_value)
+                    results.append([kind, row, written_value])
                 else:
                     results.append([kind, row, self.read(row, None)])
         return results

@@ -41,17 +41,17 @@ class Valkey(Engine):
 
     def start(self, machine: Machine) -> None:
         self._password = machine.password
-        self._servers = {id: machine.port() for id in self.ids}
-        self._sentinels = {id: machine.port() for id in self.ids}
-        self._proxies = {id: machine.proxy(id, port) for id, port in self._servers.items()}
+        self._server_ports = {id: machine.port() for id in self.ids}
+        self._sentinel_ports = {id: machine.port() for id in self.ids}
+        self._proxy_ports = {id: machine.proxy(id, port) for id, port in self._server_ports.items()}
         for id in self.ids:
             machine.write(f"{id}/server.conf", self._server_settings(id))
             machine.start(id, "valkey-server", f"{id}/server.conf")
-        machine.wait("n1", "connect both replicas", self._replicating)
+        machine.wait("n1", "connect both replicas", self._is_replicating)
 
         # The Sentinels start only now, because they look for new replicas only every ten seconds.
         for id in self.ids:
-            proxy = machine.proxy(id, self._sentinels[id])
+            proxy = machine.proxy(id, self._sentinel_ports[id])
             machine.write(f"{id}/sentinel.conf", self._sentinel_settings(id, proxy))
             machine.start(id, "valkey-server", f"{id}/sentinel.conf", "--sentinel")
         for id in self.ids:
@@ -60,42 +60,42 @@ class Valkey(Engine):
     def _server_settings(self, id: str) -> str:
         return f"""
             bind {LOOPBACK}
-            port {self._servers[id]}
+            port {self._server_ports[id]}
             dir {id}
             requirepass {self._password}
             masterauth {self._password}
             appendonly yes
             repl-diskless-sync-delay 0
-            replica-announce-port {self._proxies[id]}
+            replica-announce-port {self._proxy_ports[id]}
             {"" if id == "n1" else f"replicaof {LOOPBACK} {self._proxies['n1']}"}
         """
 
     def _sentinel_settings(self, id: str, proxy: int) -> str:
         return f"""
             bind {LOOPBACK}
-            port {self._sentinels[id]}
+            port {self._sentinel_ports[id]}
             requirepass {self._password}
             sentinel announce-port {proxy}
-            sentinel monitor {SERVICE} {LOOPBACK} {self._proxies["n1"]} {SENTINEL_QUORUM}
+            sentinel monitor {SERVICE} {LOOPBACK} {self._proxy_ports["n1"]} {SENTINEL_QUORUM}
             sentinel auth-pass {SERVICE} {self._password}
             sentinel down-after-milliseconds {SERVICE} 1000
             sentinel failover-timeout {SERVICE} 2000
         """
 
-    def _replicating(self) -> bool:
+    def _is_replicating(self) -> bool:
         """Whether both replicas confirm a write to the primary."""
-        with closing(self._client(self._servers["n1"])) as primary:
+        with closing(self._new_client(self._server_ports["n1"])) as primary:
             primary.set("ready", 1)
             return bool(primary.wait(2, WAIT_MILLISECONDS) == 2)
 
     def _knows_all_peers(self, id: str) -> bool:
         """Speed up a node's Sentinel, and return whether it knows its peers and the replicas."""
-        with closing(self._client(self._sentinels[id])) as sentinel:
+        with closing(self._new_client(self._sentinel_ports[id])) as sentinel:
             sentinel.execute_command("SENTINEL", "DEBUG", *SHORTER_PERIODS)
             peers = sentinel.sentinel_sentinels(SERVICE) + sentinel.sentinel_slaves(SERVICE)
             return [peer["flags"] for peer in peers] == ["sentinel", "sentinel", "slave", "slave"]
 
-    def _client(self, port: int, timeout: float = 1) -> Any:
+    def _new_client(self, port: int, timeout: float = 1) -> Any:
         import valkey
         from valkey.backoff import NoBackoff
         from valkey.retry import Retry
@@ -107,10 +107,12 @@ class Valkey(Engine):
 
     def connect(self, id: str) -> _Connection:
         servers = {
-            self._proxies[server]: self._client(port, LIBRARY_TIMEOUT)
-            for server, port in self._servers.items()
+            self._proxy_ports[server]: self._new_client(port, LIBRARY_TIMEOUT)
+            for server, port in self._server_ports.items()
         }
-        return _Connection(self._client(self._sentinels[id], LIBRARY_TIMEOUT), servers, self.wait)
+        return _Connection(
+            self._new_client(self._sentinel_ports[id], LIBRARY_TIMEOUT), servers, self.wait
+        )
 
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
         from valkey.exceptions import BusyLoadingError, ReadOnlyError, ValkeyError
@@ -125,10 +127,10 @@ class Valkey(Engine):
         from valkey.exceptions import ValkeyError
 
         votes: Counter[int] = Counter()
-        for port in self._sentinels.values():
-            with suppress(ValkeyError), closing(self._client(port)) as sentinel:
+        for port in self._sentinel_ports.values():
+            with suppress(ValkeyError), closing(self._new_client(port)) as sentinel:
                 votes[_primary_port(sentinel)] += 1
-        for id, proxy in self._proxies.items():
+        for id, proxy in self._proxy_ports.items():
             if votes[proxy] >= SENTINEL_QUORUM:
                 return id
         return None
@@ -146,7 +148,7 @@ class _Connection:
     def __init__(self, sentinel: Any, servers: dict[int, Any], wait: int):
         self._sentinel = sentinel
         self._servers = servers
-        self._wait = wait
+        self._required_confirmations = wait
 
     def _primary(self) -> Any:
         from valkey.exceptions import ValkeyError
@@ -160,12 +162,12 @@ class _Connection:
         # WAIT covers only the writes of its own connection, and a pipeline uses a single one.
         pipeline = self._primary().pipeline(transaction=False)
         pipeline.sadd(key, json.dumps(value))
-        if not self._wait:
+        if not self._required_confirmations:
             pipeline.execute()
             return
-        pipeline.wait(self._wait, WAIT_MILLISECONDS)
+        pipeline.wait(self._required_confirmations, WAIT_MILLISECONDS)
         _, confirmations = pipeline.execute()
-        if confirmations < self._wait:
+        if confirmations < self._required_confirmations:
             raise TimeoutError(f"{confirmations} replicas confirmed the write")
 
     def read(self, key: str, value: None) -> list[int]:

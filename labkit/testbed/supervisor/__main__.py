@@ -30,8 +30,8 @@ NETWORK_METHODS = ("port", "proxy", "partition", "verify")
 PROCESS_METHODS = ("write", "run", "start", "check", "log", "crash", "restart", "pause", "resume")
 
 
-async def serve(folder: Path, programs: list[Path], ended: Callable[[], bool]) -> None:
-    """Answer requests until the input ends or `ended()` is true."""
+async def serve(folder: Path, programs: list[Path], should_end: Callable[[], bool]) -> None:
+    """Answer requests until the input ends or `should_end()` is true."""
     loop = asyncio.get_running_loop()
     requests = asyncio.StreamReader(limit=MAX_REQUEST_BYTES)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)
@@ -42,15 +42,15 @@ async def serve(folder: Path, programs: list[Path], ended: Callable[[], bool]) -
     methods |= {name: getattr(network, name) for name in NETWORK_METHODS}
     methods |= {name: getattr(processes, name) for name in PROCESS_METHODS}
     try:
-        while not ended():
+        while not should_end():
             with suppress(TimeoutError):
                 async with asyncio.timeout(POLL_INTERVAL):
                     line = await requests.readline()
                 if not line:
                     break
-                number, method, arguments = json.loads(line)
+                request_number, method, arguments = json.loads(line)
                 error, result = await _call(methods[method], arguments)
-                reply = json.dumps([number, error, result])
+                reply = json.dumps([request_number, error, result])
                 os.write(sys.stdout.fileno(), f"{reply}\n".encode())
     finally:
         processes.close()
@@ -82,14 +82,16 @@ def _drop_privileges() -> None:
 
 def main() -> None:
     """Serve in a temporary folder, and remove it afterwards."""
-    parent = os.getppid()
+    parent_pid = os.getppid()
     received_signals: list[int] = []
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        signal.signal(number, lambda number, _: received_signals.append(number))
+    for signal_number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        signal.signal(
+            signal_number, lambda signal_number, _: received_signals.append(signal_number)
+        )
 
     def should_end() -> bool:
         # The end of the input is not enough, because a fork of the parent may keep it open.
-        return bool(received_signals) or os.getppid() != parent
+        return bool(received_signals) or os.getppid() != parent_pid
 
     os.umask(0o077)
     programs = [Path(name) for name in sys.argv[1:]]

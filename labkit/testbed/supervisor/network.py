@@ -33,7 +33,7 @@ class Network:
         self._processes = processes
         self._ports = iter(random.sample(PORTS, len(PORTS)))
         self._groups: list[list[str]] = []
-        self._changed = asyncio.Event()
+        self._partition_changed = asyncio.Event()
         self._tasks: set[asyncio.Task[None] | None] = set()
 
     def port(self) -> int:
@@ -48,8 +48,8 @@ class Network:
     def partition(self, groups: list[list[str]]) -> None:
         """Let bytes pass only within these groups, or everywhere if there are none."""
         self._groups = groups
-        self._changed.set()
-        self._changed = asyncio.Event()
+        self._partition_changed.set()
+        self._partition_changed = asyncio.Event()
 
     def _is_blocked(self, source: str, target: str) -> bool:
         if not self._groups:
@@ -58,11 +58,11 @@ class Network:
 
     def verify(self) -> None:
         """Raise EngineError if a connection crosses the partition without a proxy."""
-        table = _socket_table()
+        socket_table = _socket_table()
         owners: dict[Link, str] = {}
         for id in list(self._processes.running):
             for process in self._processes.family(id):
-                owners |= dict.fromkeys(_links(process.pid, table), id)
+                owners |= dict.fromkeys(_links_of_process(process.pid, socket_table), id)
 
         for (port, peer_port), id in owners.items():
             peer = owners.get((peer_port, port))
@@ -73,13 +73,15 @@ class Network:
                     "advertise the port of its `machine.proxy`."
                 )
 
-    def _owner(self, link: Link) -> str | None:
+    def _find_owner(self, link: Link) -> str | None:
         """Return the node that has this end of a connection, if any."""
-        table = _socket_table()
+        socket_table = _socket_table()
         running = self._processes.running
 
         def owns_link(processes: list[Any]) -> bool:
-            return any(link in _links(process.pid, table) for process in processes)
+            return any(
+                link in _links_of_process(process.pid, socket_table) for process in processes
+            )
 
         for id in list(running):
             if owns_link(running[id]):
@@ -100,7 +102,7 @@ class Network:
             self._tasks.add(task)  # the event loop keeps only weak references to tasks
             with closing(writer), suppress(OSError, asyncio.CancelledError):
                 address = writer.get_extra_info("peername")  # None if the peer has hung up
-                source = self._owner((address[1], proxy_port)) if address else None
+                source = self._find_owner((address[1], proxy_port)) if address else None
                 if source is not None:  # connections from outside the cluster are closed
                     await self._wait_until_connected(source, id)
                     server_reader, server_writer = await asyncio.open_connection(LOOPBACK, port)
@@ -115,7 +117,7 @@ class Network:
 
     async def _wait_until_connected(self, source: str, target: str) -> None:
         while self._is_blocked(source, target):
-            await self._changed.wait()
+            await self._partition_changed.wait()
 
     async def _forward(
         self, source: str, target: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
@@ -140,14 +142,14 @@ def _socket_table() -> dict[str, Link]:
     """
     if sys.platform != "linux":
         return {}
-    table = {}
+    socket_table = {}
     for line in Path("/proc/net/tcp").read_text(encoding="utf-8").splitlines()[1:]:
         fields = line.split()
         local_address, remote_address = fields[1:3]
         inode = fields[9]
         if inode != "0":
-            table[f"socket:[{inode}]"] = (_port_of(local_address), _port_of(remote_address))
-    return table
+            socket_table[f"socket:[{inode}]"] = (_port_of(local_address), _port_of(remote_address))
+    return socket_table
 
 
 def _port_of(address: str) -> int:
@@ -155,7 +157,7 @@ def _port_of(address: str) -> int:
     return int(address.partition(":")[2], 16)
 
 
-def _links(pid: int, table: dict[str, Link]) -> set[Link]:
+def _links_of_process(pid: int, socket_table: dict[str, Link]) -> set[Link]:
     """Return the ends of connections that a process has."""
     links = set()
     with suppress(OSError, psutil.Error):  # the process has ended
@@ -164,5 +166,5 @@ def _links(pid: int, table: dict[str, Link]) -> set[Link]:
             return {(end.laddr.port, end.raddr.port) for end in connections if end.raddr}
         for descriptor in os.listdir(f"/proc/{pid}/fd"):
             with suppress(OSError, KeyError):  # it was closed meanwhile, or is not a TCP socket
-                links.add(table[os.readlink(f"/proc/{pid}/fd/{descriptor}")])
+                links.add(socket_table[os.readlink(f"/proc/{pid}/fd/{descriptor}")])
     return links

@@ -56,7 +56,7 @@ class Processes:
         while process.poll() is None and time.monotonic() < deadline:
             await asyncio.sleep(0.02)
         if process.returncode != 0:
-            raise self._failure(id, process)
+            raise self._failure_error(id, process)
         self.running[id].remove(process)
 
     def start(self, id: str, command: list[str]) -> None:
@@ -94,9 +94,9 @@ class Processes:
             for process in processes:
                 if process.poll() is not None:
                     self.crash(id)
-                    raise self._failure(id, process)
+                    raise self._failure_error(id, process)
 
-    def _failure(self, id: str, process: subprocess.Popen[bytes]) -> EngineError:
+    def _failure_error(self, id: str, process: subprocess.Popen[bytes]) -> EngineError:
         assert isinstance(process.args, list)
         log = self.log(id)
         status = process.returncode
@@ -132,15 +132,15 @@ class Processes:
 
     def pause(self, id: str) -> None:
         for _ in range(2):  # the second pass gets the children that were forked during the first
-            _signal(self.family(id), signal.SIGSTOP)
+            _send_signal(self.family(id), signal.SIGSTOP)
 
     def resume(self, id: str) -> None:
-        _signal(self.family(id), signal.SIGCONT)
+        _send_signal(self.family(id), signal.SIGCONT)
 
     def crash(self, id: str) -> None:
         self.pause(id)  # so that no process forks while the others are killed
         family = self.family(id)
-        _signal(family, signal.SIGKILL)
+        _send_signal(family, signal.SIGKILL)
         pids = {process.pid for process in (*family, *self.running[id])}
         while self.running[id]:
             self.running[id].pop().wait()
@@ -156,14 +156,14 @@ class Processes:
         for id in self.running:
             self.crash(id)
         orphans = psutil.Process().children(recursive=True)
-        _signal(orphans, signal.SIGKILL)
+        _send_signal(orphans, signal.SIGKILL)
         psutil.wait_procs(orphans, timeout=REAP_TIMEOUT)
 
 
-def _signal(processes: Iterable[psutil.Process], number: int) -> None:
+def _send_signal(processes: Iterable[psutil.Process], signal_number: int) -> None:
     for process in processes:
         with suppress(psutil.Error):
-            process.send_signal(number)
+            process.send_signal(signal_number)
 
 
 def _prctl(option: int, value: int) -> None:
@@ -171,7 +171,7 @@ def _prctl(option: int, value: int) -> None:
         ctypes.CDLL(None).prctl(option, value, 0, 0, 0)
 
 
-def _remove_shared_memory(creators: set[int]) -> None:
+def _remove_shared_memory(creator_pids: set[int]) -> None:
     """Remove the System V segments of these dead processes.
 
     PostgreSQL has one, which outlives a `kill -9`.
@@ -180,6 +180,6 @@ def _remove_shared_memory(creators: set[int]) -> None:
         listing = subprocess.run(["ipcs", "-m", "-p"], capture_output=True, text=True, check=False)
         for row in map(str.split, listing.stdout.splitlines()):
             # The columns differ between systems, but the creator's id is always next to last.
-            if len(row) > 2 and row[-2].isdigit() and int(row[-2]) in creators:
+            if len(row) > 2 and row[-2].isdigit() and int(row[-2]) in creator_pids:
                 segment = next(field for field in row if field.isdigit())
                 subprocess.run(["ipcrm", "-m", segment], capture_output=True, check=False)
