@@ -39,14 +39,14 @@ def evidence(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
         ]
         orders.append({"key": None if key is None else str(key), "operations": operations})
 
-    wrong = getattr(verdict, "operation", None)
+    unexplained_op = getattr(verdict, "operation", None)
     return {
         "consistency": verdict.consistency,
         "model": verdict.model,
         "outcome": verdict.outcome,
         "why": verdict.why,
         "orders": orders,
-        "wrong": None if wrong is None else _invocation_seq(wrong, invocations),
+        "wrong": None if unexplained_op is None else _invocation_seq(unexplained_op, invocations),
     }
 
 

@@ -32,12 +32,12 @@ class Fallback:
     def __init__(self, widget: Any, card: Card):
         from IPython.display import display
 
-        self._name = f"labkit-{widget.model_id}"
-        widget.add_class("labkit-widget").add_class(self._name)
+        self._css_class = f"labkit-{widget.model_id}"
+        widget.add_class("labkit-widget").add_class(self._css_class)
         bundle = widget._repr_mimebundle_()
         data, metadata = bundle if isinstance(bundle, tuple) else (bundle, {})
         display(data | {"text/plain": ""}, metadata=metadata, raw=True)  # type: ignore[no-untyped-call]
-        self._handle = display(self._bundle(card), raw=True, display_id=True)  # type: ignore[no-untyped-call]
+        self._display_handle = display(self._bundle(card), raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
     def update(self, card: Card) -> dict[str, Any]:
         """Replace the static version.
@@ -49,16 +49,17 @@ class Fallback:
             The new MIME bundle as "data", and the "marker" by which a frontend finds its output.
         """
         data = self._bundle(card)
-        self._handle.update(data, raw=True)
-        return {"marker": self._name, "data": data}
+        self._display_handle.update(data, raw=True)
+        return {"marker": self._css_class, "data": data}
 
     def _bundle(self, card: Card) -> dict[str, str]:
         # Other hosts lay out their outputs differently, so there the widget is found by its name.
         other_hosts_style = (
-            f'body:has(.{self._name} {_RENDERED}) [data-widget="{self._name}"]{{display:none}}'
+            f"body:has(.{self._css_class} {_RENDERED}) "
+            f'[data-widget="{self._css_class}"]{{display:none}}'
         )
         html = (
-            f'<div class="labkit-fallback" data-widget="{self._name}">'
+            f'<div class="labkit-fallback" data-widget="{self._css_class}">'
             f"<style>{_JUPYTERLAB_STYLE}{other_hosts_style}</style>{card.html}</div>"
         )
         return {"text/html": html, "text/plain": card.text}

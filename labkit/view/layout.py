@@ -47,19 +47,19 @@ def positions(
         events: The run's events as columns. Only the first `LAYOUT_EVENTS` are read.
     """
     if edges:
-        places = _by_links(nodes, edges)
+        places = _place_by_links(nodes, edges)
     else:
-        places = _by_names(nodes)
+        places = _place_by_names(nodes)
         if not places and events:
-            places = _by_traffic(nodes, events)
-    return places or _on_rings(len(nodes))
+            places = _place_by_traffic(nodes, events)
+    return places or _place_on_rings(len(nodes))
 
 
-def _rounded(x: float, y: float) -> Place:
+def _rounded_place(x: float, y: float) -> Place:
     return round(x, DECIMALS), round(y, DECIMALS)
 
 
-def _by_names(nodes: Sequence[str]) -> list[Place] | None:
+def _place_by_names(nodes: Sequence[str]) -> list[Place] | None:
     """Give each group of servers a row, if names such as a1, a2, a3, b1, b2, b3 show the groups.
 
     Next to three groups or more, a few other nodes, such as their controller, stand in a column
@@ -81,7 +81,7 @@ def _by_names(nodes: Sequence[str]) -> list[Place] | None:
 
     places: dict[str, Place] = {}
     for row, node in enumerate(ungrouped):
-        places[node] = _rounded(-1.0, (2 * row + 1) / len(ungrouped) - 1)
+        places[node] = _rounded_place(-1.0, (2 * row + 1) / len(ungrouped) - 1)
 
     left = -0.3 if ungrouped else -1
     # Every second node stands lower, so that it does not hide the messages between its neighbours.
@@ -95,13 +95,13 @@ def _by_names(nodes: Sequence[str]) -> list[Place] | None:
     return [places[node] for node in nodes]
 
 
-def _by_traffic(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Place] | None:
+def _place_by_traffic(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Place] | None:
     """Arrange the nodes in tiers from left to right, such as customers, balancer and servers.
 
     A program's tier is its distance from the first tier, in the graph of which programs talk to
     each other. The result is None if there is only one tier.
     """
-    programs = _programs(nodes, events)
+    programs = _program_by_node(nodes, events)
     partners: dict[Program, set[Program]] = defaultdict(set)
     called_by_clients = set()
     talking_among_themselves = set()
@@ -131,10 +131,10 @@ def _by_traffic(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Plac
     if len(tiers) < 2:
         return None
     circular_tiers = {tier_of.get(program, 0) for program in talking_among_themselves}
-    return _in_columns(nodes, tiers, circular_tiers)
+    return _place_in_columns(nodes, tiers, circular_tiers)
 
 
-def _programs(nodes: Sequence[str], events: dict[str, list[Any]]) -> dict[str, Program]:
+def _program_by_node(nodes: Sequence[str], events: dict[str, list[Any]]) -> dict[str, Program]:
     programs: dict[str, Program] = dict.fromkeys(nodes, ())
     rows = zip(events["kind"][:LAYOUT_EVENTS], events["node"], events["data"], strict=False)
     for kind, node, attributes in rows:
@@ -157,7 +157,7 @@ def _distances(
     return distances
 
 
-def _in_columns(
+def _place_in_columns(
     nodes: Sequence[str], tiers: dict[int, list[str]], circular_tiers: set[int]
 ) -> list[Place]:
     """Give each tier a column, or several if it is large.
@@ -169,19 +169,19 @@ def _in_columns(
     left = 0.0
     for tier, members in sorted(tiers.items()):
         if tier in circular_tiers and 3 <= len(members) <= 2 * MAX_COLUMN_SIZE:
-            for node, (x, y) in zip(members, _on_circle(len(members)), strict=True):
+            for node, (x, y) in zip(members, _place_on_circle(len(members)), strict=True):
                 places[node] = (left + CIRCLE_WIDTH * (x + 1) / 2, y)
             left += CIRCLE_WIDTH + 1
             continue
         column_count = math.ceil(len(members) / MAX_COLUMN_SIZE)
-        for first in range(column_count):
-            column = members[first::column_count]
+        for column_index in range(column_count):
+            column = members[column_index::column_count]
             for node, y in zip(column, _column_heights(len(column)), strict=True):
                 places[node] = (left, y)
             left += 1
 
     width = max(x for x, _ in places.values())
-    return [_rounded(2 * places[node][0] / width - 1, places[node][1]) for node in nodes]
+    return [_rounded_place(2 * places[node][0] / width - 1, places[node][1]) for node in nodes]
 
 
 def _column_heights(count: int) -> list[float]:
@@ -192,7 +192,7 @@ def _column_heights(count: int) -> list[float]:
     return [2 * row / (count - 1) - 1 for row in range(count)]
 
 
-def _on_rings(count: int) -> list[Place]:
+def _place_on_rings(count: int) -> list[Place]:
     """Place nodes on up to three concentric rings, in proportion to their circumferences."""
     if count == 1:
         return [(0.0, 0.0)]
@@ -208,25 +208,27 @@ def _on_rings(count: int) -> list[Place]:
     radii = [1.0 - RING_SPACING * ring for ring in range(ring_count)]
     places: list[Place] = []
     for ring, radius in enumerate(radii):
-        remaining = count - len(places)
-        share = round(remaining * radius / sum(radii[ring:]))
+        unplaced_count = count - len(places)
+        share = round(unplaced_count * radius / sum(radii[ring:]))
         offset = 0.5 if ring % 2 else 0.0  # stagger neighbouring rings
-        places += [_rounded(radius * x, radius * y) for x, y in _on_circle(share, offset)]
+        places += [
+            _rounded_place(radius * x, radius * y) for x, y in _place_on_circle(share, offset)
+        ]
     return places
 
 
-def _on_circle(count: int, offset: float = 0.0) -> list[Place]:
+def _place_on_circle(count: int, offset: float = 0.0) -> list[Place]:
     """Place nodes clockwise from the top. On an ellipse, `offset` turns them by part of a step."""
     if count > MAX_POLYGON_SIZE:
-        return _on_ellipse(count, offset)
+        return _place_on_ellipse(count, offset)
     angles = [2 * math.pi * index / count for index in range(count)]
     corners = [(math.sin(angle), -math.cos(angle)) for angle in angles]
     # A polygon with an odd number of corners is stretched down to the bottom of the picture.
     bottom = max(y for _, y in corners)
-    return [_rounded(x, 2 * (y + 1) / (bottom + 1) - 1) for x, y in corners]
+    return [_rounded_place(x, 2 * (y + 1) / (bottom + 1) - 1) for x, y in corners]
 
 
-def _on_ellipse(count: int, offset: float) -> list[Place]:
+def _place_on_ellipse(count: int, offset: float) -> list[Place]:
     """Place nodes on the unit circle so that they are evenly spaced once it is stretched."""
     angles = [2 * math.pi * sample / ELLIPSE_SAMPLES for sample in range(ELLIPSE_SAMPLES + 1)]
     arc_lengths = [0.0]  # along the ellipse, up to each angle
@@ -239,11 +241,11 @@ def _on_ellipse(count: int, offset: float) -> list[Place]:
     places = []
     for index in range(count):
         angle = angles[bisect_left(arc_lengths, circumference * (index + offset) / count)]
-        places.append(_rounded(math.sin(angle), -math.cos(angle)))
+        places.append(_rounded_place(math.sin(angle), -math.cos(angle)))
     return places
 
 
-def _by_links(nodes: Sequence[str], edges: list[list[str]]) -> list[Place] | None:
+def _place_by_links(nodes: Sequence[str], edges: list[list[str]]) -> list[Place] | None:
     """Lay out a topology. The result is None if it is tiny, too large or fully connected."""
     count = len(nodes)
     if not 3 <= count <= MAX_STRESS_NODES:
@@ -258,7 +260,7 @@ def _by_links(nodes: Sequence[str], edges: list[list[str]]) -> list[Place] | Non
 
     ring = _ring_order(neighbours)
     if ring is not None:
-        circle = _on_circle(count)
+        circle = _place_on_circle(count)
         return [circle[ring.index(index)] for index in range(count)]
     hops = [_hops_from(index, neighbours) for index in range(count)]
     return _fit_to_square(_minimize_stress(hops))
@@ -270,18 +272,18 @@ def _ring_order(neighbours: dict[int, set[int]]) -> list[int] | None:
         return None
     order = [0, min(neighbours[0])]
     while len(order) < len(neighbours):
-        [following] = neighbours[order[-1]] - {order[-2]}
-        if following == 0:
+        [next_node] = neighbours[order[-1]] - {order[-2]}
+        if next_node == 0:
             return None  # the ring closes before it has visited every node
-        order.append(following)
+        order.append(next_node)
     return order
 
 
 def _hops_from(start: int, neighbours: dict[int, set[int]]) -> list[int]:
     """Return how many links away each node is. An unreachable one is just beyond all others."""
     distances = _distances(neighbours, [start])
-    unreachable = max(distances.values()) + 2
-    return [distances.get(index, unreachable) for index in neighbours]
+    unreachable_hops = max(distances.values()) + 2
+    return [distances.get(index, unreachable_hops) for index in neighbours]
 
 
 def _minimize_stress(hops: list[list[int]]) -> list[Place]:
@@ -324,12 +326,12 @@ def _fit_to_square(places: list[Place]) -> list[Place]:
     angle = -math.atan2(y2 - y1, x2 - x1)
     cos = math.cos(angle)
     sin = math.sin(angle)
-    xs = _normalized([x * cos - y * sin for x, y in places])
-    ys = _normalized([x * sin + y * cos for x, y in places])
-    return [_rounded(x, y) for x, y in zip(xs, ys, strict=True)]
+    xs = _scale_to_unit_range([x * cos - y * sin for x, y in places])
+    ys = _scale_to_unit_range([x * sin + y * cos for x, y in places])
+    return [_rounded_place(x, y) for x, y in zip(xs, ys, strict=True)]
 
 
-def _normalized(values: list[float]) -> list[float]:
+def _scale_to_unit_range(values: list[float]) -> list[float]:
     """Scale values to the range from -1 to 1."""
     lowest = min(values)
     span = (max(values) - lowest) or 1.0

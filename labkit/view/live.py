@@ -32,7 +32,7 @@ from labkit.view.window import last
 EVENTS_PER_MESSAGE = 5_000
 # One request runs the cluster for at most this many real seconds, so that the kernel stays
 # responsive. The clock is checked after each of this many parts of the requested period.
-ADVANCE_BUDGET = 0.05
+ADVANCE_BUDGET_SECONDS = 0.05
 ADVANCE_PARTS = 8
 # Real seconds between two notices that the trace has grown: about one frame of the player.
 NOTICE_INTERVAL = 1 / 30
@@ -119,9 +119,9 @@ class LiveView(anywidget.AnyWidget):
         self.on_msg(self._on_message)
 
     def __repr__(self) -> str:
-        nodes = len(self.header["nodes"])
+        node_count = len(self.header["nodes"])
         return (
-            f"{self.header['title']}, live: {nodes} nodes. If no kernel is running, see the "
+            f"{self.header['title']}, live: {node_count} nodes. If no kernel is running, see the "
             "recording below."
         )
 
@@ -218,10 +218,10 @@ class LiveView(anywidget.AnyWidget):
         elif kind == "pull":
             self._send_events(run, message)
         elif kind == "advance":
-            error = self._attempt(self._advance, run, float(message["to"]))
+            error = self._try_action(self._advance, run, float(message["to"]))
             self._send_events(run, message, error=error)
         elif kind == "fault":
-            error = self._attempt(self._runs.strike, run, *_requested_fault(message))
+            error = self._try_action(self._runs.strike, run, *_requested_fault(message))
             self._send_events(run, message, error=error)
         elif kind == "fork":
             self._fork(run, message)
@@ -248,8 +248,10 @@ class LiveView(anywidget.AnyWidget):
 
     def _fork(self, run: int, request: dict[str, Any]) -> None:
         fork_time = float(request["time"])
-        count = int(request["count"])
-        error = self._attempt(self._runs.fork, run, fork_time, count, *_requested_fault(request))
+        shared_event_count = int(request["count"])
+        error = self._try_action(
+            self._runs.fork, run, fork_time, shared_event_count, *_requested_fault(request)
+        )
         if error is None:
             run = len(self._runs) - 1
             self._shown_run = run
@@ -257,7 +259,7 @@ class LiveView(anywidget.AnyWidget):
             self._unwatchers.append(unwatch)
         self.send({"type": "forked", "run": run, "runs": self._runs.described(), "error": error})
 
-    def _attempt(self, action: Callable[..., object], *args: Any) -> str | None:
+    def _try_action(self, action: Callable[..., object], *args: Any) -> str | None:
         """Do something that the player asked for. Return the error message if it fails."""
         self._is_handling_request = True
         try:
@@ -271,15 +273,15 @@ class LiveView(anywidget.AnyWidget):
             self._is_handling_request = False
         return None
 
-    def _advance(self, run: int, to: float) -> None:
-        """Run towards the virtual time `to`, until that is reached or the budget is spent."""
+    def _advance(self, run: int, target_time: float) -> None:
+        """Run until the virtual time `target_time` is reached or the budget is spent."""
         cluster = self._runs[run].cluster
         if self._outcome_time is not None and cluster.now < self._outcome_time:
-            to = min(to, self._outcome_time)
-        deadline = time.perf_counter() + ADVANCE_BUDGET
-        step = max((to - cluster.now) / ADVANCE_PARTS, 1e-6)
-        while cluster.now < to and time.perf_counter() < deadline:
-            cluster.advance(min(to, cluster.now + step))
+            target_time = min(target_time, self._outcome_time)
+        deadline = time.perf_counter() + ADVANCE_BUDGET_SECONDS
+        step = max((target_time - cluster.now) / ADVANCE_PARTS, 1e-6)
+        while cluster.now < target_time and time.perf_counter() < deadline:
+            cluster.advance(min(target_time, cluster.now + step))
 
     def _send_events(
         self, run: int, request: dict[str, Any], *, error: str | None = None, **extra: Any
@@ -366,14 +368,14 @@ class LiveView(anywidget.AnyWidget):
     def _on_end_of_cell(self, result: Any) -> None:
         self._awaits_end_of_cell = False
         shell().events.unregister("post_run_cell", self._on_end_of_cell)
-        self._record(None)
+        self._renew_recording(None)
 
     def _record_soon(self, at: float | None = None) -> None:
         if self._recording_timer is not None:
             self._recording_timer.cancel()
-        self._recording_timer = self._loop.call_later(RECORDING_DELAY, self._record, at)
+        self._recording_timer = self._loop.call_later(RECORDING_DELAY, self._renew_recording, at)
 
-    def _record(self, at: float | None) -> None:
+    def _renew_recording(self, at: float | None) -> None:
         """Replace the recording in the notebook, unless nothing that it shows has changed."""
         self._recording_timer = None
         now = self._runs[self._shown_run].cluster.now

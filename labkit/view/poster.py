@@ -142,7 +142,7 @@ def poster(document: dict[str, Any], scene: Scene, note: str = "") -> str:
 
 def poster_svg(document: dict[str, Any], scene: Scene) -> str:
     """Draw the cluster at a moment, with its description as the picture's text."""
-    places = _places(document)
+    places = _pixel_places(document)
     radius = _node_radius(list(places.values()))
 
     nodes = [
@@ -204,7 +204,7 @@ def _title(document: dict[str, Any]) -> str:
     return document.get("title") or "Cluster"
 
 
-def _places(document: dict[str, Any]) -> dict[str, Place]:
+def _pixel_places(document: dict[str, Any]) -> dict[str, Place]:
     """Return the centre of each node, in pixels."""
     nodes = document["nodes"]
     if len(nodes) > MAX_NAMED_NODES:
@@ -244,8 +244,8 @@ def _node_radius(places: list[Place]) -> float:
     """Return a radius that leaves some space between the closest two nodes."""
     if len(places) > MAX_NAMED_NODES:
         return math.dist(places[0], places[1]) / 2.8
-    closest = min((math.dist(*pair) for pair in combinations(places, 2)), default=math.inf)
-    return max(MIN_RADIUS, min(MAX_RADIUS, closest / 2.6))
+    min_distance = min((math.dist(*pair) for pair in combinations(places, 2)), default=math.inf)
+    return max(MIN_RADIUS, min(MAX_RADIUS, min_distance / 2.6))
 
 
 # The functions named `..._shapes` format only numbers and constants, so they need no escaping.
@@ -261,13 +261,19 @@ def _link_shapes(document: dict[str, Any], scene: Scene, places: dict[str, Place
         if len(edges) > MAX_IMPLICIT_LINKS:
             return ""
 
-    side = {node: number for number, group in enumerate(scene.groups or []) for node in group}
+    side_by_node = {
+        node: group_index for group_index, group in enumerate(scene.groups or []) for node in group
+    }
     lines = []
     for source, target in edges:
         x1, y1 = places[source]
         x2, y2 = places[target]
         ends = f'x1="{x1:.0f}" y1="{y1:.0f}" x2="{x2:.0f}" y2="{y2:.0f}"'
-        dash = ' stroke-dasharray="1 6"' if side.get(source) != side.get(target) else ""
+        dash = (
+            ' stroke-dasharray="1 6"'
+            if side_by_node.get(source) != side_by_node.get(target)
+            else ""
+        )
         lines.append(f'<line {ends} {ink(stroke="line")} opacity="0.6"{dash}/>')
     return "".join(lines)
 
@@ -275,10 +281,10 @@ def _link_shapes(document: dict[str, Any], scene: Scene, places: dict[str, Place
 def _partition_shapes(scene: Scene, places: dict[str, Place], radius: float) -> str:
     """Outline each side of a partition, in alternating colours."""
     outlines = []
-    for number, group in enumerate(scene.groups or []):
+    for group_index, group in enumerate(scene.groups or []):
         centres = [places[node] for node in group if node in places]
         if centres:
-            colour = "fault" if number % 2 == 0 else "muted"
+            colour = "fault" if group_index % 2 == 0 else "muted"
             outlines.append(_outline_shapes(centres, radius + GROUP_MARGIN, colour))
     return "".join(outlines)
 
@@ -294,9 +300,9 @@ def _outline_shapes(points: list[Place], margin: float, colour: str) -> str:
     corners = sorted(points, key=lambda point: math.atan2(point[1] - centre_y, point[0] - centre_x))
     path = "L".join(f"{x:.0f} {y:.0f}" for x, y in corners)
     polygon = f'd="M{path}Z" stroke-linejoin="round" stroke-linecap="round"'
-    outer = f'stroke-width="{2 * margin:.0f}" opacity="0.5" {ink(stroke=colour, fill="page")}'
-    inner = f'stroke-width="{2 * margin - 4:.0f}" {ink(stroke="page", fill="page")}'
-    return f"<path {polygon} {outer}/><path {polygon} {inner}/>"
+    outer_style = f'stroke-width="{2 * margin:.0f}" opacity="0.5" {ink(stroke=colour, fill="page")}'
+    inner_style = f'stroke-width="{2 * margin - 4:.0f}" {ink(stroke="page", fill="page")}'
+    return f"<path {polygon} {outer_style}/><path {polygon} {inner_style}/>"
 
 
 def _flight_shapes(flight: DrawnFlight, places: dict[str, Place], radius: float) -> str:
@@ -309,9 +315,9 @@ def _flight_shapes(flight: DrawnFlight, places: dict[str, Place], radius: float)
 
     clearance = radius + 6  # the flight begins and ends outside the nodes
     distance = clearance + (length - 2 * clearance) * flight.progress
-    sideways = 4  # messages in opposite directions pass each other
-    x = x1 + direction_x * distance - direction_y * sideways
-    y = y1 + direction_y * distance + direction_x * sideways
+    sideways_offset = 4  # messages in opposite directions pass each other
+    x = x1 + direction_x * distance - direction_y * sideways_offset
+    y = y1 + direction_y * distance + direction_x * sideways_offset
 
     tail = f"M{x:.1f} {y:.1f}l{-18 * direction_x:.1f} {-18 * direction_y:.1f}"
     return (
@@ -358,13 +364,13 @@ def _node_labels(node: SceneNode, radius: float) -> list[_Label]:
         font = _font(y=13 if id_fits else 4, size=10.5)
         labels.append(_Label(f"term {node.term}", f"{font} {ink(fill=colour)}"))
 
-    below = [] if id_fits else [brief(node.id, 18)]
+    texts_below = [] if id_fits else [brief(node.id, 18)]
     if not is_small and (node.role or node.paused or node.look == "down"):
-        below.append(node.status)
-    if below:
+        texts_below.append(node.status)
+    if texts_below:
         # A halo keeps the text legible where it crosses the outline of a group.
         halo = f'paint-order="stroke" stroke-width="4" {ink(fill="muted", stroke="page")}'
-        labels.append(_Label(" · ".join(below), f"{_font(y=radius + 17, size=11)} {halo}"))
+        labels.append(_Label(" · ".join(texts_below), f"{_font(y=radius + 17, size=11)} {halo}"))
     return labels
 
 

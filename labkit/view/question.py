@@ -45,11 +45,11 @@ _STYLE = """
 .labkit-questions [data-rendered]{padding:0;overflow:visible}
 """
 # A picture follows JupyterLab's theme instead of the system's.
-_LIGHT = "".join(f"--{variable}:{light};" for variable, light, _ in COLOURS.values())
-_DARK = "".join(f"--{variable}:{dark};" for variable, _, dark in COLOURS.values())
+_LIGHT_VARIABLES = "".join(f"--{variable}:{light};" for variable, light, _ in COLOURS.values())
+_DARK_VARIABLES = "".join(f"--{variable}:{dark};" for variable, _, dark in COLOURS.values())
 _THEME_STYLE = (
-    f'body[data-jp-theme-light="true"] .labkit-question svg{{{_LIGHT}}}'
-    f'body[data-jp-theme-light="false"] .labkit-question svg{{{_DARK}}}'
+    f'body[data-jp-theme-light="true"] .labkit-question svg{{{_LIGHT_VARIABLES}}}'
+    f'body[data-jp-theme-light="false"] .labkit-question svg{{{_DARK_VARIABLES}}}'
 )
 STYLE = " ".join(_STYLE.split()) + _THEME_STYLE
 

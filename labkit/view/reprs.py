@@ -262,13 +262,13 @@ def _node_html(node: Node) -> str:
     parts = [_note(peers), _table(["attribute", "value"], attributes)]
 
     try:
-        stored = [
+        disk_rows = [
             (str(key), cell_text(value, MAX_VALUE_LENGTH)) for key, value in node.disk.items()
         ]
     except Exception:  # the disk is broken, or the node is no longer running
-        stored = []
-    if stored:
-        parts += [_note("On its disk:"), _table(["key", "value"], stored)]
+        disk_rows = []
+    if disk_rows:
+        parts += [_note("On its disk:"), _table(["key", "value"], disk_rows)]
     return _card(f"{type(node).__name__} {node.id}", *parts)
 
 

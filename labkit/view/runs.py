@@ -28,10 +28,10 @@ class Branch:
     count: int = 0
     label: str = ""
 
-    def described(self, number: int) -> dict[str, Any]:
+    def described(self, run_number: int) -> dict[str, Any]:
         """Return this branch as the frontend reads it."""
         return {
-            "run": number,
+            "run": run_number,
             "parent": self.parent,
             "at": self.time,
             "count": self.count,
@@ -47,7 +47,7 @@ class Branches(list[Branch]):
 
     def described(self) -> list[dict[str, Any]]:
         """Return all branches as the frontend reads them."""
-        return [branch.described(number) for number, branch in enumerate(self)]
+        return [branch.described(run_number) for run_number, branch in enumerate(self)]
 
     def recorded(self, shown: int, max_events: int) -> dict[str, Any]:
         """Return what the document of the run `shown` needs in order to hold the whole tree.
@@ -63,20 +63,20 @@ class Branches(list[Branch]):
             return {}
         bases = self._bases(shown)
         total_events = len(self[shown].cluster.trace)
-        for number, (_, shared) in bases.items():
-            total_events += len(self[number].cluster.trace) - shared
+        for run_number, (_, shared_count) in bases.items():
+            total_events += len(self[run_number].cluster.trace) - shared_count
         if total_events > max_events:
             return {}
 
         runs = self.described()
         for run, branch in zip(runs, self, strict=True):
             run["now"] = branch.cluster.now
-        for number, (base, shared) in bases.items():
-            trace = self[number].cluster.trace
-            runs[number] |= {
+        for run_number, (base, shared_count) in bases.items():
+            trace = self[run_number].cluster.trace
+            runs[run_number] |= {
                 "base": base,
-                "from": shared,
-                "events": trace.columns(shared),
+                "from": shared_count,
+                "events": trace.columns(shared_count),
                 "marks": trace.marks,
             }
         return {"runs": runs, "shown": shown}
@@ -90,14 +90,16 @@ class Branches(list[Branch]):
             bases[parent] = (child, self[child].count)
             child = parent
         # The base of any other run is its parent.
-        for number, branch in enumerate(self):
-            if number != shown and number not in bases and branch.parent is not None:
-                bases[number] = (branch.parent, branch.count)
+        for run_number, branch in enumerate(self):
+            if run_number != shown and run_number not in bases and branch.parent is not None:
+                bases[run_number] = (branch.parent, branch.count)
         return bases
 
-    def strike(self, number: int, action: str, args: list[Any], options: dict[str, Any]) -> None:
+    def strike(
+        self, run_number: int, action: str, args: list[Any], options: dict[str, Any]
+    ) -> None:
         """Inject a fault into a run now. For a fault of one message, `args` holds its id."""
-        cluster = self[number].cluster
+        cluster = self[run_number].cluster
         _check_action(action)
         if action in MESSAGE_ACTIONS:
             args = _message_selector(cluster, args)
@@ -107,7 +109,7 @@ class Branches(list[Branch]):
 
     def fork(  # noqa: PLR0917
         self,
-        number: int,
+        run_number: int,
         time: float,
         count: int,
         action: str,
@@ -119,11 +121,11 @@ class Branches(list[Branch]):
         Returns:
             The number of the new run.
         """
-        parent = self[number].cluster
+        parent = self[run_number].cluster
         _check_action(action)
         if count == parent.trace.count(time):
             fork = parent.fork(at=float(time))
-            self.append(Branch(fork, parent=number, time=time, count=count))
+            self.append(Branch(fork, parent=run_number, time=time, count=count))
             try:
                 self.strike(len(self) - 1, action, args, options)
             except Exception:
@@ -137,7 +139,7 @@ class Branches(list[Branch]):
             fault = Fault(0.0, action, *args, when=last_shared, **_options_from_json(options))
             fork = parent.fork(at=last_shared, faults=[fault])
             fork.advance(fork.now, lambda: len(fork.trace) > count)
-            self.append(Branch(fork, parent=number, time=time, count=count))
+            self.append(Branch(fork, parent=run_number, time=time, count=count))
         self[-1].label = _fault_label(fork.faults[-1]) if fork.faults else action
         return len(self) - 1
 

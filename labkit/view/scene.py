@@ -113,7 +113,7 @@ class Scene:
 
     def sentence(self) -> str:
         """Describe the moment in words."""
-        parts = [f"{_counted(len(self.nodes), 'node')} at {self.time:.3f} s"]
+        parts = [f"{_count_with_noun(len(self.nodes), 'node')} at {self.time:.3f} s"]
         for node in self.leaders:
             term = "" if node.term is None else f" term {node.term}"
             parts.append(f"{node.id} leads{term}")
@@ -126,14 +126,14 @@ class Scene:
         if self.groups:
             parts.append(f"the network is partitioned: {sides(self.groups)}")
         if self.flights:
-            parts.append(f"{_counted(len(self.flights), 'message')} in flight")
+            parts.append(f"{_count_with_noun(len(self.flights), 'message')} in flight")
         if self.mark:
             prefix = "violated here: " if self.mark["kind"] == "violation" else ""
             parts.append(f"{prefix}{self.mark['label']}")
         return "; ".join(parts)
 
 
-def _counted(count: int, noun: str) -> str:
+def _count_with_noun(count: int, noun: str) -> str:
     return f"1 {noun}" if count == 1 else f"{count} {noun}s"
 
 
@@ -187,11 +187,14 @@ def _begins_step(events: Columns, seq: int) -> bool:
     return kinds[seq] in CAUSE_KINDS
 
 
-def _was_just_sent(events: Columns, drop: int) -> bool:
+def _was_just_sent(events: Columns, drop_seq: int) -> bool:
     """Return whether a dropped message was sent at the same instant."""
-    seq = drop - 1
-    while seq >= 0 and events["time"][seq] == events["time"][drop]:
-        if events["kind"][seq] in ("send", "duplicate") and events["id"][seq] == events["id"][drop]:
+    seq = drop_seq - 1
+    while seq >= 0 and events["time"][seq] == events["time"][drop_seq]:
+        if (
+            events["kind"][seq] in ("send", "duplicate")
+            and events["id"][seq] == events["id"][drop_seq]
+        ):
             return True
         seq -= 1
     return False
@@ -249,8 +252,8 @@ def _partition_after(events: Columns, count: int, nodes: list[str]) -> list[list
             groups = None
     if not groups:
         return None
-    unnamed = [node for node in nodes if not any(node in group for group in groups)]
-    return [*groups, unnamed] if unnamed else groups
+    unnamed_nodes = [node for node in nodes if not any(node in group for group in groups)]
+    return [*groups, unnamed_nodes] if unnamed_nodes else groups
 
 
 def _flights_after(document: dict[str, Any], count: int, time: float) -> list[DrawnFlight]:

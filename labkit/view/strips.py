@@ -98,14 +98,14 @@ class _Change(NamedTuple):
 
 def tally(trace: Trace) -> str:
     """Count the events of each kind, as in "12 messages, 1 crash"."""
-    counts: Counter[str] = Counter()
+    counts_by_kind: Counter[str] = Counter()
     for _, values in trace.raw():
-        counts.update(values[1::VALUES_PER_EVENT])
-    if not counts:
+        counts_by_kind.update(values[1::VALUES_PER_EVENT])
+    if not counts_by_kind:
         return "no events yet"
     parts = []
     for kind, (singular, plural) in NOUNS.items():
-        if count := counts[kind]:
+        if count := counts_by_kind[kind]:
             parts.append(f"{count:,} {singular if count == 1 else plural}")
     return ", ".join(parts) or "no messages"
 
@@ -131,13 +131,13 @@ def strips(trace: Trace) -> Markup:
             for start, end in _uptimes(node, changes, trace.now)
         ]
         row_data.append(
-            {"name": brief(node, MAX_NAME_LENGTH), "top": _top(row), "uptimes": uptimes}
+            {"name": brief(node, MAX_NAME_LENGTH), "top": _row_top(row), "uptimes": uptimes}
         )
 
     svg = markup(
         _SVG,
         width=WIDTH,
-        height=_top(len(rows)) + BOTTOM_MARGIN,
+        height=_row_top(len(rows)) + BOTTOM_MARGIN,
         left=left,
         right=WIDTH - RIGHT_MARGIN,
         bar_height=BAR_HEIGHT,
@@ -156,7 +156,7 @@ def strips(trace: Trace) -> Markup:
     return markup(_IMAGE, alt=description, width=WIDTH, data=data)
 
 
-def _top(row: int) -> int:
+def _row_top(row: int) -> int:
     return TOP_MARGIN + ROW_HEIGHT * row
 
 
@@ -189,14 +189,14 @@ def _activity_shapes(activity: Counter[tuple[int, int]], left: float, bin_width:
 
     There are thousands of bars, and they hold only numbers, so this does not use a template.
     """
-    busiest = max(activity.values(), default=1)
+    max_event_count = max(activity.values(), default=1)
     size = f'width="{bin_width - 0.8:.1f}" height="{BAR_HEIGHT}"'
     colour = ink(fill="blue")
     bars = []
     for (row, time_bin), count in sorted(activity.items()):
-        position = f'x="{left + time_bin * bin_width:.1f}" y="{_top(row) + 2}"'
+        position = f'x="{left + time_bin * bin_width:.1f}" y="{_row_top(row) + 2}"'
         # The square root keeps a quiet period visible next to a burst.
-        opacity = 0.25 + 0.75 * math.sqrt(count / busiest)
+        opacity = 0.25 + 0.75 * math.sqrt(count / max_event_count)
         bars.append(f'<rect {position} {size} opacity="{opacity:.2f}" {colour}/>')
     return "".join(bars)
 
@@ -229,7 +229,7 @@ def _place_signs(
         x = left + fault.time * pixels_per_second
         if x - last_x.get(row, -math.inf) >= MIN_SIGN_DISTANCE:
             last_x[row] = x
-            signs.append((x, _top(row), fault))
+            signs.append((x, _row_top(row), fault))
     return signs
 
 

@@ -82,8 +82,8 @@ def chosen(requested: Iterable[str] | None) -> list[str]:
 
     for index, name in enumerate(views):
         if name not in names():
-            similar = difflib.get_close_matches(str(name), names(), n=1)
-            suggestion = f" Did you mean {similar[0]!r}?" if similar else ""
+            similar_names = difflib.get_close_matches(str(name), names(), n=1)
+            suggestion = f" Did you mean {similar_names[0]!r}?" if similar_names else ""
             raise LabkitError(
                 f"there is no view {name!r}.{suggestion} The views are {', '.join(names())}"
             )

@@ -18,15 +18,19 @@ def last(trace: Trace, events: int) -> dict[str, Any]:
     if start <= 0:
         return trace.document()
 
-    earlier = _events_in_effect(trace.columns(0, start))
-    recent = trace.columns(start)
-    columns = {name: [event[name] for event in earlier] + recent[name] for name in COLUMNS}
-    omitted = start - len(earlier)
-    marks = [mark | {"seq": mark["seq"] - omitted} for mark in trace.marks if mark["seq"] >= start]
+    earlier_events = _events_in_effect(trace.columns(0, start))
+    recent_columns = trace.columns(start)
+    columns = {
+        name: [event[name] for event in earlier_events] + recent_columns[name] for name in COLUMNS
+    }
+    omitted_count = start - len(earlier_events)
+    marks = [
+        mark | {"seq": mark["seq"] - omitted_count} for mark in trace.marks if mark["seq"] >= start
+    ]
     return trace.header() | {
         "events": columns,
         "marks": marks,
-        "left_out": {"events": omitted, "until": recent["time"][0]},
+        "left_out": {"events": omitted_count, "until": recent_columns["time"][0]},
     }
 
 
@@ -38,53 +42,55 @@ def _events_in_effect(columns: dict[str, list[Any]]) -> list[dict[str, Any]]:
         event = {name: columns[name][seq] for name in COLUMNS}
         if event["kind"] in ("state", "disk"):
             # The event stands for all earlier ones of its kind. None means "deleted".
-            merged = values[event["kind"], event["node"]]
-            event["data"] = {name: value for name, value in merged.items() if value is not None}
+            merged_values = values[event["kind"], event["node"]]
+            event["data"] = {
+                name: value for name, value in merged_values.items() if value is not None
+            }
         events.append(event)
     return events
 
 
 def _seqs_in_effect(columns: dict[str, list[Any]]) -> list[int]:
     """Find the latest event about each subject, such as one timer, unless another has undone it."""
-    latest: dict[tuple[Any, ...], int] = {}  # the seq of the latest event, by subject
+    latest_seqs: dict[tuple[Any, ...], int] = {}  # the seq of the latest event, by subject
     rows = zip(columns["kind"], columns["node"], columns["id"], strict=True)
     for seq, (kind, node, id) in enumerate(rows):
         if kind in ("send", "duplicate"):
-            latest["flight", id] = seq
+            latest_seqs["flight", id] = seq
         elif kind in ("deliver", "drop"):
-            latest.pop(("flight", id), None)
-            latest.pop(("wait", id), None)
+            latest_seqs.pop(("flight", id), None)
+            latest_seqs.pop(("wait", id), None)
         elif kind in ("wait", "retime"):
-            latest["wait", id] = seq
+            latest_seqs["wait", id] = seq
         elif kind in ("partition", "heal"):
-            latest["partition",] = seq
+            latest_seqs["partition",] = seq
         elif kind in ("link", "add", "remove"):
-            latest[kind, seq] = seq  # these add up, so all are kept
+            latest_seqs[kind, seq] = seq  # these add up, so all are kept
         else:
-            _record_node_event(latest, seq, kind, node, id)
-    return sorted(latest.values())
+            _record_node_event(latest_seqs, seq, kind, node, id)
+    return sorted(latest_seqs.values())
 
 
 def _record_node_event(
-    latest: dict[tuple[Any, ...], int], seq: int, kind: str, node: str, id: Any
+    latest_seqs: dict[tuple[Any, ...], int], seq: int, kind: str, node: str, id: Any
 ) -> None:
     if kind == "set":
-        latest["timer", node, id] = seq
+        latest_seqs["timer", node, id] = seq
     elif kind in ("timer", "cancel"):
-        latest.pop(("timer", node, id), None)
+        latest_seqs.pop(("timer", node, id), None)
     elif kind in ("pause", "resume"):
-        latest["pause", node] = seq
+        latest_seqs["pause", node] = seq
     elif kind in ("state", "disk", "slow", "clock", "faulty", "error"):
-        latest[kind, node] = seq
+        latest_seqs[kind, node] = seq
     elif kind == "start":
-        latest["start", node] = seq
+        latest_seqs["start", node] = seq
         for undone_kind in ("crash", "error", "state"):
-            latest.pop((undone_kind, node), None)
+            latest_seqs.pop((undone_kind, node), None)
     elif kind == "crash":
-        latest["crash", node] = seq
-        timers = [subject for subject in latest if subject[:2] == ("timer", node)]
+        latest_seqs["crash", node] = seq
+        timers = [subject for subject in latest_seqs if subject[:2] == ("timer", node)]
         for timer in timers:
-            del latest[timer]
+            del latest_seqs[timer]
 
 
 def _merged_values(columns: dict[str, list[Any]]) -> dict[tuple[str, str], dict[str, Any]]:

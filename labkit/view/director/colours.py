@@ -14,7 +14,8 @@ from labkit.view.director.templates import Phrase, short
 # Red means that something is wrong, so it is never chosen automatically.
 AUTOMATIC_COLOURS = ("green", "amber", "pink", "blue", "violet")
 COLOURS = (*AUTOMATIC_COLOURS, "red")
-# A flag or a word is coloured by its value: we remember the initial one and one for each colour.
+# A bool or str attribute is coloured by its value. We remember its initial value, and one more for
+# each colour.
 MAX_COLOURED_VALUES = 1 + len(AUTOMATIC_COLOURS)
 # For any other attribute, two values are enough to know that it has changed.
 MAX_OTHER_VALUES = 2
@@ -26,19 +27,19 @@ class AttributeRanking:
     """Ranks the public attributes of a program by how much they tell about a run.
 
     The one that the animation or the node's class names comes first. Then come those that change,
-    flags and words before numbers and collections. The best one is a node's *main attribute*.
+    bools and strings before numbers and collections. The best one is a node's *main attribute*.
     """
 
     def __init__(self, run: RunState, watched: str | None):
         self._run = run
-        self._watched = watched
+        self._watched_attribute = watched
         # The first distinct values of each attribute, in order of appearance.
-        self._values: dict[str, list[Any]] = defaultdict(list)
+        self._first_values: dict[str, list[Any]] = defaultdict(list)
 
     def read(self, step: Step) -> None:
         """Remember the values that a step assigns."""
         for name, value in step.changed.items():
-            values = self._values[name]
+            values = self._first_values[name]
             limit = MAX_COLOURED_VALUES if isinstance(value, str | bool) else MAX_OTHER_VALUES
             if len(values) < limit and value not in values:
                 values.append(plain(value))
@@ -47,17 +48,21 @@ class AttributeRanking:
         """Describe how to draw a node's main attribute. Its first values determine the colours."""
         state = self._run.state.get(node, {})
         # The role is drawn anyway.
-        names = [name for name in state if name != "role" or name == self._watched]
-        best = max(names, key=lambda name: self._rank(node, name), default=None)
-        if not best:
+        names = [name for name in state if name != "role" or name == self._watched_attribute]
+        main_attribute = max(names, key=lambda name: self._rank(node, name), default=None)
+        if not main_attribute:
             return None
-        return {"kind": "text", "of": best, "values": list(self._values[best])}
+        return {
+            "kind": "text",
+            "of": main_attribute,
+            "values": list(self._first_values[main_attribute]),
+        }
 
     def _rank(self, node: str, name: str) -> tuple[bool, ...]:
         drawn = self._run.drawn.get(node, {})
-        values = self._values[name]
+        values = self._first_values[name]
         return (
-            name == self._watched,
+            name == self._watched_attribute,
             name == drawn.get("label"),
             name == drawn.get("badge"),
             len(values) > 1,

@@ -26,7 +26,7 @@ class DefaultNarrator(Narrator):
 
     def __init__(self, run: RunState, others: Collection[Narrator]):
         super().__init__(run)
-        self._others = others
+        self._other_narrators = others
 
     def tell(self, step: Step) -> Iterable[Caption]:
         if step.time == 0.0 and step.kind in _SETUP_KINDS:
@@ -34,7 +34,7 @@ class DefaultNarrator(Narrator):
         if step.kind in _CAPTIONERS:
             return _CAPTIONERS[step.kind](step)
         if step.notes:
-            why = _cause(step) if step.flight or step.kind == "timer" else ()
+            why = _describe_cause(step) if step.flight or step.kind == "timer" else ()
             return [
                 Caption(("{}: {}", step.node, _as_sentence(note)), why, [step.node])
                 for note in step.notes
@@ -47,7 +47,11 @@ class DefaultNarrator(Narrator):
             return ()
         effect = _describe_change(name, step.before.get(name), step.changed[name])
         caption = Caption(
-            _cause(step), why=effect, nodes=[step.node], weight=DETAIL, key=f"{name} {effect[0]}"
+            _describe_cause(step),
+            why=effect,
+            nodes=[step.node],
+            weight=DETAIL,
+            key=f"{name} {effect[0]}",
         )
         return [with_cause(step, caption)]
 
@@ -80,8 +84,8 @@ class DefaultNarrator(Narrator):
         """
         state = self.run.state.get(node, {})
         drawn = self.run.drawn.get(node, {})
-        preferred = [name for purpose, name in drawn.items() if purpose in ("label", "badge")]
-        for name in [*preferred, *state]:
+        preferred_names = [name for purpose, name in drawn.items() if purpose in ("label", "badge")]
+        for name in [*preferred_names, *state]:
             if name in state and name != "role":
                 return {"kind": "text", "of": name}
         return None
@@ -92,7 +96,9 @@ class DefaultNarrator(Narrator):
         One that the class names in `drawn` is preferred, then one that is not a number.
         """
         drawn = self.run.drawn.get(step.node, {})
-        minor = {name for narrator in self._others if narrator.known for name in narrator.minor}
+        minor = {
+            name for narrator in self._other_narrators if narrator.known for name in narrator.minor
+        }
         names = [name for name in step.changed if name not in minor]
         for purpose in ("label", "badge", "role"):
             if drawn.get(purpose) in names:
@@ -138,7 +144,7 @@ def message_label(message: Mapping[str, Any]) -> str:
     return f"{name} ({text})" if isinstance(subject, str) else f"{name} {text}"
 
 
-def _cause(step: Step) -> Phrase:
+def _describe_cause(step: Step) -> Phrase:
     """Say what made a node take a step."""
     if step.flight is not None:
         return "{} receives {} from {}.", step.node, message_label(step.message), step.sender
@@ -191,14 +197,14 @@ def _fault_chapter(step: Step, template: str, why: str = "", weight: int = STEP)
     return [Caption(words, reason, nodes, weight=weight, kind="fault", chapter=words)]
 
 
-def _start(step: Step) -> Sequence[Caption]:
+def _caption_start(step: Step) -> Sequence[Caption]:
     boot_count = step.data
     if boot_count is None or boot_count <= 1:
         return ()
     return _fault_chapter(step, "{} restarts.", "Only the data on its disk has survived.", HEADLINE)
 
 
-def _crash(step: Step) -> Sequence[Caption]:
+def _caption_crash(step: Step) -> Sequence[Caption]:
     if step.data == "removed":
         return ()  # the "remove" step that follows has a caption
     template = "{} crashes with an error." if step.data == "error" else "{} crashes."
@@ -207,7 +213,7 @@ def _crash(step: Step) -> Sequence[Caption]:
     return [caption]
 
 
-def _add(step: Step) -> Sequence[Caption]:
+def _caption_add(step: Step) -> Sequence[Caption]:
     twin = step.data
     if twin is None:
         why = "The other nodes do not know about it yet."
@@ -224,7 +230,7 @@ def _add(step: Step) -> Sequence[Caption]:
     return [caption]
 
 
-def _remove(step: Step) -> Sequence[Caption]:
+def _caption_remove(step: Step) -> Sequence[Caption]:
     why = "Its disk is removed with it."
     return _fault_chapter(step, "{} is removed from the cluster.", why, HEADLINE)
 
@@ -239,7 +245,7 @@ _DROP_REASONS = {
 }
 
 
-def _drop(step: Step) -> Sequence[Caption]:
+def _caption_drop(step: Step) -> Sequence[Caption]:
     reason = step.data
     receivers = list(dict.fromkeys(flight.receiver for flight in step.sent))
     if len(step.sent) > 1:
@@ -258,7 +264,7 @@ def _drop(step: Step) -> Sequence[Caption]:
     return [with_cause(step, caption)]
 
 
-def _partition(step: Step) -> Sequence[Caption]:
+def _caption_partition(step: Step) -> Sequence[Caption]:
     *_, groups = step.data
     if len(groups) == 2:
         words: Phrase = ("A partition separates {} from {}.", list(groups[0]), list(groups[1]))
@@ -275,16 +281,16 @@ def _partition(step: Step) -> Sequence[Caption]:
     return [caption]
 
 
-def _heal(step: Step) -> Sequence[Caption]:
+def _caption_heal(step: Step) -> Sequence[Caption]:
     why = "All nodes can reach each other again."
     return _fault_chapter(step, "The network heals.", why, HEADLINE)
 
 
-def _pause(step: Step) -> Sequence[Caption]:
+def _caption_pause(step: Step) -> Sequence[Caption]:
     return _fault_chapter(step, "{} pauses.", "Messages to it are queued until it resumes.")
 
 
-def _resume(step: Step) -> Sequence[Caption]:
+def _caption_resume(step: Step) -> Sequence[Caption]:
     return _fault_chapter(step, "{} resumes.", "It now handles the messages that were waiting.")
 
 
@@ -300,7 +306,7 @@ _LINK_EFFECTS = {
 }
 
 
-def _link(step: Step) -> Sequence[Caption]:
+def _caption_link(step: Step) -> Sequence[Caption]:
     source, target, _, settings = step.data
     if "schedule" in settings:
         return ()
@@ -335,7 +341,7 @@ def _format_latency(latency: Any) -> str:
     return " to ".join(duration(bound) if is_number(bound) else short(bound) for bound in bounds)
 
 
-def _slow(step: Step) -> Sequence[Caption]:
+def _caption_slow(step: Step) -> Sequence[Caption]:
     seconds = step.data["seconds"]
     if seconds is None:
         words = ("{} is back to normal speed.", step.node)
@@ -346,7 +352,7 @@ def _slow(step: Step) -> Sequence[Caption]:
     return [Caption(words, why, [step.node], kind="fault")]
 
 
-def _clock(step: Step) -> Sequence[Caption]:
+def _caption_clock(step: Step) -> Sequence[Caption]:
     rate = step.data.get("rate", 1)
     offset = float(step.data.get("offset") or 0.0)
     jump = float(step.data.get("jump") or 0.0)
@@ -362,21 +368,21 @@ def _clock(step: Step) -> Sequence[Caption]:
     return [Caption(words, why, [step.node], kind="fault")]
 
 
-def _faulty(step: Step) -> Sequence[Caption]:
+def _caption_faulty(step: Step) -> Sequence[Caption]:
     return _fault_chapter(step, "{}'s disk fault settings change.")
 
 
-def _damage(step: Step) -> Sequence[Caption]:
+def _caption_damage(step: Step) -> Sequence[Caption]:
     if step.data["how"] == "wiped":
         return _fault_chapter(step, "{} loses its disk.")
     return _fault_chapter(step, "{}'s disk is corrupted.")
 
 
-def _error(step: Step) -> Sequence[Caption]:
+def _caption_error(step: Step) -> Sequence[Caption]:
     return ()  # the "crash" step that follows has a caption
 
 
-def _invoke(step: Step) -> Sequence[Caption]:
+def _caption_invoke(step: Step) -> Sequence[Caption]:
     server, _ = step.data
     request = "something"
     labels = {}
@@ -387,35 +393,35 @@ def _invoke(step: Step) -> Sequence[Caption]:
     return [Caption(words, nodes=[step.node, server], labels=labels)]
 
 
-def _ok(step: Step) -> Sequence[Caption]:
+def _caption_ok(step: Step) -> Sequence[Caption]:
     if step.flight is None:
         return ()
     words = ("{} receives the reply {}.", step.node, message_label(step.message))
     return [with_cause(step, Caption(words, nodes=[step.node, step.sender], weight=DETAIL))]
 
 
-def _info(step: Step) -> Sequence[Caption]:
+def _caption_info(step: Step) -> Sequence[Caption]:
     why = ("The request may or may not have taken effect: {}.", short(step.data, 60))
     return [Caption(("{} receives no reply.", step.node), why, [step.node])]
 
 
 _CAPTIONERS: dict[str, Callable[[Step], Sequence[Caption]]] = {
-    "start": _start,
-    "crash": _crash,
-    "add": _add,
-    "remove": _remove,
-    "drop": _drop,
-    "partition": _partition,
-    "heal": _heal,
-    "pause": _pause,
-    "resume": _resume,
-    "link": _link,
-    "slow": _slow,
-    "clock": _clock,
-    "faulty": _faulty,
-    "damage": _damage,
-    "error": _error,
-    "invoke": _invoke,
-    "ok": _ok,
-    "info": _info,
+    "start": _caption_start,
+    "crash": _caption_crash,
+    "add": _caption_add,
+    "remove": _caption_remove,
+    "drop": _caption_drop,
+    "partition": _caption_partition,
+    "heal": _caption_heal,
+    "pause": _caption_pause,
+    "resume": _caption_resume,
+    "link": _caption_link,
+    "slow": _caption_slow,
+    "clock": _caption_clock,
+    "faulty": _caption_faulty,
+    "damage": _caption_damage,
+    "error": _caption_error,
+    "invoke": _caption_invoke,
+    "ok": _caption_ok,
+    "info": _caption_info,
 }

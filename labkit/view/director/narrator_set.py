@@ -65,7 +65,7 @@ class NarratorSet:
             try:
                 self.active.append(narrator_class(run))
             except Exception as error:
-                self._report(narrator_class, error)
+                self._report_failure(narrator_class, error)
 
     def matching(self, node: str | None) -> list[Narrator]:
         """Return the narrators that recognize a node.
@@ -145,10 +145,10 @@ class NarratorSet:
             if narrator in self.active:
                 self.active.remove(narrator)
                 self._prune_matches()
-                self._report(type(narrator), error)
+                self._report_failure(type(narrator), error)
             return None
 
-    def _report(self, narrator_class: type[Narrator], error: Exception) -> None:
+    def _report_failure(self, narrator_class: type[Narrator], error: Exception) -> None:
         """Report an exception at the last line of the narrator's own module that was running."""
         module_name = narrator_class.__module__
         last_line = 0

@@ -34,7 +34,7 @@ MAX_BUSY_GAP_SECONDS = 2 * MIN_CAPTION_SECONDS
 # Virtual seconds. Captions of the same instant are this far apart, so that each has a period.
 EPSILON = 1e-5
 # A caption waits at most this long for the messages of its step to arrive.
-MAX_HOLD = 0.1
+MAX_HOLD_SECONDS = 0.1
 
 # These are multiples of the typical latency, so that they suit fast and slow networks alike.
 # A step within a round trip of the open caption belongs to the same exchange of messages.
@@ -79,21 +79,21 @@ class RepetitionLimit:
 
     def __init__(self) -> None:
         self._times_shown: Counter[str] = Counter()
-        self._last_shown: dict[str, float] = {}  # in real seconds of playing time
+        self._last_shown_at: dict[str, float] = {}  # in real seconds of playing time
         self._fault_keys: set[str] = set()
 
-    def reached(self, key: str, weight: int, playing_time: float) -> bool:
+    def is_reached(self, key: str, weight: int, playing_time: float) -> bool:
         """Return whether to skip this caption for now. Each break is longer than the last."""
         breaks_so_far = self._times_shown[key] - REPEATS_BEFORE_BREAK[weight]
         if breaks_so_far < 0:
             return False
         break_seconds = FIRST_BREAK_SECONDS[weight] * (breaks_so_far + 1)
-        return playing_time - self._last_shown[key] < break_seconds
+        return playing_time - self._last_shown_at[key] < break_seconds
 
     def record(self, key: str, playing_time: float, is_fault: bool) -> bool:
         """Count a caption as shown, and return whether this is the first time."""
         self._times_shown[key] += 1
-        self._last_shown[key] = playing_time
+        self._last_shown_at[key] = playing_time
         if is_fault:
             self._fault_keys.add(key)
             if self._times_shown[key] <= FAULTS_THAT_RESET_COUNTS:
@@ -135,7 +135,7 @@ class Pacing:
         )
         self._arrivals = arrivals
         self._message_names = message_names
-        self._votes = votes
+        self._current_votes = votes
         self._repetitions = RepetitionLimit()
         self._chapter: Phrase = ()
 
@@ -143,12 +143,12 @@ class Pacing:
         self._final_until = start
         self._playing_time = 0.0
 
-        self._open: CaptionData | None = None
+        self._open_caption: CaptionData | None = None
         self._open_key_and_time = ("", -1.0)
         self._open_is_new = False  # whether its template is shown for the first time
         self._hold_until = 0.0  # the open caption stays at least until this virtual time
 
-        self._skipped = 0  # captions since the last final one
+        self._skipped_count = 0  # captions since the last final one
         self._gaps_split = 0
         # The summaries that narrators passed to `labels_only`, with their times.
         self._summaries: deque[tuple[float, Phrase]] = deque(maxlen=RECENT_SUMMARIES)
@@ -156,33 +156,41 @@ class Pacing:
         self._recent_flights: deque[tuple[float, float]] = deque(maxlen=RECENT_FLIGHTS)
         self._typical_latency = 0.0
 
-    def add(self, caption: Caption, time: float, cause_sent: float | None, last_due: float) -> None:
+    def add(
+        self, caption: Caption, time: float, cause_sent_at: float | None, last_due: float
+    ) -> None:
         """Show or skip the caption of a step.
 
         Args:
             caption: The caption.
             time: The virtual time of the step.
-            cause_sent: When the message that caused the step was sent, if there is one.
+            cause_sent_at: When the message that caused the step was sent, if there is one.
             last_due: When the last of the messages that the step sent will arrive.
         """
-        if cause_sent is not None and (caption.weight > LABELS_ONLY or caption.since is not None):
-            self._recent_flights.append((cause_sent, time))
+        if cause_sent_at is not None and (
+            caption.weight > LABELS_ONLY or caption.since is not None
+        ):
+            self._recent_flights.append((cause_sent_at, time))
 
         if caption.weight == LABELS_ONLY:
             self._add_labels_only(caption, time, last_due)
             return
         key = caption.key or caption.words[0]
-        if caption.many and self._open is not None and (key, time) == self._open_key_and_time:
+        if (
+            caption.many
+            and self._open_caption is not None
+            and (key, time) == self._open_key_and_time
+        ):
             self._merge_into_open(caption)
             return
-        if self._repetitions.reached(key, caption.weight, self._playing_time):
+        if self._repetitions.is_reached(key, caption.weight, self._playing_time):
             self._add_repetition(caption, time, last_due)
             return
 
-        start = self._choose_start(caption, time, cause_sent)
+        start = self._choose_start(caption, time, cause_sent_at)
         follows_gap = self._finalize(start)
-        self._open = _caption_data(caption, start, time, self._votes())
-        self._assign_chapter(self._open, caption, follows_gap)
+        self._open_caption = _caption_data(caption, start, time, self._current_votes())
+        self._assign_chapter(self._open_caption, caption, follows_gap)
         self._open_key_and_time = (key, time)
         self._open_is_new = self._repetitions.record(
             key, self._playing_time, is_fault=caption.kind == "fault"
@@ -190,11 +198,11 @@ class Pacing:
         if not self.captions and not caption.labels and last_due <= time:
             self._hold_until = math.inf  # an opening caption stays until something happens
         else:
-            self._hold_until = max(start, time, min(last_due, time + MAX_HOLD))
+            self._hold_until = max(start, time, min(last_due, time + MAX_HOLD_SECONDS))
 
     def tail(self, now: float) -> list[CaptionData]:
         """Return the captions that are not final yet, as they would be if the run ended now."""
-        if now <= self._final_until and self._open is None:
+        if now <= self._final_until and self._open_caption is None:
             return []
         return self._pending_captions(max(now, self._earliest_start()))
 
@@ -217,29 +225,29 @@ class Pacing:
 
     def _add_later_votes(self, time: float) -> None:
         """Record the votes that arrive while the open caption is on the screen."""
-        if self._open is None or "votes" not in self._open:
+        if self._open_caption is None or "votes" not in self._open_caption:
             return
-        for node, (voters, _) in self._votes().items():
-            tally = self._open["votes"].get(node)
+        for node, (voters, _) in self._current_votes().items():
+            tally = self._open_caption["votes"].get(node)
             if tally is None:
                 continue
-            counted = [*tally["from"], *(voter for voter, _ in tally.get("later", ()))]
-            new_votes = [[voter, time] for voter in voters if voter not in counted]
+            counted_voters = [*tally["from"], *(voter for voter, _ in tally.get("later", ()))]
+            new_votes = [[voter, time] for voter in voters if voter not in counted_voters]
             if new_votes:
                 tally.setdefault("later", []).extend(new_votes)
 
-    def _choose_start(self, caption: Caption, time: float, cause_sent: float | None) -> float:
+    def _choose_start(self, caption: Caption, time: float, cause_sent_at: float | None) -> float:
         """Return when a caption begins, so that the flight of its cause is not lost in a gap."""
-        requested = time if caption.since is None else caption.since
-        start = max(requested, self._earliest_start())
-        if cause_sent is None:
+        requested_start = time if caption.since is None else caption.since
+        start = max(requested_start, self._earliest_start())
+        if cause_sent_at is None:
             return start
 
-        self._record_latency(time - cause_sent)
+        self._record_latency(time - cause_sent_at)
         if start - self._hold_until <= SAME_EXCHANGE_LATENCIES * self._typical_latency:
             self._hold_until = start  # the open caption stays during the flight
-        elif self._open is not None:
-            start = max(min(cause_sent, start), self._earliest_start())
+        elif self._open_caption is not None:
+            start = max(min(cause_sent_at, start), self._earliest_start())
         return start
 
     def _record_latency(self, latency: float) -> None:
@@ -250,8 +258,8 @@ class Pacing:
 
     def _count_skipped(self, time: float) -> None:
         """Count a skipped caption. Split a long gap now and then, so that it shows progress."""
-        self._skipped += 1
-        if self._skipped >= SKIPS_PER_SUMMARY * (self._gaps_split + 1):
+        self._skipped_count += 1
+        if self._skipped_count >= SKIPS_PER_SUMMARY * (self._gaps_split + 1):
             self._gaps_split += 1
             self._finalize(max(time, self._earliest_start()) + EPSILON)
 
@@ -262,17 +270,17 @@ class Pacing:
             False if no caption is open, or if the open one belongs to an earlier exchange.
         """
         exchange_end = self._hold_until + SAME_EXCHANGE_LATENCIES * self._typical_latency
-        if self._open is None or time > exchange_end:
+        if self._open_caption is None or time > exchange_end:
             return False
-        longest_hold = self._open["from"] + 2 * MAX_HOLD
+        longest_hold = self._open_caption["from"] + 2 * MAX_HOLD_SECONDS
         self._hold_until = max(self._hold_until, min(last_due, longest_hold))
-        if caption.labels and len(self._open.get("messages", ())) < MAX_LABELS:
-            self._open.setdefault("messages", []).extend(_label_pairs(caption))
+        if caption.labels and len(self._open_caption.get("messages", ())) < MAX_LABELS:
+            self._open_caption.setdefault("messages", []).extend(_label_pairs(caption))
         return True
 
     def _merge_into_open(self, caption: Caption) -> None:
         """Extend the open caption to another node that does the same at the same instant."""
-        merged = self._open
+        merged = self._open_caption
         assert merged is not None
         subjects = merged["words"][1]
         if not isinstance(subjects, list):
@@ -304,25 +312,25 @@ class Pacing:
 
     def _earliest_start(self) -> float:
         """Return the earliest virtual time at which the next caption may begin."""
-        if self._open is None:
+        if self._open_caption is None:
             return self._final_until
-        return float(max(self._final_until, self._open.get("at", 0.0))) + EPSILON
+        return float(max(self._final_until, self._open_caption.get("at", 0.0))) + EPSILON
 
     def _finalize(self, end: float) -> bool:
         """Make the captions up to `end` final, and return whether the last one is a gap."""
-        pending = self._pending_captions(end)
-        self.captions += pending
-        self._playing_time += sum(caption["seconds"] for caption in pending)
+        pending_captions = self._pending_captions(end)
+        self.captions += pending_captions
+        self._playing_time += sum(caption["seconds"] for caption in pending_captions)
         self._final_until = end
-        self._open = None
-        self._skipped = 0
+        self._open_caption = None
+        self._skipped_count = 0
         self._arrivals.forget(end)
-        return bool(pending) and pending[-1]["kind"] in ("quiet", "same")
+        return bool(pending_captions) and pending_captions[-1]["kind"] in ("quiet", "same")
 
     def _pending_captions(self, end: float) -> list[CaptionData]:
         """Return the captions after the final ones, up to `end`: the open one, and a gap."""
         start = self._final_until
-        if self._open is None:
+        if self._open_caption is None:
             return [self._gap_caption(start, end)] if start < end else []
 
         open_end = min(max(self._hold_until, self._earliest_start()), end)
@@ -331,7 +339,7 @@ class Pacing:
         )
         if end - open_end <= negligible_gap:
             open_end = end
-        caption = self._open | {"to": open_end} | self._timing(self._open, open_end)
+        caption = self._open_caption | {"to": open_end} | self._timing(self._open_caption, open_end)
         if open_end == end:
             return [caption]
 
@@ -357,10 +365,10 @@ class Pacing:
         if self._open_is_new:
             text = say(caption["words"]) + say(caption.get("why", ()))
             seconds += READING_SECONDS_PER_CHARACTER * len(text)
-        for sent, arrived in self._recent_flights:
-            fraction_in_flight = _overlap(sent, arrived, start, end) / (end - start)
-            if fraction_in_flight > 0 and arrived <= end + EPSILON:
-                missing_seconds = MIN_FLIGHT_SECONDS - self._seconds_played(sent, arrived)
+        for sent_at, arrived_at in self._recent_flights:
+            fraction_in_flight = _overlap(sent_at, arrived_at, start, end) / (end - start)
+            if fraction_in_flight > 0 and arrived_at <= end + EPSILON:
+                missing_seconds = MIN_FLIGHT_SECONDS - self._seconds_played(sent_at, arrived_at)
                 seconds = max(seconds, missing_seconds / fraction_in_flight)
         return round(min(seconds, MAX_CAPTION_SECONDS), 2)
 
@@ -374,8 +382,8 @@ class Pacing:
 
     def _gap_caption(self, start: float, end: float) -> CaptionData:
         """Summarize a period of silence, of messages that change nothing, or of skipped steps."""
-        if self._skipped:
-            extra_seconds = SECONDS_PER_SKIPPED_CAPTION * self._skipped
+        if self._skipped_count:
+            extra_seconds = SECONDS_PER_SKIPPED_CAPTION * self._skipped_count
             seconds = min(MAX_QUIET_GAP_SECONDS + extra_seconds, MAX_BUSY_GAP_SECONDS)
         else:
             seconds = min(MIN_GAP_SECONDS + end - start, MAX_QUIET_GAP_SECONDS)
@@ -392,7 +400,7 @@ class Pacing:
         has_changes = self.last_change > start
         traffic = self._describe_traffic(arrivals, span, has_changes)
         if has_changes and self._outdates_previous_caption(start, end):
-            if self._skipped:
+            if self._skipped_count:
                 headline = "Similar steps follow for {}."
             else:
                 headline = "The animation skips ahead by {}."
@@ -415,21 +423,21 @@ class Pacing:
 
     def _describe_traffic(self, arrivals: Counter[Any], span: str, has_changes: bool) -> list[Any]:
         """Return a phrase about the messages of a gap, which is empty if none is worth naming."""
-        counts: Counter[str] = Counter()
+        counts_by_name: Counter[str] = Counter()
         for message_type, count in arrivals.items():
-            counts[self._message_names.get(message_type, "message")] += count
-        del counts[""]  # the classes that a narrator omits from summaries
-        if not counts:
+            counts_by_name[self._message_names.get(message_type, "message")] += count
+        del counts_by_name[""]  # the classes that a narrator omits from summaries
+        if not counts_by_name:
             return []
 
-        names = [name for name, _ in counts.most_common(MAX_NAMED_MESSAGE_CLASSES)]
-        if len(counts) > MAX_NAMED_MESSAGE_CLASSES:
+        names = [name for name, _ in counts_by_name.most_common(MAX_NAMED_MESSAGE_CLASSES)]
+        if len(counts_by_name) > MAX_NAMED_MESSAGE_CLASSES:
             names.append("others")
         if has_changes:
             template = "In {}, the nodes exchange {} message(s) ({})."
         else:
             template = "For {}, nothing changes. The nodes exchange {} message(s) ({})."
-        return [template, span, counts.total(), names]
+        return [template, span, counts_by_name.total(), names]
 
     def _outdates_previous_caption(self, start: float, end: float) -> bool:
         """Return whether a gap is so long and eventful that the previous caption must go."""

@@ -31,7 +31,7 @@ class Arrivals:
         self.times: list[float] = []
         self.types: list[Any] = []
         # The previous result of `between`, its start time, and the index at which it stopped.
-        self._counts: Counter[Any] = Counter()
+        self._counts_by_type: Counter[Any] = Counter()
         self._counted_from: float | None = None
         self._next_index = 0
 
@@ -41,13 +41,13 @@ class Arrivals:
         If only `end` has grown since the last call, this continues the previous count.
         """
         if start != self._counted_from:
-            self._counts = Counter()
+            self._counts_by_type = Counter()
             self._counted_from = start
             self._next_index = bisect_left(self.times, start)
         stop = bisect_left(self.times, end, self._next_index)
-        self._counts.update(self.types[self._next_index : stop])
+        self._counts_by_type.update(self.types[self._next_index : stop])
         self._next_index = stop
-        return self._counts
+        return self._counts_by_type
 
     def forget(self, end: float) -> None:
         """Discard the arrivals before `end`."""
@@ -70,7 +70,7 @@ class Losses:
     def __init__(self) -> None:
         self.count = 0
         # A heap of the time at which a loss is seen, the message's id, and the key of its group.
-        self._pending: list[tuple[float, int, tuple[Any, ...]]] = []
+        self._pending_losses: list[tuple[float, int, tuple[Any, ...]]] = []
         self._groups: dict[tuple[Any, ...], list[tuple[float, SendRecord]]] = {}
 
     def add(self, flight: SendRecord, time: float, reason: str) -> None:
@@ -82,12 +82,12 @@ class Losses:
             seen_at = (time + flight.due) / 2
         key = (flight.sender, reason, time, flight.name)
         self._groups.setdefault(key, []).append((seen_at, flight))
-        heappush(self._pending, (seen_at, flight.id, key))
+        heappush(self._pending_losses, (seen_at, flight.id, key))
 
     def until(self, time: float) -> Iterator[Step]:
         """Yield the remaining steps up to a time. Each happens when its last loss is seen."""
-        while self._pending and self._pending[0][0] <= time:
-            seen_at, message_id, key = heappop(self._pending)
+        while self._pending_losses and self._pending_losses[0][0] <= time:
+            seen_at, message_id, key = heappop(self._pending_losses)
             last_of_group = max((when, flight.id) for when, flight in self._groups[key])
             if (seen_at, message_id) != last_of_group:
                 continue
@@ -151,7 +151,7 @@ class StepReader:
         step_kind = ""
         step_node: Any = None
         step_data = None
-        arrived: _RawFlight | None = None
+        arrived_flight: _RawFlight | None = None
         sent: list[_RawFlight] = []
         before: dict[str, Any] = {}
         changed: dict[str, Any] = {}
@@ -167,7 +167,7 @@ class StepReader:
                 time=step_time,
                 kind=step_kind,
                 node=step_node,
-                flight=None if arrived is None else self._send_record(arrived),
+                flight=None if arrived_flight is None else self._send_record(arrived_flight),
                 data=data,
                 before=before,
                 changed=changed,
@@ -200,7 +200,7 @@ class StepReader:
                 # A response without a cause means that a coroutine woke up by itself.
                 step_kind = "own" if is_response else kind
                 step_data = None if is_response else data
-                arrived = None
+                arrived_flight = None
                 sent = []
 
             if kind == "send":
@@ -213,10 +213,10 @@ class StepReader:
                     wanted_by_type[message_type] = self._is_wanted(message_type, record)
                 is_relevant = is_relevant or wanted_by_type[message_type]
             elif kind == "deliver":
-                arrived = in_flight.pop(id, None)
-                if arrived is None:
+                arrived_flight = in_flight.pop(id, None)
+                if arrived_flight is None:
                     continue
-                message = arrived[-1]
+                message = arrived_flight[-1]
                 message_type = message.get("$") if type(message) is dict else type(message)
                 heard[node, peer] = time
                 arrivals.times.append(time)

@@ -44,7 +44,7 @@ class Director:
         self._focus = focus or Focus()
         self._run = RunState(trace.members(ClusterState()), trace.drawn)
         self._narrators = NarratorSet(self._run)
-        self._default = DefaultNarrator(self._run, self._narrators.active)
+        self._default_narrator = DefaultNarrator(self._run, self._narrators.active)
 
         watch = self._focus.watch
         self._ranking = AttributeRanking(self._run, watch if isinstance(watch, str) else None)
@@ -56,7 +56,7 @@ class Director:
         self._message_names: dict[Any, str] = {}  # by class, for summaries
         self._reader = StepReader(trace, self._run, self._register_message_type)
         self._pacing = Pacing(
-            self._reader.arrivals, self._message_names, self._votes, self._focus.start
+            self._reader.arrivals, self._message_names, self._collect_votes, self._focus.start
         )
 
     def since(self, have: int = 0) -> dict[str, Any]:
@@ -75,10 +75,10 @@ class Director:
         """
         for step in self._reader.steps():
             for loss in self._reader.losses.until(step.time):
-                self._read(loss)
-            self._read(step)
+                self._read_step(loss)
+            self._read_step(step)
         for loss in self._reader.losses.until(self._trace.now):
-            self._read(loss)
+            self._read_step(loss)
         self._caption_marks(before=math.inf)
 
         tail = self._pacing.tail(max(self._trace.now, self._run.time))
@@ -96,9 +96,9 @@ class Director:
     def summary(self) -> list[list[Any]]:
         """Return the default outcome as phrases: the main attribute's values, and the losses."""
         phrases = self._ranking.summary(self.carries())
-        lost = self._reader.losses.count
-        if phrases and lost:
-            phrases.append(("The network dropped {} message(s).", lost))
+        lost_count = self._reader.losses.count
+        if phrases and lost_count:
+            phrases.append(("The network dropped {} message(s).", lost_count))
         return [list(phrase) for phrase in phrases]
 
     def carries(self) -> dict[str, Any]:
@@ -107,7 +107,7 @@ class Director:
             self._drawings[node] = self._choose_drawing(node) or {}
         return {node: drawing for node, drawing in self._drawings.items() if drawing}
 
-    def _read(self, step: Step) -> None:
+    def _read_step(self, step: Step) -> None:
         self._caption_marks(before=step.time)
         self._run.time = step.time
         self._narrators.check_types(step)
@@ -158,7 +158,7 @@ class Director:
                 kind="violation" if mark["kind"] == "violation" else "step",
                 chapter=words,
             )
-            self._pacing.add(caption, mark["time"], cause_sent=None, last_due=0.0)
+            self._pacing.add(caption, mark["time"], cause_sent_at=None, last_due=0.0)
 
     def _choose_drawing(self, node: str) -> dict[str, Any] | None:
         """Draw the watched attribute, or else what a narrator asks for, or else a default."""
@@ -170,7 +170,7 @@ class Director:
             if drawing:
                 return drawing
         if self._follows_protocol(node):
-            return self._default.carried(node)
+            return self._default_narrator.carried(node)
         return self._ranking.carried(node)
 
     def _follows_protocol(self, node: str) -> bool:
@@ -205,7 +205,9 @@ class Director:
         if sentence is None:
             if step.kind == "drop" and step.data not in UNPREDICTABLE_DROPS:
                 return []
-            return [caption for caption in self._default.tell(step) if caption.kind != "step"]
+            return [
+                caption for caption in self._default_narrator.tell(step) if caption.kind != "step"
+            ]
         if not sentence or sentence in self._shown_sentences or step.time < self._focus.start:
             return []
         self._shown_sentences.add(sentence)
@@ -214,7 +216,7 @@ class Director:
         has_part = "part" in self._run.drawn.get(step.node, {})
         if len(step.sent) <= MAX_LABELLED_SENDS and not has_part:
             labels = {flight.id: message_label(flight.message) for flight in step.sent}
-        default_captions = list(self._default.tell(step))
+        default_captions = list(self._default_narrator.tell(step))
         words = ("{}", sentence)
         caption = Caption(
             words,
@@ -233,9 +235,9 @@ class Director:
             # A protocol's captions already say what a crash or a partition leads to.
             if step.data not in UNPREDICTABLE_DROPS and self._follows_protocol(step.node):
                 return []
-            return list(self._default.tell(step))
-        if self._default.has_own_caption(step):
-            return self._default.own_captions(step)
+            return list(self._default_narrator.tell(step))
+        if self._default_narrator.has_own_caption(step):
+            return self._default_narrator.own_captions(step)
 
         # A client's step goes to the narrators of the node that it talks to.
         node = step.node
@@ -244,22 +246,24 @@ class Director:
         elif step.kind == "ok" and step.flight is not None:
             node = step.flight.sender
 
-        best: list[Caption] | None = None
+        best_captions: list[Caption] | None = None
         for narrator in self._narrators.matching(node):
             captions = self._narrators.captions(narrator, step)
-            if captions is not None and (best is None or _top_weight(captions) > _top_weight(best)):
-                best = captions
-        return list(self._default.tell(step)) if best is None else best
+            if captions is not None and (
+                best_captions is None or _top_weight(captions) > _top_weight(best_captions)
+            ):
+                best_captions = captions
+        return list(self._default_narrator.tell(step)) if best_captions is None else best_captions
 
     def _add_captions(self, step: Step, captions: list[Caption]) -> None:
         last_due = step.time
         if step.sent and step.kind != "drop":
             last_due = max(flight.due or step.time for flight in step.sent)
-        cause_sent = None if step.flight is None else step.flight.time
+        cause_sent_at = None if step.flight is None else step.flight.time
         for caption in captions:
-            self._pacing.add(caption, step.time, cause_sent, last_due)
+            self._pacing.add(caption, step.time, cause_sent_at, last_due)
 
-    def _votes(self) -> Votes:
+    def _collect_votes(self) -> Votes:
         votes: Votes = {}
         for narrator in list(self._narrators.active):
             votes |= self._narrators.call(narrator, narrator.votes) or {}

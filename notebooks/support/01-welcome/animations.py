@@ -42,16 +42,18 @@ def rumour(loss: float, seed: int = 1) -> Replay:
     village.run(until=lambda village: not village.loop.heap and village.started, limit=1.0)
     village.run(0.02)
 
-    def lost(step: Step) -> str | None:
+    def caption_loss(step: Step) -> str | None:
         state = village.trace.at(step.time).state
-        missed = [flight.receiver for flight in step.sent if not state[flight.receiver]["heard"]]
-        if not missed:
+        uninformed_nodes = [
+            flight.receiver for flight in step.sent if not state[flight.receiver]["heard"]
+        ]
+        if not uninformed_nodes:
             return None
-        if len(missed) == 1:
-            return f"{step.node}'s message to {missed[0]} is lost."
-        return f"{step.node}'s messages to {join_names(missed)} are lost."
+        if len(uninformed_nodes) == 1:
+            return f"{step.node}'s message to {uninformed_nodes[0]} is lost."
+        return f"{step.node}'s messages to {join_names(uninformed_nodes)} are lost."
 
-    return Replay(village, layout="minimal", start=0.095, **_view_options({"drop": lost}))
+    return Replay(village, layout="minimal", start=0.095, **_view_options({"drop": caption_loss}))
 
 
 def village(cluster: Cluster) -> None:
@@ -65,12 +67,12 @@ def _view_options(loss_captions: dict[str, Any]) -> dict[str, Any]:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return ("heard", "green") if state.get("heard") else ("not heard", None)
 
-    def hears(step: Step) -> str | None:
+    def caption_hearing(step: Step) -> str | None:
         if step.sender:
             return f"{step.node} hears the rumour from {step.sender} and passes it on."
         return f"{step.node} tells everyone the rumour."
 
-    says = {"heard": hears} | loss_captions
+    says = {"heard": caption_hearing} | loss_captions
     return {
         "title": "Will everyone hear the rumour?",
         "watch": watch,
@@ -82,14 +84,14 @@ def _view_options(loss_captions: dict[str, Any]) -> dict[str, Any]:
 def _outcome(village: Cluster) -> tuple[str, str]:
     state = village.trace.at(village.now).state
     drops = list(village.trace.select("drop"))
-    missed = [node for node in village.ids if not state.get(node, {}).get("heard")]
+    uninformed_nodes = [node for node in village.ids if not state.get(node, {}).get("heard")]
     losses = f"Messages lost: {len(drops)} of {len(list(village.trace.select('send')))}."
-    if not missed:
+    if not uninformed_nodes:
         return "Everyone has heard the rumour.", losses
-    if len(missed) > 1:
-        return f"{join_names(missed)} do not know the rumour.", losses
+    if len(uninformed_nodes) > 1:
+        return f"{join_names(uninformed_nodes)} do not know the rumour.", losses
 
-    (villager,) = missed
+    (villager,) = uninformed_nodes
     is_running = villager in state
     if is_running and not any(village.trace.select("deliver", node=villager)):
         return f"{villager} never hears the rumour.", f"No message reached it. {losses}"

@@ -37,12 +37,14 @@ def _heard_without_message(past: Past, step: Step) -> Finding | None:
 
 
 @everybody_hears.on_end
-def _never_heard(past: Past) -> Finding | None:
-    missed = [node for node in past.nodes if not past.state[node]["heard"]]
-    if not missed:
+def _find_uninformed_nodes(past: Past) -> Finding | None:
+    uninformed_nodes = [node for node in past.nodes if not past.state[node]["heard"]]
+    if not uninformed_nodes:
         return None
     hint = "Messages get lost, so a node that knows the rumour must keep repeating it"
-    return Finding(f"{' and '.join(missed)} never heard the rumour", missed, hint)
+    return Finding(
+        f"{' and '.join(uninformed_nodes)} never heard the rumour", uninformed_nodes, hint
+    )
 
 
 def report_spread(trace: Trace) -> str:

@@ -33,7 +33,7 @@ def cups(cluster: Cluster) -> Replay:
     says = {
         "paid": "The shop charges Ann for order {number}.",
         "cups": "Ann receives order {number}.",
-        "drop": _lost,
+        "drop": _caption_loss,
     }
     return Replay(
         cluster,
@@ -51,7 +51,7 @@ def crash(cluster: Cluster) -> Replay:
     lost_reply = next(cluster.trace.select("drop", node="ann"))
     number = cluster.trace.message(lost_reply).number
 
-    def order(step: Step) -> str | None:
+    def caption_order(step: Step) -> str | None:
         if step.message["number"] != number:
             return None
         if "paid" not in step.changed:
@@ -66,7 +66,7 @@ def crash(cluster: Cluster) -> Replay:
         title="Does the shop remember an order after a crash?",
         watch=_watch,
         outcome=_outcome,
-        says={"Order": order, "drop": _lost},
+        says={"Order": caption_order, "drop": _caption_loss},
         start=_last_order_before(cluster, crash_time),
         end=end,
     )
@@ -84,7 +84,7 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
     return f"cups: {state.get('cups', 0)}", "green"
 
 
-def _lost(step: Step) -> str | None:
+def _caption_loss(step: Step) -> str | None:
     number = step.sent[0].message["number"]
     if step.node == "shop":
         return f"Coffee {number} is lost, although Ann has paid for it."

@@ -29,7 +29,7 @@ class RpcNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._attempts: Counter[tuple[str, str]] = Counter()  # by client and request number
-        self._handled: set[tuple[str, str, str]] = set()  # (server, client, request number)
+        self._handled_calls: set[tuple[str, str, str]] = set()  # (server, client, request number)
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         """Recognize a server by its store, and any node of the same cluster as a client."""
@@ -47,14 +47,14 @@ class RpcNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok"):
             return None
-        received = step.flight.name if step.flight is not None else None
-        if received == "Request":
-            return [self._request_received(step)]
+        received_name = step.flight.name if step.flight is not None else None
+        if received_name == "Request":
+            return [self._caption_received_request(step)]
         if any(flight.name == "Request" for flight in step.sent):
-            return [self._request_sent(step)]
-        return [] if received == "Reply" else None
+            return [self._caption_sent_request(step)]
+        return [] if received_name == "Reply" else None
 
-    def _request_sent(self, step: Step) -> Caption:
+    def _caption_sent_request(self, step: Step) -> Caption:
         """Caption a client's first attempt, or a retry."""
         request = next(flight for flight in step.sent if flight.name == "Request")
         call = (step.node, str(request.message["number"]))
@@ -69,7 +69,7 @@ class RpcNarrator(Narrator):
         why = ("It has no reply yet: the request or the reply was lost or delayed.",)
         return Caption(("{} retries.", step.node), why, nodes, labels=labels)
 
-    def _request_received(self, step: Step) -> Caption:
+    def _caption_received_request(self, step: Step) -> Caption:
         """Caption what the server does with a request, which may be a duplicate."""
         server = step.node
         request = step.flight
@@ -78,10 +78,10 @@ class RpcNarrator(Narrator):
         labels = {request.id: command} | {reply.id: "done" for reply in step.sent}
 
         call = (server, request.sender, str(request.message["number"]))
-        is_duplicate = call in self._handled
+        is_duplicate = call in self._handled_calls
         executed = self.change(step, "data") is not None
         if step.sent or executed:
-            self._handled.add(call)
+            self._handled_calls.add(call)
 
         nodes = [server, request.sender]
         if executed and is_duplicate:

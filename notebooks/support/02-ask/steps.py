@@ -11,25 +11,25 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, StepCheck
 
-YEAR = 60.0  # the length of a run, in seconds
+YEAR_SECONDS = 60.0  # the length of a run, in seconds
 ORDERS = 100  # the number of coffees that Ann orders
 
 
 def year(cluster: Cluster) -> None:
     """Run a hundred orders over a link that drops one message in five."""
     cluster.link(loss=0.2)
-    cluster.run(YEAR)
+    cluster.run(YEAR_SECONDS)
 
 
-def _cups(past: Past) -> int:
+def _cups_received(past: Past) -> int:
     return past.state["ann"]["cups"] or 0
 
 
-def _paid(past: Past) -> int:
+def _cups_paid_for(past: Past) -> int:
     return past.state["shop"]["paid"] or 0
 
 
-def _arrivals(past: Past) -> Counter[Any]:
+def _count_arrivals(past: Past) -> Counter[Any]:
     """Count how often each order number has reached the shop."""
     return Counter(order["number"] for order in past.received("shop"))
 
@@ -41,7 +41,7 @@ every_cup = Rule(
 
 @every_cup.on_end
 def _wrong_cups(past: Past) -> Finding | None:
-    cups = _cups(past)
+    cups = _cups_received(past)
     attempts = Counter(order["number"] for order in past.sent("ann"))
     if len(attempts) > ORDERS:
         text = (
@@ -80,9 +80,9 @@ paid_once = Rule(
 
 @paid_once.on_end
 def _wrong_bill(past: Past) -> Finding | None:
-    cups = _cups(past)
-    paid = _paid(past)
-    arrivals = _arrivals(past)
+    cups = _cups_received(past)
+    paid = _cups_paid_for(past)
+    arrivals = _count_arrivals(past)
     duplicates = [number for number, count in arrivals.items() if count > 1]
 
     bill = f"Ann got {cups} coffees and paid for {paid}"
@@ -113,8 +113,8 @@ def _wrong_bill(past: Past) -> Finding | None:
 def report_retries(trace: Trace) -> str:
     """Report what the retries cost Ann, and bookmark the order that was executed most often."""
     past = Past.of(trace)
-    summary = f"Ann got all {ORDERS} coffees and paid for {_paid(past)}."
-    number, executions = _arrivals(past).most_common(1)[0]
+    summary = f"Ann got all {ORDERS} coffees and paid for {_cups_paid_for(past)}."
+    number, executions = _count_arrivals(past).most_common(1)[0]
     if executions < 2:
         return summary
 
@@ -124,20 +124,20 @@ def report_retries(trace: Trace) -> str:
     trace.mark(first_execution.first, f"order {number}")
 
     replies = [coffee for coffee in past.sent("shop") if coffee["number"] == number]
-    lost = sum(reply.dropped == "loss" for reply in replies)
-    if lost != executions - 1:
+    lost_count = sum(reply.dropped == "loss" for reply in replies)
+    if lost_count != executions - 1:
         reason = ""
-    elif lost == 1:
+    elif lost_count == 1:
         reason = ", because the first reply was lost"
     else:
-        reason = f", because the first {lost} replies were lost"
+        reason = f", because the first {lost_count} replies were lost"
     return f"{summary} Order {number} was executed {executions} times{reason}."
 
 
 def report_bill(trace: Trace) -> str:
     past = Past.of(trace)
     return (
-        f"Ann got {_cups(past)} coffees and paid for {_paid(past)}: "
+        f"Ann got {_cups_received(past)} coffees and paid for {_cups_paid_for(past)}: "
         "each order was executed exactly once."
     )
 

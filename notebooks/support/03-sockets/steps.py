@@ -52,12 +52,12 @@ def check_frames(find: Callable[[str], Any]) -> str:
     """Check that `read_frame` decodes the messages, however the network splits the stream."""
     bodies = [json.dumps(order).encode() for order in ORDERS]
     stream = b"".join(struct.pack(">I", len(body)) + body for body in bodies)
-    for size, manner in PIECE_SIZES.items():
+    for size, split_description in PIECE_SIZES.items():
         try:
             decoded = _decode_in_pieces(find("read_frame"), stream, size)
         except (struct.error, json.JSONDecodeError, UnicodeDecodeError) as error:
             raise AssertionError(
-                f"The stream arrived {manner}, and your function could not decode it "
+                f"The stream arrived {split_description}, and your function could not decode it "
                 f"({type(error).__name__}). Does it read exactly one frame? `reader.read(n)` may "
                 "return fewer bytes than `reader.readexactly(n)`"
             ) from None
@@ -88,7 +88,7 @@ in_order = Rule(
 
 
 @in_order.on_change("heard")
-def _out_of_order(past: Past, step: Step) -> Finding | None:
+def _find_misordered_words(past: Past, step: Step) -> Finding | None:
     heard = step.after["heard"]
     if step.node != "n2" or not isinstance(heard, list) or heard == WORDS[: len(heard)]:
         return None
@@ -109,7 +109,7 @@ def _out_of_order(past: Past, step: Step) -> Finding | None:
 
 
 @in_order.on_end
-def _incomplete(past: Past) -> Finding | None:
+def _find_missing_words(past: Past) -> Finding | None:
     if not past.sent("n1"):
         return Finding(
             "n1 never sends anything",

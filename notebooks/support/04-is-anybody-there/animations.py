@@ -28,7 +28,7 @@ def hour(cluster: Cluster) -> Replay:
         flights = state.get("flights", 0)
         return f"alarms: {flights}", "red" if flights else None
 
-    def reply(step: Step) -> str | None:
+    def caption_reply(step: Step) -> str | None:
         too_late = ": too late" if 0 < alarm_time < step.time else ""
         return f"The boat's reply arrives after {duration(step.time - question_time)}{too_late}."
 
@@ -38,7 +38,7 @@ def hour(cluster: Cluster) -> Replay:
             f"The guard has waited {duration(alarm_time - question_time)} for a reply, and sends "
             "the helicopter."
         ),
-        "AllWell": reply,
+        "AllWell": caption_reply,
     }
     outcome = (
         f"False alarms in {cluster.now / 60:.0f} minutes: {cluster.nodes['guard'].flights}.",

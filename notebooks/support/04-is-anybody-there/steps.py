@@ -26,8 +26,8 @@ MAX_TIMEOUT_FACTOR = 1.25
 
 def _round_trips(radio: latency.Exponential, seed: int) -> list[float]:
     """Return the round-trip times of one day, in seconds."""
-    one_way = radio.sampler(random.Random(seed).random)
-    return [one_way() + one_way() for _ in range(REPLIES_PER_DAY)]
+    sample_one_way_delay = radio.sampler(random.Random(seed).random)
+    return [sample_one_way_delay() + sample_one_way_delay() for _ in range(REPLIES_PER_DAY)]
 
 
 def check_timeout(find: Callable[[str], Any]) -> str:
@@ -39,9 +39,11 @@ def check_timeout(find: Callable[[str], Any]) -> str:
             f"patience(waits) returned {timeout!r}: return a number of seconds."
         )
 
-        today = sorted(_round_trips(radio, seed=2))
-        late_per_thousand = sum(wait > timeout for wait in today) * 1000 / REPLIES_PER_DAY
-        ideal_timeout = today[int(0.999 * REPLIES_PER_DAY)]
+        todays_round_trips = sorted(_round_trips(radio, seed=2))
+        late_per_thousand = (
+            sum(wait > timeout for wait in todays_round_trips) * 1000 / REPLIES_PER_DAY
+        )
+        ideal_timeout = todays_round_trips[int(0.999 * REPLIES_PER_DAY)]
         opening = f"{conditions.capitalize()}, your timeout is {timeout:.1f} s"
         assert late_per_thousand <= MAX_LATE_PER_THOUSAND, (
             f"{opening}, and {late_per_thousand:.0f} replies in a thousand arrive too late. "
@@ -60,7 +62,7 @@ def check_timeout(find: Callable[[str], Any]) -> str:
 HEARTBEAT_INTERVAL = 10.0
 MAX_DELAY = 2.0
 TIMEOUT = 20.0
-GRACE = 2.0  # for solutions that poll the clock once a second
+GRACE_SECONDS = 2.0  # for solutions that poll the clock once a second
 
 
 def capsize(cluster: Cluster) -> None:
@@ -98,14 +100,14 @@ def _false_alarm(past: Past, step: Step) -> Finding | None:
 
 
 @accuracy.on_boot
-def _sails_again(past: Past, step: Step) -> None:
+def _expect_alarm_to_stop(past: Past, step: Step) -> None:
     if step.node == "boat" and "boat" in past.crashed:
         text = (
             f"The boat has been sending heartbeats again since {step.time:.0f} s, but the alarm "
             "still sounds"
         )
         finding = Finding(text, ["guard"], diagnosis="never-stops")
-        deadline = HEARTBEAT_INTERVAL + MAX_DELAY + GRACE
+        deadline = HEARTBEAT_INTERVAL + MAX_DELAY + GRACE_SECONDS
         past.after(deadline, lambda: finding if past.state["guard"]["alarm"] else None)
 
 
@@ -113,8 +115,8 @@ completeness = Rule("Completeness", "The alarm goes off soon after the boat caps
 
 
 @completeness.on_fault("crash")
-def _capsizes(past: Past, crash: Event) -> None:
-    deadline = TIMEOUT + MAX_DELAY + GRACE
+def _expect_alarm(past: Past, crash: Event) -> None:
+    deadline = TIMEOUT + MAX_DELAY + GRACE_SECONDS
     text = f"The boat capsized at {crash.time:.0f} s, and {deadline:.0f} s later there is no alarm"
     hint = "When nothing arrives, no message handler runs. What else could set self.alarm to True?"
     past.after(deadline, lambda: None if _alarm_changes(past) else Finding(text, ["guard"], hint))
@@ -124,11 +126,11 @@ def report_alarm(trace: Trace) -> str:
     """Report when the alarm started and stopped, and bookmark its start."""
     past = Past.of(trace)
     capsized_at = past.crashed["boat"]
-    started, stopped, *_ = _alarm_changes(past)
-    trace.mark(started.seq, "The coast guard has heard nothing for 20 s", "bookmark")
+    alarm_start, alarm_stop, *_ = _alarm_changes(past)
+    trace.mark(alarm_start.seq, "The coast guard has heard nothing for 20 s", "bookmark")
     return (
         f"The boat capsized at {capsized_at:.0f} s, and the alarm went off "
-        f"{started.time - capsized_at:.0f} s later. At {stopped.time:.0f} s her heartbeats "
+        f"{alarm_start.time - capsized_at:.0f} s later. At {alarm_stop.time:.0f} s her heartbeats "
         "resumed, and the alarm stopped."
     )
 

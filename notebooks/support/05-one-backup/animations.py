@@ -39,13 +39,15 @@ def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any
             if plain(cluster.trace.message(event)) == ticket:
                 sale_times.append(event.time)
 
-    def sale(step: Step) -> str | None:
+    def caption_sale(step: Step) -> str | None:
         if step.time not in sale_times:
             return None
-        again = "" if step.time == sale_times[0] else " as well"
-        return f"The {step.sender} sells seat {sold_twice[0]} to {step.node.title()}{again}."
+        repeat_suffix = "" if step.time == sale_times[0] else " as well"
+        return (
+            f"The {step.sender} sells seat {sold_twice[0]} to {step.node.title()}{repeat_suffix}."
+        )
 
-    def request(step: Step) -> str | None:
+    def caption_request(step: Step) -> str | None:
         if step.node != "backup":
             return None
         return "With no reply from the office, a customer turns to the backup."
@@ -59,5 +61,5 @@ def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any
         f"Seats sold twice: {len(seats) - len(set(seats))}.",
         "The office and the backup each kept their own count." if sold_twice else "",
     )
-    says = says | {"Seat": sale, "Buy": request}
+    says = says | {"Seat": caption_sale, "Buy": caption_request}
     return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)

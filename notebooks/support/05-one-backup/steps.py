@@ -81,7 +81,7 @@ served = Rule(
 
 
 @served.on_end
-def _unserved(past: Past) -> Finding | None:
+def _find_unserved_fan(past: Past) -> Finding | None:
     hint = "Messages get lost. Does the office resend a sale until the backup acknowledges it?"
     if not past.sent("office", "Seat"):
         if past.sent("office", "Sold") and not past.sent("backup", "Noted"):

@@ -12,17 +12,17 @@ from labkit.view.director import Step
 
 def milk(cluster: Cluster) -> Replay:
     """A later write loses to an earlier one with a higher timestamp."""
-    return _phones(cluster, "Does the later change win?", 0.0)
+    return _replay_phones(cluster, "Does the later change win?", 0.0)
 
 
 def clash(cluster: Cluster) -> Replay:
     """Two concurrent writes get the same number."""
     last_edit = max(event.time for event in cluster.trace.select("invoke"))
-    return _phones(cluster, "Which of two simultaneous changes wins?", last_edit)
+    return _replay_phones(cluster, "Which of two simultaneous changes wins?", last_edit)
 
 
-def _phones(cluster: Cluster, title: str, start: float) -> Replay:
-    def typed(step: Step) -> str | None:
+def _replay_phones(cluster: Cluster, title: str, start: float) -> Replay:
+    def caption_typing(step: Step) -> str | None:
         if step.kind != "deliver" or not step.sent:
             return None
         return (
@@ -30,7 +30,7 @@ def _phones(cluster: Cluster, title: str, start: float) -> Replay:
             f"{step.changed.get('stamp', 0):.0f}."
         )
 
-    def note(step: Step) -> str | None:
+    def caption_note(step: Step) -> str | None:
         phone = f"{step.node.title()}'s phone"
         text = step.message["text"]
         if "text" in step.changed:
@@ -51,7 +51,7 @@ def _phones(cluster: Cluster, title: str, start: float) -> Replay:
         cluster,
         title=title,
         watch=lambda node, state: state.get("text") or None,
-        says={"Typed": typed, "Note": note},
+        says={"Typed": caption_typing, "Note": caption_note},
         start=start,
         outcome=outcome,
     )

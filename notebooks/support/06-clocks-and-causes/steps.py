@@ -18,14 +18,14 @@ SETTLE_TIME = 1.0  # seconds: longer than any message takes
 MAX_COUNTER = 30
 
 
-def write(cluster: Cluster, *changes: tuple[str, str], then: float = SETTLE_TIME) -> None:
-    """Type each (person, text) of `changes` at the same moment, and run for `then` seconds."""
+def write(cluster: Cluster, *changes: tuple[str, str], run_seconds: float = SETTLE_TIME) -> None:
+    """Type each (person, text) of `changes` at the same moment, and run for `run_seconds`."""
     cluster.advance(cluster.now)  # boots the phones
-    for who, text in changes:
-        cluster.client(who.capitalize()).invoke(
-            who, request(cluster, "Typed", text=text), timeout=SETTLE_TIME / 2
+    for person, text in changes:
+        cluster.client(person.capitalize()).invoke(
+            person, request(cluster, "Typed", text=text), timeout=SETTLE_TIME / 2
         )
-    cluster.run(then)
+    cluster.run(run_seconds)
 
 
 def in_turns(cluster: Cluster) -> None:
@@ -34,13 +34,13 @@ def in_turns(cluster: Cluster) -> None:
     Ann's clock is a minute fast.
     """
     cluster.clock("ann", offset=60)
-    for who, text in (
+    for person, text in (
         ("ann", "milk"),
         ("ann", "milk, eggs"),
         ("bob", "oat milk, eggs"),
         ("ann", "oat milk"),
     ):
-        write(cluster, (who, text))
+        write(cluster, (person, text))
 
 
 def all_at_once(cluster: Cluster) -> None:
@@ -50,8 +50,8 @@ def all_at_once(cluster: Cluster) -> None:
     write(cluster, ("ann", "oat milk, eggs"), ("bob", "oat milk, beer"))
     write(cluster, ("cleo", "oat milk, eggs, beer"))
     cluster.link("ann", "cleo", latency=5 * SETTLE_TIME)
-    write(cluster, ("ann", "cake"), then=0.1)
-    write(cluster, ("bob", "two cakes"), then=6 * SETTLE_TIME)
+    write(cluster, ("ann", "cake"), run_seconds=0.1)
+    write(cluster, ("bob", "two cakes"), run_seconds=6 * SETTLE_TIME)
 
 
 class Changes:
@@ -113,7 +113,7 @@ def when_quiescent(
     return rule
 
 
-def _stale(past: Past, changes: Changes, phone: str) -> Finding | None:
+def _find_stale_screen(past: Past, changes: Changes, phone: str) -> Finding | None:
     text = list(changes.author)[-1]
     author = changes.author[text]
     shown = past.state[phone]
@@ -121,14 +121,16 @@ def _stale(past: Past, changes: Changes, phone: str) -> Finding | None:
         return None
     if phone == author:
         problem = (
-            f"{_name(phone)} typed “{text}”, but it is not on the screen. write() must also set "
+            f"{_display_name(phone)} typed “{text}”, but it is not on the screen. "
+            "write() must also set "
             "self.text"
         )
         return Finding(problem, [phone], diagnosis="not-shown")
 
-    old_text = _quoted({shown["text"]} - {"", None})
+    old_text = _quote_texts({shown["text"]} - {"", None})
     problem = (
-        f"{_name(author)} changed the list to “{text}”, and {_name(phone)} still sees {old_text}"
+        f"{_display_name(author)} changed the list to “{text}”, "
+        f"and {_display_name(phone)} still sees {old_text}"
     )
     stamps = [note["stamp"] for note in past.sent(author) if note["text"] == text]
     if not stamps:
@@ -138,7 +140,8 @@ def _stale(past: Past, changes: Changes, phone: str) -> Finding | None:
             diagnosis="not-sent",
         )
     problem += (
-        f". The change has the timestamp {stamps[-1]}, and {_name(phone)}'s phone already has "
+        f". The change has the timestamp {stamps[-1]}, "
+        f"and {_display_name(phone)}'s phone already has "
         f"{shown['stamp']}"
     )
     return Finding(
@@ -153,32 +156,39 @@ def _wrong_versions(past: Past, changes: Changes, phone: str) -> Finding | None:
     notes = past.state[phone]["notes"]
     shown = set(notes.values()) if isinstance(notes, dict) else set()
     latest = changes.latest()
-    screen = f"{_name(phone)}'s phone shows {_quoted(shown)}"
+    screen = f"{_display_name(phone)}'s phone shows {_quote_texts(shown)}"
 
     missing = latest - shown
     if missing:
-        lost = min(missing)
-        author = _name(changes.author[lost])
+        lost_text = min(missing)
+        author = _display_name(changes.author[lost_text])
         concurrent = latest & shown
         if concurrent:
             why = f"{author} had not seen “{min(concurrent)}”: keep both"
         else:
             why = "it is new: put it on the screen"
-        return Finding(f"{screen}. {author} wrote “{lost}”, and {why}", [phone], diagnosis="lost")
+        return Finding(
+            f"{screen}. {author} wrote “{lost_text}”, and {why}", [phone], diagnosis="lost"
+        )
 
     obsolete = sorted(shown - latest)
     if obsolete:
-        old = obsolete[0]
-        replacements = [text for text, causes in changes.causes.items() if old in causes]
+        obsolete_text = obsolete[0]
+        replacements = [text for text, causes in changes.causes.items() if obsolete_text in causes]
         if replacements:
-            newer = replacements[0]
-            author = _name(changes.author[newer])
-            screen += f". {author} had seen “{old}” when writing “{newer}”, which replaces it"
+            newer_text = replacements[0]
+            author = _display_name(changes.author[newer_text])
+            screen += (
+                f". {author} had seen “{obsolete_text}” when writing “{newer_text}”, "
+                "which replaces it"
+            )
         return Finding(screen, [phone], diagnosis="obsolete")
     return None
 
 
-newest_everywhere = when_quiescent("Convergence", "Every phone shows the last change.", _stale)
+newest_everywhere = when_quiescent(
+    "Convergence", "Every phone shows the last change.", _find_stale_screen
+)
 none_lost = when_quiescent(
     "Concurrent versions",
     "Every phone shows the changes that no other change supersedes.",
@@ -188,22 +198,23 @@ logical_time = Rule("Logical time", "Timestamps count changes; they are not cloc
 
 
 @logical_time.on_change("stamp")
-def _clock_read(past: Past, step: Step) -> Finding | None:
+def _find_clock_reading(past: Past, step: Step) -> Finding | None:
     stamp = step.after["stamp"]
     if isinstance(stamp, int | float) and stamp > MAX_COUNTER:
         text = (
-            f"{_name(step.node)}'s change has the timestamp {stamp:g}. Did you read the clock? "
+            f"{_display_name(step.node)}'s change has the timestamp {stamp:g}. "
+            "Did you read the clock? "
             "Use a counter"
         )
         return Finding(text, [step.node])
     return None
 
 
-def _name(id: str) -> str:
+def _display_name(id: str) -> str:
     return id.capitalize()
 
 
-def _quoted(texts: set[Any]) -> str:
+def _quote_texts(texts: set[Any]) -> str:
     return " and ".join(f"“{text}”" for text in sorted(texts)) or "nothing"
 
 

@@ -15,7 +15,7 @@ from labkit.view.director import Label, Step, join_names
 
 def train(cluster: Cluster) -> Replay:
     """One client reads from two replicas in turn."""
-    return _store(
+    return _replay_store(
         cluster,
         "Does Ann see her own change?",
         _second_write_time(cluster),
@@ -25,12 +25,12 @@ def train(cluster: Cluster) -> Replay:
 
 def cat(cluster: Cluster) -> Replay:
     """A reply reaches a replica before the post that caused it."""
-    return _store(
+    return _replay_store(
         cluster,
         "Can a reply overtake its cause?",
         _second_write_time(cluster),
         _describe_reads(cluster, "Cho"),
-        copies=("lima",),
+        captioned_cities=("lima",),
     )
 
 
@@ -42,8 +42,12 @@ def dinners(cluster: Cluster) -> Replay:
         outcome = f"Both cities say “{paris}”."
     else:
         outcome = f"Paris says “{paris}”, and Tokyo says “{tokyo}”."
-    return _store(
-        cluster, "Do the cities agree in the end?", 0.0, outcome, copies=("paris", "tokyo")
+    return _replay_store(
+        cluster,
+        "Do the cities agree in the end?",
+        0.0,
+        outcome,
+        captioned_cities=("paris", "tokyo"),
     )
 
 
@@ -58,10 +62,10 @@ def first(cluster: Cluster) -> Replay:
                 authors.append(reply["key"])
         return join_names([f"{author}'s" for author in authors]) or None
 
-    def posted(step: Step) -> str | None:
+    def caption_post(step: Step) -> str | None:
         return f"{step.sender} posts a comment in {step.node.title()}."
 
-    def copied(step: Step) -> str | None:
+    def caption_copy(step: Step) -> str | None:
         if step.node not in ("lima", "oslo"):
             return None
         return f"{step.node.title()} receives {step.message['key']}'s comment."
@@ -74,7 +78,7 @@ def first(cluster: Cluster) -> Replay:
         cluster,
         title="Whose comment was first?",
         watch=watch,
-        says={"Write": posted, "Note": copied},
+        says={"Write": caption_post, "Note": caption_copy},
         outcome=f"Cho sees {seen_by('Cho')} comment, and Dan sees {seen_by('Dan')} comment.",
     )
 
@@ -82,17 +86,17 @@ def first(cluster: Cluster) -> Replay:
 def cut(cluster: Cluster) -> Replay:
     """A replica that asks the primary cannot answer during a partition."""
 
-    def dropped(step: Step) -> str | None:
+    def caption_drop(step: Step) -> str | None:
         message = "question" if step.sent[0].name == "Read" else "update"
         return f"{step.node.title()}'s {message} is dropped."
 
     start = next(cluster.trace.select("partition")).time
-    return _store(
+    return _replay_store(
         cluster,
         "Can Tokyo answer Bob during a partition?",
         start,
         _describe_reads(cluster, "Bob"),
-        says={"drop": dropped},
+        says={"drop": caption_drop},
     )
 
 
@@ -113,18 +117,18 @@ def _describe_reads(cluster: Cluster, client: str) -> str:
     return f"{client} reads {', then '.join(values)}." if values else f"{client} gets no reply."
 
 
-def _store(
+def _replay_store(
     cluster: Cluster,
     title: str,
     start: float,
     outcome: str,
     *,
-    copies: tuple[str, ...] = (),
+    captioned_cities: tuple[str, ...] = (),
     says: Any = None,
 ) -> Replay:
-    """Caption the writes, the reads, and the updates that reach the cities in `copies`."""
+    """Caption the writes, the reads, and the updates that reach `captioned_cities`."""
 
-    def read(step: Step) -> str | None:
+    def caption_read(step: Step) -> str | None:
         city = step.node.title()
         replies = [flight.message for flight in step.sent if flight.name == "Note"]
         if not replies:
@@ -137,19 +141,19 @@ def _store(
         then = "then " if len(reads_here) > 1 else ""
         return f"{step.sender} {then}reads “{replies[0]['value']}” in {city}."
 
-    def copied(step: Step) -> str | None:
-        if step.node in copies and "notes" in step.changed:
+    def caption_copy(step: Step) -> str | None:
+        if step.node in captioned_cities and "notes" in step.changed:
             return (
                 f"{step.node.title()} receives “{step.message['value']}” from "
                 f"{step.sender.title()}."
             )
         return None
 
-    def write(step: Step) -> str | None:
+    def caption_write(step: Step) -> str | None:
         return f"{step.sender} writes “{step.message['value']}” in {step.node.title()}."
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return " / ".join(state.get("notes", {}).values()) or None
 
-    says = {"Write": write, "Read": read, "Note": copied} | (says or {})
+    says = {"Write": caption_write, "Read": caption_read, "Note": caption_copy} | (says or {})
     return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)

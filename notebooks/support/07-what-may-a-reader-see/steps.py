@@ -25,7 +25,9 @@ def hop(cluster: Cluster) -> None:
     rng = random.Random(cluster.seed)
     cluster.link("paris", "tokyo", latency=rng.uniform(3.0, MAX_REPLICATION_DELAY))
     cluster.run(0.1)
-    seen: dict[tuple[str, str], float] = {}  # the newest timestamp for each client and key
+    newest_seen_stamps: dict[
+        tuple[str, str], float
+    ] = {}  # the newest timestamp for each client and key
 
     def send(name: str, city: str, kind: str, key: str, **fields: Any) -> None:
         """Play the part of a client's phone, which has one request in progress at a time."""
@@ -33,10 +35,10 @@ def hop(cluster: Cluster) -> None:
         if client.operations and client.operations[-1].outcome == "pending":
             return
         if kind == "Read":
-            fields["since"] = seen.get((name, key), 0.0)
+            fields["since"] = newest_seen_stamps.get((name, key), 0.0)
         operation = client.invoke(city, request(cluster, kind, key=key, **fields), timeout=None)
         cluster.run(0.1)
-        seen[name, key] = getattr(operation.reply, "time", 0.0)
+        newest_seen_stamps[name, key] = getattr(operation.reply, "time", 0.0)
 
     send("Ann", "paris", "Write", "lunch", value="soup")
     send("Ann", "paris", "Write", "dinner", value="pizza")
@@ -53,11 +55,11 @@ read_your_writes = Rule(
 
 
 @read_your_writes.on_reply("Read")
-def _stale(past: Past, call: Call) -> Finding | None:
+def _find_stale_read(past: Past, call: Call) -> Finding | None:
     if call.reply is not None and (call.reply["time"] or 0.0) < call.request["since"]:
-        written = "soup" if call.request["key"] == "lunch" else "pizza"
+        written_value = "soup" if call.request["key"] == "lunch" else "pizza"
         value = call.reply.get("value", call.reply["$"])
-        text = f"{call.client} had written {written}, but {call.node.title()} says {value!r}"
+        text = f"{call.client} had written {written_value}, but {call.node.title()} says {value!r}"
         hint = (
             f"{call.node.title()} has not received that write yet, but msg.since tells it that "
             "there is a newer write for this key"
@@ -122,17 +124,17 @@ convergence = Rule(
 
 
 @convergence.on_end
-def _diverged(past: Past) -> Finding | None:
+def _find_divergence(past: Past) -> Finding | None:
     paris, tokyo = dinners(past)
-    last = past.calls[-1].request["value"]
+    last_value = past.calls[-1].request["value"]
     if paris != tokyo:
         return Finding(
             f"The replicas diverge: Paris has {paris}, Tokyo has {tokyo}",
             CITIES,
             diagnosis="diverged",
         )
-    if paris != last:
-        text = f"Both replicas have {paris}, but {last} was written later"
+    if paris != last_value:
+        text = f"Both replicas have {paris}, but {last_value} was written later"
         return Finding(
             text, CITIES, hint="Compare the timestamps of the two notes", diagnosis="older-wins"
         )

@@ -17,12 +17,15 @@ def mornings(cluster: Cluster) -> Replay:
     """A second timer expires while the first leader's announcement is in flight."""
     start = _just_before_first_timer(cluster)
 
-    def announced(step: Step) -> str | None:
+    def caption_announcement(step: Step) -> str | None:
         if cluster.nodes[step.node].role == "leader":
             return f"{step.sender}'s announcement reaches {step.node} too late."
         return None
 
-    says = {"role": "{node}'s timer expires, and it declares itself leader.", "ILead": announced}
+    says = {
+        "role": "{node}'s timer expires, and it declares itself leader.",
+        "ILead": caption_announcement,
+    }
     return Replay(
         cluster,
         title="Is the first to speak the only leader?",
@@ -35,7 +38,7 @@ def mornings(cluster: Cluster) -> Replay:
 def stuck(cluster: Cluster) -> Replay:
     """A split vote."""
 
-    def vote(step: Step) -> str | None:
+    def caption_vote(step: Step) -> str | None:
         candidate = step.changed["voted_for"]
         if candidate == step.node:
             return f"{step.node} becomes a candidate and votes for itself."
@@ -45,18 +48,18 @@ def stuck(cluster: Cluster) -> Replay:
         return f"for {state['voted_for']}" if state.get("voted_for") else None
 
     votes = [node.voted_for for node in cluster.nodes.values() if node.voted_for]
-    counts = ", ".join(
+    vote_summary = ", ".join(
         f"{votes.count(candidate)} for {candidate}" for candidate in sorted(set(votes))
     )
     return Replay(
         cluster,
         title="Does a vote always elect a leader?",
-        says={"voted_for": vote},
+        says={"voted_for": caption_vote},
         start=_just_before_first_timer(cluster),
         watch=watch,
         outcome=(
             _describe_leaders(cluster),
-            f"Votes: {counts}. A majority is {len(cluster.ids) // 2 + 1}.",
+            f"Votes: {vote_summary}. A majority is {len(cluster.ids) // 2 + 1}.",
         ),
     )
 
@@ -83,7 +86,7 @@ def cut(cluster: Cluster) -> Replay:
     """Two leaders in different terms, on the two sides of a partition."""
     start = next(cluster.trace.select("partition")).time
     heal_time = next(cluster.trace.select("heal")).time
-    terms = [
+    leader_descriptions = [
         f"{node} in term {state['term']}"
         for node, state in cluster.trace.at(heal_time).state.items()
         if state["role"] == "leader"
@@ -103,7 +106,10 @@ def cut(cluster: Cluster) -> Replay:
             return f"{step.node} receives no heartbeats and starts an election."
         return None
 
-    outcome = _describe_leaders(cluster), f"Leaders during the partition: {join_names(terms)}."
+    outcome = (
+        _describe_leaders(cluster),
+        f"Leaders during the partition: {join_names(leader_descriptions)}.",
+    )
     return Replay(
         cluster,
         title="Who leads during a partition?",

@@ -23,10 +23,15 @@ def evening(cluster: Cluster) -> Replay:
 
     says = {
         "Write": "{node} stores “{command}” and replies “saved”.",
-        "role": lambda step: _elected(cluster, step),
+        "role": lambda step: _caption_election(cluster, step),
     }
-    kept = max(len(node.log) for node in cluster.nodes.values() if node.role == "leader")
-    outcome = f"The new leader has {kept} names.", f"Ann was told “saved” {len(requests)} times."
+    leader_log_length = max(
+        len(node.log) for node in cluster.nodes.values() if node.role == "leader"
+    )
+    outcome = (
+        f"The new leader has {leader_log_length} names.",
+        f"Ann was told “saved” {len(requests)} times.",
+    )
     return Replay(
         cluster,
         title="Does “saved” mean safe?",
@@ -50,19 +55,19 @@ def rosa(cluster: Cluster) -> Replay:
     replies = trace.select("ok", node=request.node)
     saved_at = next(event.time for event in replies if event.id == request.id)
 
-    def acknowledged(step: Step) -> str | None:
+    def caption_acknowledgement(step: Step) -> str | None:
         if step.time != saved_at:
             return None
         states = trace.at(step.time).state
         holders = [node for node, state in states.items() if _has_rosa(state["log"])]
         return f"Rosa is saved, on {join_names(holders)}."
 
-    def overwritten(step: Step) -> str | None:
+    def caption_overwrite(step: Step) -> str | None:
         lost = _has_rosa(step.before["log"]) and not _has_rosa(step.changed["log"])
         return f"{step.sender} overwrites the other logs with its own." if lost else None
 
-    def elected(step: Step) -> str | None:
-        return _elected(cluster, step) if step.time > saved_at else None
+    def caption_later_election(step: Step) -> str | None:
+        return _caption_election(cluster, step) if step.time > saved_at else None
 
     holders = [id for id, node in cluster.nodes.items() if _has_rosa(node.log)]
     if holders:
@@ -74,7 +79,12 @@ def rosa(cluster: Cluster) -> Replay:
         title="Can a new leader erase a saved name?",
         watch=watch,
         start=request.time,
-        says={"ok": acknowledged, "role": elected, "log": overwritten, "heal": ""},
+        says={
+            "ok": caption_acknowledgement,
+            "role": caption_later_election,
+            "log": caption_overwrite,
+            "heal": "",
+        },
         outcome=(outcome, "Ann had been told that the name was saved."),
     )
 
@@ -83,7 +93,7 @@ def _has_rosa(log: Any) -> bool:
     return any(entry["command"] == "Rosa" for entry in plain(log or []))
 
 
-def _elected(cluster: Cluster, step: Step) -> str | None:
+def _caption_election(cluster: Cluster, step: Step) -> str | None:
     if step.changed["role"] != "leader":
         return None
     log = cluster.trace.at(step.time).state[step.node]["log"]

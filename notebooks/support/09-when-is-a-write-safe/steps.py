@@ -72,7 +72,7 @@ three_have_it = Rule("Majority replication", "A write is acknowledged only when 
 
 
 @three_have_it.on_send("Done")
-def _too_early(past: Past, done: Envelope) -> Finding | None:
+def _find_early_acknowledgement(past: Past, done: Envelope) -> Finding | None:
     guest = past.calls[-1].request["command"]
     holders = [node for node in past.nodes if node == done.sender or guest in _guests(past, node)]
     if 2 * len(holders) > len(past.nodes):
@@ -110,13 +110,13 @@ leader_completeness = Rule("Leader Completeness", "A leader has every write that
 
 
 @leader_completeness.on_change("role")
-def _incomplete(past: Past, step: Step) -> Finding | None:
+def _find_incomplete_leader(past: Past, step: Step) -> Finding | None:
     if step.after["role"] != "leader":
         return None
-    saved = [
+    saved_guests = [
         call.request["command"] for call in past.calls if call.reply and call.reply["$"] == "Done"
     ]
-    missing = [guest for guest in saved if guest not in _guests(past, step.node)]
+    missing = [guest for guest in saved_guests if guest not in _guests(past, step.node)]
     if not missing:
         return None
     text = (
@@ -155,14 +155,19 @@ def report_failover(trace: Trace) -> str:
 
 def promises_kept(moment: ClusterState) -> str | None:
     """Leader completeness: a leader has every entry that was acknowledged in an earlier term."""
-    for server, earlier in moment.state.items():
-        committed = earlier["log"][: earlier["commit_index"]]
-        for leader, later in moment.state.items():
-            leads_later_term = later["role"] == "leader" and later["term"] > earlier["term"]
-            if leads_later_term and later["log"][: len(committed)] != committed:
-                missing = next(entry["command"] for entry in committed if entry not in later["log"])
+    for server, server_state in moment.state.items():
+        committed = server_state["log"][: server_state["commit_index"]]
+        for leader, leader_state in moment.state.items():
+            leads_later_term = (
+                leader_state["role"] == "leader" and leader_state["term"] > server_state["term"]
+            )
+            if leads_later_term and leader_state["log"][: len(committed)] != committed:
+                missing = next(
+                    entry["command"] for entry in committed if entry not in leader_state["log"]
+                )
                 return (
-                    f"{leader} is the leader of term {later['term']}, but its log is missing "
+                    f"{leader} is the leader of term {leader_state['term']}, "
+                    "but its log is missing "
                     f"{show(missing)}, which {server} acknowledged"
                 )
     return None
@@ -173,8 +178,10 @@ def _goal(leader: str, *logs: str) -> Callable[[ClusterState], bool]:
 
     def reached(moment: ClusterState) -> bool:
         states = moment.state
-        newest = max(states, key=lambda id: (states[id]["role"] == "leader", states[id]["term"]))
-        if newest != leader or states[leader]["role"] != "leader":
+        newest_leader = max(
+            states, key=lambda id: (states[id]["role"] == "leader", states[id]["term"])
+        )
+        if newest_leader != leader or states[leader]["role"] != "leader":
             return False
         names = [" ".join(entry["command"] for entry in states[id]["log"]) for id in SERVERS]
         return names == list(logs)
@@ -236,17 +243,22 @@ def check_figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
 
     reached = len(report.reached)
     if reached < len(pictures):
-        missed = f"picture {reached + 1}, {pictures[reached]}"
+        missed_picture = f"picture {reached + 1}, {pictures[reached]}"
         if "never" in report.stopped:
-            raise AssertionError(f"{progress}From there, one election can't lead to {missed}.")
+            raise AssertionError(
+                f"{progress}From there, one election can't lead to {missed_picture}."
+            )
         raise AssertionError(
-            f"{progress}From there, {missed}, is too many steps away. What happens in between? "
+            f"{progress}From there, {missed_picture}, is too many steps away. "
+            "What happens in between? "
             "Remember that Rosa is typed at n1, and Joe at n2."
         )
 
-    then = f"In the next {MAX_STATES:,} states" if report.stopped else "After one more election"
+    search_extent = (
+        f"In the next {MAX_STATES:,} states" if report.stopped else "After one more election"
+    )
     raise AssertionError(
-        f"{progress}{then}, no acknowledged write is lost. What has to happen first?"
+        f"{progress}{search_extent}, no acknowledged write is lost. What has to happen first?"
     )
 
 

@@ -23,17 +23,17 @@ def places(cluster: Cluster) -> Replay:
     # Only one replica is captioned for each distinct sequence.
     example_of = {sequence: id for id, sequence in sequences.items()}
 
-    def drive(step: Step) -> str | None:
+    def caption_drive(step: Step) -> str | None:
         if step.node in example_of.values() and step.time == first_two[step.node][-1].time:
             return f"{step.node} receives {sequences[step.node]}."
         return None
 
-    return _rover(
+    return _replay_rover(
         cluster,
         "Do the same commands give the same state?",
-        {"Drive": drive},
+        {"Drive": caption_drive},
         _first_order_time(cluster),
-        _agreement(cluster),
+        _describe_agreement(cluster),
     )
 
 
@@ -44,7 +44,7 @@ def explore(cluster: Cluster) -> Replay:
         if event.time > 0 and ("place" in event.data or "way" in event.data):
             first_move.setdefault(event.node, event.time)
 
-    def applied(step: Step) -> str | None:
+    def caption_apply(step: Step) -> str | None:
         if step.time > first_move[step.node]:
             return None
         verbs = {"place": "drives", "way": "turns"}
@@ -52,12 +52,12 @@ def explore(cluster: Cluster) -> Replay:
         return f"{step.node} applies “explore” and {join_names(actions)}."
 
     start = min(first_move.values(), default=0.02) - 0.02
-    return _rover(
+    return _replay_rover(
         cluster,
         "Does the same log give the same state?",
-        {"place": applied, "way": applied},
+        {"place": caption_apply, "way": caption_apply},
         start,
-        _agreement(cluster),
+        _describe_agreement(cluster),
     )
 
 
@@ -69,15 +69,15 @@ def done(cluster: Cluster) -> Replay:
         return f"{step.node} tells Ann “done” before her orders are committed." if replied else None
 
     def log(step: Step) -> str | None:
-        shorter = len(step.changed["log"]) < len(step.before["log"])
-        return f"{step.node} drops the uncommitted orders from its log." if shorter else None
+        has_shrunk = len(step.changed["log"]) < len(step.before["log"])
+        return f"{step.node} drops the uncommitted orders from its log." if has_shrunk else None
 
     outcome = (
-        _agreement(cluster),
+        _describe_agreement(cluster),
         f"Ann was told that {cluster.nodes['ann'].done} orders were done.",
     )
-    says = {"Order": order, "log": log, "role": _elected}
-    return _rover(
+    says = {"Order": order, "log": log, "role": _caption_election}
+    return _replay_rover(
         cluster, "Is an order done once the leader has it?", says, _partition_time(cluster), outcome
     )
 
@@ -94,18 +94,23 @@ def twice(cluster: Cluster) -> Replay:
             return f"Ann retries, and {step.node} appends order 1 again."
         return f"{step.node} appends order 1 to its log."
 
-    def applied(step: Step) -> str | None:
-        acknowledged = [flight.message["number"] for flight in step.sent if flight.name == "Done"]
-        if step.node != captioned_replica or 1 not in acknowledged:
+    def caption_apply(step: Step) -> str | None:
+        acknowledged_orders = [
+            flight.message["number"] for flight in step.sent if flight.name == "Done"
+        ]
+        if step.node != captioned_replica or 1 not in acknowledged_orders:
             return None
-        again = " again" if step.before["place"] else ""
-        return f"{step.node} applies order 1{again}: the rover is at {step.changed['place']} m."
+        repeat_suffix = " again" if step.before["place"] else ""
+        return (
+            f"{step.node} applies order 1{repeat_suffix}: "
+            f"the rover is at {step.changed['place']} m."
+        )
 
-    outcome = _agreement(cluster), f"Ann ordered {cluster.nodes['ann'].done} m."
-    return _rover(
+    outcome = _describe_agreement(cluster), f"Ann ordered {cluster.nodes['ann'].done} m."
+    return _replay_rover(
         cluster,
         "What does a retry do to the rover?",
-        {"Order": order, "place": applied},
+        {"Order": order, "place": caption_apply},
         _first_order_time(cluster),
         outcome,
     )
@@ -114,17 +119,17 @@ def twice(cluster: Cluster) -> Replay:
 def where(cluster: Cluster) -> Replay:
     """A deposed leader serves a stale read."""
     reply = next(cluster.trace.select("ok", node="bob"))
-    says = {"role": _elected, "Where": "{node} answers Bob from its own state: {place} m."}
+    says = {"role": _caption_election, "Where": "{node} answers Bob from its own state: {place} m."}
     outcome = (
         f"{reply.peer} tells Bob {reply.data.place} m.",
         f"The rover is at {max(_places(cluster).values())} m.",
     )
-    return _rover(
+    return _replay_rover(
         cluster, "Can a leader answer a read on its own?", says, _partition_time(cluster), outcome
     )
 
 
-def _rover(
+def _replay_rover(
     cluster: Cluster, title: str, says: dict[str, Any], start: float, outcome: Any
 ) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -143,7 +148,7 @@ def _partition_time(cluster: Cluster) -> float:
     return next(cluster.trace.select("partition")).time
 
 
-def _elected(step: Step) -> str | None:
+def _caption_election(step: Step) -> str | None:
     if step.changed["role"] != "leader":
         return None
     return f"The majority elects {step.node} as its leader."
@@ -153,7 +158,7 @@ def _places(cluster: Cluster) -> dict[str, int]:
     return {id: node.place for id, node in cluster.nodes.items() if hasattr(node, "place")}
 
 
-def _agreement(cluster: Cluster) -> str:
+def _describe_agreement(cluster: Cluster) -> str:
     positions = [f"{place} m" for place in sorted(set(_places(cluster).values()))]
     if len(positions) == 1:
         return f"All computers put the rover at {positions[0]}."

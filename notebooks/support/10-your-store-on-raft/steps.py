@@ -16,7 +16,7 @@ ORDERS = 10
 Find = Callable[[str], Any]
 
 
-def _run(
+def _run_rover(
     computer: type, ann: type, *, seed: int, seconds: float, crash: bool = False
 ) -> tuple[Cluster, str]:
     """Run five replicas and Ann until she has begun, and then for `seconds` more.
@@ -33,7 +33,7 @@ def _run(
     return cluster, leader
 
 
-def _places(cluster: Cluster) -> list[int]:
+def _distinct_places(cluster: Cluster) -> list[int]:
     nodes: Mapping[str, Any] = cluster.nodes
     return sorted({nodes[id].place for id in SERVERS if cluster.up(id)})
 
@@ -42,10 +42,10 @@ def check_determinism(find: Find) -> tuple[str, Trace]:
     """Check that the rover explores at random, and that all replicas agree on its position."""
     final_places = set()
     for seed in range(1, 9):
-        cluster, leader = _run(find("Lucky"), find("Curious"), seed=seed, seconds=0.5)
+        cluster, leader = _run_rover(find("Lucky"), find("Curious"), seed=seed, seconds=0.5)
         node: Any = cluster.nodes[leader]
         log = [entry.command for entry in node.raft.log]
-        places = _places(cluster)
+        places = _distinct_places(cluster)
         if not any(log):
             raise AssertionError(
                 "The log is empty. Does `drive` pass a command to `self.raft.propose`?"
@@ -69,12 +69,12 @@ def check_exactly_once(find: Find) -> tuple[str, Trace]:
     computer = find("Careful")
     ann = find("Impatient")
 
-    cluster, _ = _run(computer, ann, seed=1, seconds=2.0)
+    cluster, _ = _run_rover(computer, ann, seed=1, seconds=2.0)
     if problem := _find_problem(cluster):
         raise AssertionError(problem[0].upper() + problem[1:])
 
     for seed in range(1, 9):
-        cluster, leader = _run(computer, ann, seed=seed, seconds=2.0, crash=True)
+        cluster, leader = _run_rover(computer, ann, seed=seed, seconds=2.0, crash=True)
         if problem := _find_problem(cluster, crashed_leader=leader):
             raise AssertionError(
                 f"Your code works without a crash. But when {leader} crashes, {problem}"
@@ -105,7 +105,7 @@ def _check_with_lost_replies(computer: type, client: type) -> None:
             f"When the first replies are lost, Ann retries command {ann.done + 1} forever. "
             "A duplicate must not be applied again, but it still needs a reply."
         )
-    if _places(cluster) != [ORDERS]:
+    if _distinct_places(cluster) != [ORDERS]:
         raise AssertionError(
             "When the first replies are lost, the rover does not go exactly ten metres."
         )
@@ -121,7 +121,7 @@ def _find_problem(cluster: Cluster, crashed_leader: str | None = None) -> str | 
             hint = "Is it ever applied? `super().apply(command)` applies it and replies to her."
         return f"Ann never gets a reply to command {ann.done + 1}. {hint}"
 
-    places = _places(cluster)
+    places = _distinct_places(cluster)
     if len(places) > 1:
         return (
             f"the replicas compute {len(places)} different positions. Does `apply` use state that "

@@ -20,13 +20,13 @@ def five(cluster: Cluster) -> Replay:
         members = state["members"][-1] if state.get("members") else ()
         return f"list of {len(members)}" if node in members and len(members) > 2 else None
 
-    def adopted(step: Step) -> str | None:
+    def caption_new_members(step: Step) -> str | None:
         if cluster.trace.at(step.time).state[step.node]["role"] != "leader":
             return None
         size = len(step.changed["members"][-1])
         return f"{step.node} switches to a configuration of {size} servers."
 
-    def elected(step: Step) -> str | None:
+    def caption_election(step: Step) -> str | None:
         if step.changed["role"] != "leader":
             return None
         size = len(cluster.trace.at(step.time).state[step.node]["members"][-1])
@@ -42,6 +42,10 @@ def five(cluster: Cluster) -> Replay:
         title="Can the membership change in one step?",
         watch=watch,
         outcome=outcome,
-        says={"add": "Two new servers start.", "members": adopted, "role": elected},
+        says={
+            "add": "Two new servers start.",
+            "members": caption_new_members,
+            "role": caption_election,
+        },
         start=next(cluster.trace.select("add")).time,
     )

@@ -38,21 +38,27 @@ adds_up = Rule("Exactly once", "The till counts every order once, even across a 
 
 
 @adds_up.on_change()
-def _miscounted(past: Past, step: Step) -> Finding | None:
-    sold = sum((step.after["sold"] or {}).values())
-    ordered = len(past.received("till"))
-    served = sum(call.reply is not None for call in past.calls)
-    if sold > ordered:
+def _find_miscount(past: Past, step: Step) -> Finding | None:
+    sold_count = sum((step.after["sold"] or {}).values())
+    ordered_count = len(past.received("till"))
+    served_count = sum(call.reply is not None for call in past.calls)
+    if sold_count > ordered_count:
         hint = (
             "Can an order be in both the snapshot and the log when the power fails? How could "
             "start() tell?"
         )
-        text = f"Ann has ordered {_teas(ordered)}, but the till says that it has sold {sold}"
+        text = (
+            f"Ann has ordered {_format_teas(ordered_count)}, "
+            f"but the till says that it has sold {sold_count}"
+        )
         return Finding(text, ["till"], hint=hint, diagnosis="counted-twice")
-    if sold < served:
+    if sold_count < served_count:
         hint = "Is there a moment when an order is neither in the log nor in the snapshot?"
         return Finding(
-            f"Ann has been served {_teas(served)}, but the till has counted {sold}",
+            (
+                f"Ann has been served {_format_teas(served_count)}, "
+                f"but the till has counted {sold_count}"
+            ),
             ["till"],
             hint=hint,
             diagnosis="lost",
@@ -60,7 +66,7 @@ def _miscounted(past: Past, step: Step) -> Finding | None:
     return None
 
 
-def _teas(number: int) -> str:
+def _format_teas(number: int) -> str:
     return "1 tea" if number == 1 else f"{number} teas"
 
 
@@ -68,11 +74,13 @@ tidied_up = Rule("Log compaction", f"The log holds at most {MAX_LOG_LENGTH} orde
 
 
 @tidied_up.on_change("log")
-def _too_long(past: Past, step: Step) -> Finding | None:
-    kept = len(step.after["log"] or ())
-    if kept > MAX_LOG_LENGTH:
+def _find_long_log(past: Past, step: Step) -> Finding | None:
+    log_length = len(step.after["log"] or ())
+    if log_length > MAX_LOG_LENGTH:
         return Finding(
-            f"The log holds {kept} orders", ["till"], "Empty both self.log and the log on the disk"
+            f"The log holds {log_length} orders",
+            ["till"],
+            "Empty both self.log and the log on the disk",
         )
     return None
 
@@ -111,17 +119,17 @@ def _acknowledging_leaders(cluster: Cluster) -> list[str]:
 def check_counterexample(find: Callable[[str], Any]) -> tuple[str, Trace]:
     """Check that the learner's schedule gives two leaders a quorum in their own configurations."""
     cluster = _run_schedule(find("Published"), find("bad_luck"))
-    confirmed = _acknowledging_leaders(cluster)
-    if len(confirmed) < 2:
-        raise AssertionError(_how_far(cluster))
+    confirming_leaders = _acknowledging_leaders(cluster)
+    if len(confirming_leaders) < 2:
+        raise AssertionError(_describe_progress(cluster))
     if len(_acknowledging_leaders(_run_schedule(Raft, find("bad_luck")))) > 1:
         raise AssertionError(
             "That breaks correct Raft too. Use only the listed functions, and don't modify the "
             "servers."
         )
-    first, second = confirmed[:2]
+    first, second = confirming_leaders[:2]
     trace = cluster.trace
-    last_reply = [event for event in trace.select("ok") if event.peer in confirmed][-1]
+    last_reply = [event for event in trace.select("ok") if event.peer in confirming_leaders][-1]
     summary = f"{first} and {second} are both leaders, and each has acknowledged a different price"
     trace.mark(last_reply.seq, summary)
     return (
@@ -130,29 +138,33 @@ def check_counterexample(find: Callable[[str], Any]) -> tuple[str, Trace]:
     )
 
 
-def _how_far(cluster: Cluster) -> str:
+def _describe_progress(cluster: Cluster) -> str:
     """Tell the learner how close the schedule came to two disjoint quorums."""
     nodes: Any = cluster.nodes
     founders = ["n1", "n2", "n3", "n4"]
     configurations = {id: nodes[id].members for id in founders if cluster.up(id)}
-    changed = [id for id, members in configurations.items() if members != [founders]]
-    if not changed:
+    changed_servers = [id for id, members in configurations.items() if members != [founders]]
+    if not changed_servers:
         return (
             "All four servers still have the original configuration: n1, n2, n3 and n4. Ask n1 "
             "to add n5."
         )
-    if any(configurations[id] != configurations[changed[0]] for id in changed):
+    if any(configurations[id] != configurations[changed_servers[0]] for id in changed_servers):
         return (
             "Two leaders have made different changes, but they don't both have a quorum. "
             "A server can vote for one of them only if it has not heard from the other."
         )
-    if len(changed) > 2:
+    if len(changed_servers) > 2:
         return (
-            f"{join_names(changed)} all know about the change, so the next one builds on it. "
+            f"{join_names(changed_servers)} all know about the change, "
+            "so the next one builds on it. "
             "Which servers must miss it?"
         )
-    verb = "know" if len(changed) > 1 else "knows"
-    return f"Only {join_names(changed)} {verb} about a change. Now another leader has to make one."
+    verb = "know" if len(changed_servers) > 1 else "knows"
+    return (
+        f"Only {join_names(changed_servers)} {verb} about a change. "
+        "Now another leader has to make one."
+    )
 
 
 def _add_after_failover(cluster: Cluster) -> None:
@@ -172,10 +184,10 @@ def _two_changes_without_quorum(cluster: Cluster) -> None:
 
 def check_fix(find: Callable[[str], Any]) -> str:
     """Check that the learner's rule survives the counterexample, and still lets servers join."""
-    confirmed = _acknowledging_leaders(_run_schedule(find("Fixed"), find("bad_luck")))
-    if len(confirmed) > 1:
+    confirming_leaders = _acknowledging_leaders(_run_schedule(find("Fixed"), find("bad_luck")))
+    if len(confirming_leaders) > 1:
         raise AssertionError(
-            f"{join_names(confirmed)} each still have a majority. "
+            f"{join_names(confirming_leaders)} each still have a majority. "
             "When the second leader removed a server, what had it committed in its own term?"
         )
 

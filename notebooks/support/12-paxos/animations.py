@@ -17,7 +17,7 @@ COLOURS = {"left": "green", "right": "amber", "middle": "pink"}
 
 def stuck(cluster: Cluster) -> Replay:
     """Each acceptor accepts a different proposal."""
-    return _morning(
+    return _replay_morning(
         cluster,
         "What if each clerk keeps the first proposal?",
         {"accepted_value": "{node} accepts “{value}” from {sender}."},
@@ -26,8 +26,8 @@ def stuck(cluster: Cluster) -> Replay:
 
 def newest(cluster: Cluster) -> Replay:
     """Acceptors change their minds after a value was chosen."""
-    return _morning(
-        cluster, "What if clerks accept any higher number?", {"accepted_value": _accepted}
+    return _replay_morning(
+        cluster, "What if clerks accept any higher number?", {"accepted_value": _caption_acceptance}
     )
 
 
@@ -35,28 +35,30 @@ def late(cluster: Cluster) -> Replay:
     """An older proposal is accepted after the acceptors have reported to a newer one."""
     winners = [id for id, node in cluster.nodes.items() if getattr(node, "chosen", None)]
 
-    def asked(step: Step) -> str | None:
+    def caption_prepare(step: Step) -> str | None:
         if step.sender != winners[-1] or not step.sent:
             return None
         if step.sent[0].message["accepted_value"] is None:
             return f"A clerk tells {step.sender.title()} that it has accepted nothing."
         return None
 
-    return _morning(
-        cluster, "Is it enough to ask first?", {"Prepare": asked, "accepted_value": _accepted}
+    return _replay_morning(
+        cluster,
+        "Is it enough to ask first?",
+        {"Prepare": caption_prepare, "accepted_value": _caption_acceptance},
     )
 
 
-def _accepted(step: Step) -> str | None:
+def _caption_acceptance(step: Step) -> str | None:
     return f"A clerk accepts proposal {step.message['n']}: “{step.message['value']}”."
 
 
-def _morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Replay:
+def _replay_morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         value = state.get("accepted_value") or state.get("chosen")
         return (value, COLOURS.get(value)) if value else None
 
-    def sign(step: Step) -> str | None:
+    def caption_sign(step: Step) -> str | None:
         value = step.changed["chosen"]
         if not value:
             return None
@@ -70,4 +72,6 @@ def _morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Replay:
         outcome = f"{signs[0]} is chosen."
     else:
         outcome = "No proposal has a majority, so nothing is chosen."
-    return Replay(cluster, title=title, watch=watch, says=says | {"chosen": sign}, outcome=outcome)
+    return Replay(
+        cluster, title=title, watch=watch, says=says | {"chosen": caption_sign}, outcome=outcome
+    )

@@ -15,9 +15,9 @@ ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSERS = ("ann", "bob", "cho")
 PROPOSE_CODE = "await self.majority(Accept(n=n, value=value), Accepted)"
 # The latencies of the links of Ann, Bob and Cho, in seconds. They put the proposers in this order.
-FAST = 0.01
-SLOW = 0.2
-SLOWER = 1.0
+FAST_LATENCY = 0.01
+SLOW_LATENCY = 0.2
+SLOWEST_LATENCY = 1.0
 
 
 def one_by_one(cluster: Cluster) -> None:
@@ -26,18 +26,22 @@ def one_by_one(cluster: Cluster) -> None:
     With some seeds, Ann's proposal reaches only one acceptor. Then either Bob learns of it and must
     adopt her value, or he does not and Cho learns of both proposals.
     """
-    for proposer, latency in zip(PROPOSERS, (FAST, SLOW, SLOWER), strict=True):
+    for proposer, latency in zip(
+        PROPOSERS, (FAST_LATENCY, SLOW_LATENCY, SLOWEST_LATENCY), strict=True
+    ):
         cluster.link(proposer, latency=latency)
     if cluster.seed % 3 != 1:
         cluster.link("bob", "alpha" if cluster.seed % 3 == 2 else "gamma", loss=1.0)
         cluster.link("cho", "gamma", loss=1.0)
-        cluster.advance(1.5 * FAST)  # Ann's Prepare has arrived, but she has not sent Accept yet
+        cluster.advance(
+            1.5 * FAST_LATENCY
+        )  # Ann's Prepare has arrived, but she has not sent Accept yet
         for acceptor in ("beta", "gamma"):
             cluster.link("ann", acceptor, loss=1.0)
         if cluster.seed > 3:
             # Cho's last promise is then not the one with the newest proposal.
-            cluster.link("cho", "alpha", latency=SLOWER + FAST)
-    cluster.advance(4 * SLOWER + 0.1)
+            cluster.link("cho", "alpha", latency=SLOWEST_LATENCY + FAST_LATENCY)
+    cluster.advance(4 * SLOWEST_LATENCY + 0.1)
 
 
 def all_at_once(cluster: Cluster) -> None:
@@ -65,7 +69,7 @@ only_what_is_chosen = Rule(
 
 
 @only_what_is_chosen.on_change("accepted_n", "chosen")
-def _not_chosen(past: Past, step: Step) -> Finding | None:
+def _find_unchosen_value(past: Past, step: Step) -> Finding | None:
     # past.memory maps a proposal, as (number, repr of its value), to the acceptors that took it.
     node = step.node
     if node in ACCEPTORS:
@@ -82,8 +86,8 @@ def _not_chosen(past: Past, step: Step) -> Finding | None:
     if 2 * len(acceptors) > len(ACCEPTORS):
         return None
 
-    who = f"only {min(acceptors)}" if acceptors else "no acceptor"
-    text = f"{node} puts up a sign that says {value}, but {who} has accepted it"
+    acceptors_text = f"only {min(acceptors)}" if acceptors else "no acceptor"
+    text = f"{node} puts up a sign that says {value}, but {acceptors_text} has accepted it"
     if any(proposal["value"] != value for proposal in past.sent(node, "Accept")):
         return Finding(
             text,
@@ -115,7 +119,7 @@ def _two_values(past: Past, step: Step) -> Finding | None:
 def _explain_proposal(past: Past, proposer: str) -> str:
     """Return a hint that is based on the promises that a proposer had when it proposed."""
     promises = past.received(proposer, "Promise")[:2]
-    reported = {
+    reported_values = {
         promise["accepted_n"]: promise["accepted_value"]
         for promise in promises
         if promise["accepted_n"]
@@ -125,15 +129,20 @@ def _explain_proposal(past: Past, proposer: str) -> str:
             f"{proposer} proposed without asking a quorum first. What have the acceptors already "
             "accepted?"
         )
-    if not reported:
+    if not reported_values:
         return (
             f"The acceptors that replied to {proposer} reported no accepted value. What did they "
             "accept later?"
         )
-    if len(reported) > 1:
-        both = " and ".join(f"{value} (proposal {n})" for n, value in sorted(reported.items()))
-        return f"{proposer} was told about {both}. Which of these values may have been chosen?"
-    (value,) = reported.values()
+    if len(reported_values) > 1:
+        proposals_text = " and ".join(
+            f"{value} (proposal {n})" for n, value in sorted(reported_values.items())
+        )
+        return (
+            f"{proposer} was told about {proposals_text}. "
+            "Which of these values may have been chosen?"
+        )
+    (value,) = reported_values.values()
     return (
         f"{proposer} was told that {value} had been accepted. It may have been chosen, so "
         f"{proposer} must propose it"
@@ -147,10 +156,13 @@ promises_kept = Rule(
 
 @promises_kept.on_change("accepted_n")
 def _broken_promise(past: Past, step: Step) -> Finding | None:
-    promised = max((promise["n"] for promise in past.sent(step.node, "Promise")), default=0)
+    highest_promised = max((promise["n"] for promise in past.sent(step.node, "Promise")), default=0)
     number = step.after["accepted_n"] or 0
-    if 0 < number < promised:
-        text = f"{step.node} had promised number {promised}, and then accepted proposal {number}"
+    if 0 < number < highest_promised:
+        text = (
+            f"{step.node} had promised number {highest_promised}, "
+            f"and then accepted proposal {number}"
+        )
         return Finding(
             text,
             [step.node],
@@ -189,10 +201,11 @@ def _explain_stall(past: Past) -> str:
     request_kind = "Accept" if accepts else "Prepare"
     reply_kind = "Accepted" if accepts else "Promise"
     replied = {reply.sender for reply in past.sent(kind=reply_kind) if reply["n"] == number}
-    silent = sorted(set(ACCEPTORS) - replied)
-    if len(silent) > 1:
+    silent_acceptors = sorted(set(ACCEPTORS) - replied)
+    if len(silent_acceptors) > 1:
         return (
-            f"{silent[0]} does not reply to her {request_kind} with number {number}. It should "
+            f"{silent_acceptors[0]} does not reply to her {request_kind} with number {number}. "
+            "It should "
             "reject only lower numbers"
         )
     if accepts:

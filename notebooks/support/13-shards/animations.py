@@ -25,18 +25,18 @@ def ann(cluster: Cluster) -> Replay:
             return None
         return f"{len(basket)} things", "amber" if node == "old" else "green"
 
-    def stored(step: Step) -> str | None:
+    def caption_copy(step: Step) -> str | None:
         return f"The new server stores the copy, which has {len(step.message['things'])} items."
 
-    def added(step: Step) -> str | None:
+    def caption_addition(step: Step) -> str | None:
         if step.time > handover_time and "basket" in step.changed:
             return f"Ann adds items to the basket on the {step.node} server."
         return None
 
     says = {
         "HandOver": "The old server sends a copy of the basket.",
-        "Basket": stored,
-        "Add": added,
+        "Basket": caption_copy,
+        "Add": caption_addition,
         "crash": "The {node} server is switched off.",
     }
     outcome = f"The new server has {len(cluster.nodes['new'].basket or ())} of Ann's 100 items."

@@ -40,24 +40,38 @@ class ShardControllerNarrator(Narrator):
         if len(history) < 2:
             return None
 
-        number = len(history) - 1
-        old, new = history[-2:]
-        moving = [shard for shard, owner in enumerate(new) if old[shard] not in (None, owner)]
-        receivers = list(dict.fromkeys(str(new[shard]) for shard in moving))
+        config_number = len(history) - 1
+        old_owners, new_owners = history[-2:]
+        moving_shards = [
+            shard
+            for shard, owner in enumerate(new_owners)
+            if old_owners[shard] not in (None, owner)
+        ]
+        receivers = list(dict.fromkeys(str(new_owners[shard]) for shard in moving_shards))
 
         words: Phrase
-        if len(moving) == 1:
-            words = ("Configuration {}: shard {} goes to {}.", number, moving[0], receivers)
-        elif moving:
-            words = ("Configuration {}: {} shards go to {}.", number, len(moving), receivers)
-        elif None not in old:
-            words = ("Configuration {} begins, and no shard has to move.", number)
-        elif None not in new:
-            owners = sorted(str(owner) for owner in set(new))
-            words = ("Configuration {}: all shards start on {}.", number, owners)
+        if len(moving_shards) == 1:
+            words = (
+                "Configuration {}: shard {} goes to {}.",
+                config_number,
+                moving_shards[0],
+                receivers,
+            )
+        elif moving_shards:
+            words = (
+                "Configuration {}: {} shards go to {}.",
+                config_number,
+                len(moving_shards),
+                receivers,
+            )
+        elif None not in old_owners:
+            words = ("Configuration {} begins, and no shard has to move.", config_number)
+        elif None not in new_owners:
+            owners = sorted(str(owner) for owner in set(new_owners))
+            words = ("Configuration {}: all shards start on {}.", config_number, owners)
         else:
-            words = ("Configuration {} begins.", number)
-        chapter = ("Configuration {}", number)
+            words = ("Configuration {} begins.", config_number)
+        chapter = ("Configuration {}", config_number)
         return [Caption(words, nodes=[step.node, *receivers], weight=HEADLINE, chapter=chapter)]
 
 
@@ -89,12 +103,12 @@ class ShardServerNarrator(Narrator):
 
         before, after = self.change(step, "stores") or ({}, {})
         before = before or {}
-        gained = sorted(int(shard) for shard in after if shard not in before)
-        if gained:
-            return [self._gained(step, gained, labels)]
-        dropped = sorted(int(shard) for shard in before if shard not in after)
-        if dropped:
-            return [self._dropped(step, dropped, labels)]
+        gained_shards = sorted(int(shard) for shard in after if shard not in before)
+        if gained_shards:
+            return [self._caption_gained_shards(step, gained_shards, labels)]
+        dropped_shards = sorted(int(shard) for shard in before if shard not in after)
+        if dropped_shards:
+            return [self._caption_dropped_shards(step, dropped_shards, labels)]
 
         if transfers:
             shards = sorted({int(flight.message["shard"]) for flight in transfers})
@@ -106,14 +120,18 @@ class ShardServerNarrator(Narrator):
             return [Caption(words, nodes=[step.node, *receivers], labels=labels)]
         return labels_only(labels) if self.change(step, "config") else None
 
-    def _gained(self, step: Step, shards: list[int], labels: dict[int, str]) -> Caption:
+    def _caption_gained_shards(
+        self, step: Step, shards: list[int], labels: dict[int, str]
+    ) -> Caption:
         template = "{} now has shards {}." if len(shards) > 1 else "{} now has shard {}."
         why: Phrase = ()
         if step.flight and step.flight.sender in self.members:
             why = ("{} sent it.", step.flight.sender)
         return Caption((template, step.node, shards), why, [step.node], labels=labels)
 
-    def _dropped(self, step: Step, shards: list[int], labels: dict[int, str]) -> Caption:
+    def _caption_dropped_shards(
+        self, step: Step, shards: list[int], labels: dict[int, str]
+    ) -> Caption:
         template = "{} drops shards {}." if len(shards) > 1 else "{} drops shard {}."
         holders = [
             node

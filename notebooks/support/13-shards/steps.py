@@ -14,7 +14,7 @@ from labkit.authoring import Envelope, Finding, Part, Past, Rule, Step, StepChec
 
 OLD_SERVERS = ["n1", "n2", "n3", "n4"]
 USERS = [f"client {n}" for n in range(2_000)]
-THINGS = 100  # items that Ann adds to her basket
+BASKET_ITEMS = 100  # items that Ann adds to her basket
 MAX_ATTEMPTS = 15  # attempts at the handover; with 30% loss, a correct one almost never needs more
 
 
@@ -23,15 +23,15 @@ def check_placement(find: Callable[[str], Any]) -> str:
     place = find("place")
     all_servers = [*OLD_SERVERS, "n5"]
     # The learner's function gets copies, in case it changes the list.
-    before = {user: place(user, list(OLD_SERVERS)) for user in USERS}
-    after = {user: place(user, list(all_servers)) for user in USERS}
-    for home in after.values():
+    old_homes = {user: place(user, list(OLD_SERVERS)) for user in USERS}
+    new_homes = {user: place(user, list(all_servers)) for user in USERS}
+    for home in new_homes.values():
         if home not in all_servers:
             raise AssertionError(
                 f"place returned {home!r}. It should return one of the servers, such as 'n1'"
             )
 
-    shares = Counter(after.values())
+    shares = Counter(new_homes.values())
     emptiest = min(all_servers, key=lambda server: shares[server])
     fullest = max(all_servers, key=lambda server: shares[server])
     if shares[fullest] > 2 * shares[emptiest]:
@@ -40,13 +40,14 @@ def check_placement(find: Callable[[str], Any]) -> str:
             f"{shares[emptiest]}: distribute them evenly"
         )
 
-    moved = [user for user in USERS if before[user] != after[user]]
-    moved_needlessly = [user for user in moved if after[user] != "n5"]
+    moved = [user for user in USERS if old_homes[user] != new_homes[user]]
+    moved_needlessly = [user for user in moved if new_homes[user] != "n5"]
     if moved_needlessly:
         user = moved_needlessly[0]
         raise AssertionError(
             f"{len(moved_needlessly)} baskets move from one old server to another. For example, "
-            f"{user} moves from {before[user]} to {after[user]}. Baskets should move only to n5"
+            f"{user} moves from {old_homes[user]} to {new_homes[user]}. "
+            "Baskets should move only to n5"
         )
     return (
         f"{100 * len(moved) / len(USERS):.0f} of 100 baskets move, all to the new server, which "
@@ -66,7 +67,7 @@ one_owner = Rule("Single owner", "Once a server has handed off the basket, it ad
 
 
 @one_owner.on_change("basket")
-def _still_adds(past: Past, step: Step) -> Finding | None:
+def _find_write_after_handover(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
     has_grown = len(basket) > len(step.before["basket"] or [])
     if step.node == "old" and has_grown and past.sent("old", "Basket"):
@@ -81,15 +82,15 @@ nothing_missing = Rule("Durability", "Nothing that was put into the basket is lo
 
 
 @nothing_missing.on_change("basket")
-def _lost(past: Past, step: Step) -> Finding | None:
+def _find_lost_item(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
-    lost = sorted(set(past.memory.get("basket", ())) - set(basket))
-    if step.node == "new" and lost:
+    lost_items = sorted(set(past.memory.get("basket", ())) - set(basket))
+    if step.node == "new" and lost_items:
         if basket:
             hint = "Did the basket arrive a second time? Ann has added to it since"
         else:
             hint = "Why did new discard it?"
-        return Finding(f"item {lost[0]} was in the basket, but has been lost", ["new"], hint)
+        return Finding(f"item {lost_items[0]} was in the basket, but has been lost", ["new"], hint)
     if basket and step.node in ("old", "new"):
         past.memory["basket"] = basket
     return None
@@ -99,7 +100,7 @@ handover_completes = Rule("Progress", "The handover completes, and new has every
 
 
 @handover_completes.on_send("Basket")
-def _endless(past: Past, message: Envelope) -> Finding | None:
+def _find_endless_retries(past: Past, message: Envelope) -> Finding | None:
     sent = len(past.sent("old", "Basket"))
     if sent > MAX_ATTEMPTS:
         hint = (
@@ -116,19 +117,21 @@ def _endless(past: Past, message: Envelope) -> Finding | None:
 
 
 @handover_completes.on_end
-def _incomplete(past: Past) -> Finding | None:
-    things = len(past.state["new"]["basket"] or ())
-    if things == THINGS:
+def _find_incomplete_basket(past: Past) -> Finding | None:
+    item_count = len(past.state["new"]["basket"] or ())
+    if item_count == BASKET_ITEMS:
         return None
     hint = "Three in ten messages get lost. How does old find out that the basket has arrived?"
-    return Finding(f"at the end, new has {things} of Ann's {THINGS} items", ["new"], hint)
+    return Finding(f"at the end, new has {item_count} of Ann's {BASKET_ITEMS} items", ["new"], hint)
 
 
 def report_handover(trace: Trace) -> str:
     sent = len(Past.of(trace).sent(kind="Basket"))
     times = "twice" if sent == 2 else f"{sent} times"
-    again = f" It was sent {times} before old learned that it had arrived." if sent > 1 else ""
-    return f"All {THINGS} items are there, and the basket never had two owners.{again}"
+    retry_remark = (
+        f" It was sent {times} before old learned that it had arrived." if sent > 1 else ""
+    )
+    return f"All {BASKET_ITEMS} items are there, and the basket never had two owners.{retry_remark}"
 
 
 STEPS = (

@@ -23,7 +23,7 @@ def half_trips(cluster: Cluster) -> Replay:
     rooms = set(cluster.nodes["hotel"].booked)
     examples = sorted(flights - rooms)[:1] + sorted(rooms - flights)[:1]
 
-    def book(step: Step) -> str | None:
+    def caption_booking(step: Step) -> str | None:
         trip = step.message["trip"]
         if trip not in examples:
             return None
@@ -47,7 +47,7 @@ def half_trips(cluster: Cluster) -> Replay:
         cluster,
         title="Does everyone get both or neither?",
         watch=watch,
-        says={"Book": book},
+        says={"Book": caption_booking},
         start=start,
         outcome=outcome,
     )

@@ -59,22 +59,22 @@ decided = Rule("Termination", "Every trip is decided, and most go ahead.", "live
 
 
 @decided.on_end
-def _undecided(past: Past) -> Finding | None:
+def _find_undecided_trip(past: Past) -> Finding | None:
     for company, place in COMPANIES.items():
-        if held := trips(past, company, "held"):
+        if held_trips := trips(past, company, "held"):
             hint = (
                 "A company that has voted yes waits until it learns the decision, even if the "
                 "decision is to abort"
             )
             return Finding(
-                f"the {company} still holds a {place} for client {min(held)}",
+                f"the {company} still holds a {place} for client {min(held_trips)}",
                 [company],
                 hint=hint,
                 diagnosis="held",
             )
-    booked = len(trips(past, "airline", "booked"))
-    if booked < MIN_BOOKINGS:
-        text = f"only {booked} of 100 clients have a trip, though there is room for 75"
+    booked_count = len(trips(past, "airline", "booked"))
+    if booked_count < MIN_BOOKINGS:
+        text = f"only {booked_count} of 100 clients have a trip, though there is room for 75"
         return Finding(
             text, ["agency"], "If both companies say Yes(), send both Decided(trip=trip, go=True)"
         )
@@ -82,22 +82,22 @@ def _undecided(past: Past) -> Finding | None:
 
 
 def report_bookings(trace: Trace) -> str:
-    booked = len(trips(Past.of(trace), "airline", "booked"))
-    return f"{booked} people go to Lisbon, and nobody has half a trip."
+    booked_count = len(trips(Past.of(trace), "airline", "booked"))
+    return f"{booked_count} people go to Lisbon, and nobody has half a trip."
 
 
 def check_counterexample(find: Callable[[str], Any]) -> tuple[str, Trace]:
     """Check that the learner's faults break atomicity only if the hotel is impatient."""
     agency = find("Careful")
     inject_faults = find("bad_luck")
-    trace = _run(inject_faults, agency, find("Impatient"))
+    trace = _run_bookings(inject_faults, agency, find("Impatient"))
     stranded = _stranded_clients(trace)
     if not stranded:
         raise AssertionError(
             "No client has a flight without a room. Which message must reach the airline, but "
             "not the hotel?"
         )
-    if _stranded_clients(_run(inject_faults, agency, find("Holding"))):
+    if _stranded_clients(_run_bookings(inject_faults, agency, find("Holding"))):
         raise AssertionError(
             "That would have happened to a patient hotel too: one that crashes forgets what it "
             "holds. Keep the companies running, and partition the network instead."
@@ -111,7 +111,7 @@ def check_counterexample(find: Callable[[str], Any]) -> tuple[str, Trace]:
     )
 
 
-def _run(inject_faults: Callable[[Cluster], Any], agency: Any, company: Any) -> Trace:
+def _run_bookings(inject_faults: Callable[[Cluster], Any], agency: Any, company: Any) -> Trace:
     cluster = Cluster(nodes={"agency": agency, "airline": company, "hotel": company}, seed=1)
     inject_faults(cluster)
     cluster.run(0.1)
@@ -164,11 +164,12 @@ def _wrong_decision(past: Past, step: Step) -> Finding | None:
     if state not in DECISIONS:
         return None
 
-    earlier = past.memory.setdefault("decision", state)
-    if earlier != state:
-        then = " and crashed" if other in past.crashed else ""
+    first_decision = past.memory.setdefault("decision", state)
+    if first_decision != state:
+        crash_remark = " and crashed" if other in past.crashed else ""
         text = (
-            f"the {other} {earlier}{then}. Then the {node}, which was {step.before['state']}, "
+            f"the {other} {first_decision}{crash_remark}. Then the {node}, "
+            f"which was {step.before['state']}, "
             f"{state}"
         )
         return Finding(
@@ -183,7 +184,7 @@ all_decide = Rule(
 
 
 @all_decide.on_end
-def _blocked(past: Past) -> Finding | None:
+def _find_blocked_participant(past: Past) -> Finding | None:
     for company in COMPANIES:
         state = past.state[company]["state"]
         if company not in past.crashed and state in UNDECIDED:

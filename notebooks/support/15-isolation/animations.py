@@ -27,12 +27,12 @@ def lost_update(cluster: Cluster) -> Replay:
     ]
     start = min(read_times, default=0.0)
 
-    def read(step: Step) -> str | None:
+    def caption_read(step: Step) -> str | None:
         if step.sent[0].message["amount"] != old_balance:
             return None
         return f"{step.sender.title()} reads a balance of {old_balance}."
 
-    def write(step: Step) -> str | None:
+    def caption_write(step: Step) -> str | None:
         if step.node != "bank" or step.message["amount"] != new_balance:
             return None
         if step.changed:
@@ -50,7 +50,7 @@ def lost_update(cluster: Cluster) -> Replay:
         cluster,
         title="Does every deposit count?",
         watch=watch,
-        says={"Read": read, "Euros": write},
+        says={"Read": caption_read, "Euros": caption_write},
         start=max(0.0, start - 0.02),
         outcome=outcome,
     )
@@ -64,7 +64,7 @@ def two_banks(cluster: Cluster) -> Replay:
         holder = state.get("holder")
         return (f"held by {holder}", colours.get(holder)) if holder else ("", colours.get(node))
 
-    def lock(step: Step) -> str | None:
+    def caption_lock(step: Step) -> str | None:
         if step.changed.get("holder") == step.sender:
             return f"{step.sender.title()} locks the {step.node} fund."
         return f"{step.sender.title()} waits for the lock on the {step.node} fund."
@@ -79,7 +79,7 @@ def two_banks(cluster: Cluster) -> Replay:
         cluster,
         title="What if each needs the other's lock?",
         watch=watch,
-        says={"Lock": lock},
+        says={"Lock": caption_lock},
         outcome=outcome,
     )
 
@@ -87,10 +87,10 @@ def two_banks(cluster: Cluster) -> Replay:
 def doctors(cluster: Cluster) -> Replay:
     """Write skew under snapshot isolation."""
 
-    def begin(step: Step) -> str | None:
+    def caption_snapshot(step: Step) -> str | None:
         at_home = [name.title() for name in step.sent[0].message["at_home"]]
-        seen = f"{join_names(at_home)} at home" if at_home else "both doctors on call"
-        return f"{step.sender.title()}'s snapshot shows {seen}."
+        snapshot_text = f"{join_names(at_home)} at home" if at_home else "both doctors on call"
+        return f"{step.sender.title()}'s snapshot shows {snapshot_text}."
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         on_call = 2 - len(state.get("at_home", ()))
@@ -100,7 +100,7 @@ def doctors(cluster: Cluster) -> Replay:
         return f"{on_call} on call", colours[on_call]
 
     says = {
-        "Begin": begin,
+        "Begin": caption_snapshot,
         "at_home": lambda step: f"{step.sender.title()} goes home. The roster finds no conflict.",
     }
     subjects = {0: "Both doctors are", 1: "One doctor is", 2: "No doctor is"}  # by number at home

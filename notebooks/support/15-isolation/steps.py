@@ -24,13 +24,13 @@ one_holder = Rule("Mutual exclusion", "At most one client holds the lock at a ti
 
 
 @one_holder.on_receive("Unlock")
-def _released(past: Past, step: Step) -> None:
+def _record_release(past: Past, step: Step) -> None:
     if step.message is not None and step.message.sender == past.memory.get("holder"):
         del past.memory["holder"]
 
 
 @one_holder.on_send("Done")
-def _granted(past: Past, done: Envelope) -> Finding | None:
+def _find_second_holder(past: Past, done: Envelope) -> Finding | None:
     requests = past.sent(done.receiver)
     if not requests or requests[-1].kind != "Lock":
         return None
@@ -47,7 +47,7 @@ nothing_lost = Rule("Progress", "In the end, every euro is in the piggy bank.", 
 
 
 @nothing_lost.on_end
-def _missing(past: Past) -> Finding | None:
+def _find_missing_euros(past: Past) -> Finding | None:
     euros = past.state["bank"]["euros"] or 0
     if euros == EUROS:
         return None

@@ -29,13 +29,13 @@ def transactions(trace: Trace) -> History:
         elif message.kind == "Change":
             pending_changes[message.sender] = message["changes"]
         elif message.kind == "Done" and step.node in pending_changes:
-            began, rows = snapshots[step.node]
+            began_at, rows = snapshots[step.node]
             writes = [["w", name, value] for name, value in pending_changes.pop(step.node).items()]
             requested_reads = [["r", name, None] for name in doctors]
             completed_reads = [["r", name, rows.get(name)] for name in doctors]
             line = {"process": step.node, "f": "txn"}
             timed_lines.append(
-                (began, line | {"type": "invoke", "value": requested_reads + writes})
+                (began_at, line | {"type": "invoke", "value": requested_reads + writes})
             )
             timed_lines.append(
                 (step.time, line | {"type": "ok", "value": completed_reads + writes})

@@ -53,14 +53,14 @@ def theatre(seed: int = 1) -> Cluster:
     nodes = dict.fromkeys(SERVERS, Server) | dict.fromkeys(CONTROLLERS, Controller)
     s = Scenario(Cluster(nodes=nodes, seed=seed), "open")
 
-    def settled() -> bool:
+    def all_shards_owned() -> bool:
         owned = [s.state(f"{group}1")["owns"] for group in "abc"]
         return all(owned) and sum(len(shards) for shards in owned) == len(SHARDS)
 
     joins = [Join(group=group) for group in "abc"]
     boss = s.spawn(ask(s, "boss", CONTROLLERS, joins, timeout=0.3))
     s.join(boss, 5.0)
-    s.wait_until(settled, 5.0)
+    s.wait_until(all_shards_owned, 5.0)
     return s.cluster
 
 
@@ -75,8 +75,8 @@ def evening(
     s = Scenario(theatre(seed), "evening")
 
     def couple(name: str) -> Process:
-        first = random.Random(f"{seed}/{name}").randrange(len(SEATS) - 1)
-        orders = order(name, SEATS[first : first + 2])
+        first_seat_index = random.Random(f"{seed}/{name}").randrange(len(SEATS) - 1)
+        orders = order(name, SEATS[first_seat_index : first_seat_index + 2])
         requests = [
             Transact(commands=commands, serial=serial)
             for serial, commands in enumerate(orders, start=1)
@@ -111,24 +111,28 @@ def check_atomic_booking(find: Callable[[str], Any]) -> tuple[str, Trace]:
     for seed in (1, 2):
         trace = evening(find("together"), seed).trace
         seats = sold(trace)
-        for couple, bought in seats.items():
-            if len(bought) == 1:
+        for couple, bought_seats in seats.items():
+            if len(bought_seats) == 1:
                 raise AssertionError(
-                    f"{couple} has {bought[0]}, but another couple has the seat beside it. Only "
+                    f"{couple} has {bought_seats[0]}, "
+                    "but another couple has the seat beside it. Only "
                     "the commands within one transaction are applied atomically"
                 )
-        taken = [seat for bought in seats.values() for seat in bought]
-        for seat in taken:
-            if taken.count(seat) > 1:
+        taken_seats = [seat for bought_seats in seats.values() for seat in bought_seats]
+        for seat in taken_seats:
+            if taken_seats.count(seat) > 1:
                 raise AssertionError(
                     f"{seat} was sold twice. Claim a seat only if it is free: old=None"
                 )
-        if not taken:
+        if not taken_seats:
             raise AssertionError("No seat was sold. Each couple should ask for its two seats")
 
-    happy = sum(len(bought) == 2 for bought in seats.values())
+    seated_couple_count = sum(len(bought_seats) == 2 for bought_seats in seats.values())
     return (
-        f"{happy} couples sit side by side, and nobody sits alone. The other transactions aborted.",
+        (
+            f"{seated_couple_count} couples sit side by side, and nobody sits alone. "
+            "The other transactions aborted."
+        ),
         trace,
     )
 

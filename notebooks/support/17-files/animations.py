@@ -15,17 +15,19 @@ from labkit.view.director import Label, Step
 
 def deal(cluster: Cluster) -> Replay:
     """One crash damages every book that is striped across the servers."""
-    dead = [event.node for event in cluster.trace.select("crash")]
-    surviving: set[tuple[int, ...]] = set()  # pairs of a book and a page
+    crashed_servers = [event.node for event in cluster.trace.select("crash")]
+    surviving_pages: set[tuple[int, ...]] = set()  # pairs of a book and a page
     for node in cluster.nodes.values():
-        surviving.update(tuple(page) for page in getattr(node, "pages", ()))
-    complete_books = sum(all((book, page) in surviving for page in range(10)) for book in range(10))
+        surviving_pages.update(tuple(page) for page in getattr(node, "pages", ()))
+    complete_books = sum(
+        all((book, page) in surviving_pages for page in range(10)) for book in range(10)
+    )
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         pages = state.get("pages")
         if not pages:
             return None
-        return f"{len(pages)} pages", "amber" if node in dead else "green"
+        return f"{len(pages)} pages", "amber" if node in crashed_servers else "green"
 
     def crash(step: Step) -> str | None:
         pages = step.before["pages"]
@@ -38,7 +40,7 @@ def deal(cluster: Cluster) -> Replay:
     }
     outcome = (
         f"{complete_books} of the 10 books can be read to the end.",
-        f"{len(surviving)} of the 100 pages have survived.",
+        f"{len(surviving_pages)} of the 100 pages have survived.",
     )
     return Replay(
         cluster,
@@ -56,10 +58,15 @@ def healing(cluster: Cluster) -> None:
         replicas = cluster.trace.at(cluster.now).state.get("master", {}).get("replicas")
         if not replicas:
             return "The master does not know about any chunks."
-        fewest = min(sum(cluster.up(server) for server in servers) for servers in replicas.values())
-        if fewest == 0:
+        fewest_copies = min(
+            sum(cluster.up(server) for server in servers) for servers in replicas.values()
+        )
+        if fewest_copies == 0:
             return "A chunk is lost."
-        return f"Every chunk has at least {fewest} {'copy' if fewest == 1 else 'copies'}."
+        return (
+            f"Every chunk has at least {fewest_copies} "
+            f"{'copy' if fewest_copies == 1 else 'copies'}."
+        )
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "replicas" not in state:
@@ -82,10 +89,10 @@ def word_count(cluster: Cluster, correct: bool) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return (f"{len(state['mapped'])} mapped", "green") if state.get("mapped") else None
 
-    def mapped(step: Step) -> str | None:
+    def caption_mapping(step: Step) -> str | None:
         before = step.before["mapped"] or ()
         after = step.changed["mapped"] or ()
-        # The coordinator's `mapped` says which worker has mapped each chunk.
+        # The coordinator's `caption_mapping` says which worker has mapped each chunk.
         if step.node == "coordinator" and after:
             for chunk in before:
                 if chunk not in after:
@@ -97,7 +104,7 @@ def word_count(cluster: Cluster, correct: bool) -> Replay:
         return "Another worker maps a lost chunk again."
 
     says = {
-        "mapped": mapped,
+        "mapped": caption_mapping,
         "crash": "{node} crashes, and its intermediate results are lost.",
         "Result": "The workers reduce the pairs to word counts.",
     }

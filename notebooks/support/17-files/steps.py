@@ -37,11 +37,11 @@ def check_placement(find: Callable[[str], Any]) -> str:
                 f"Page {page} of book {book} is on {len(servers)} servers. Three replicas are "
                 "enough"
             )
-        for dead in combinations(SERVERS, 2):
-            if set(servers) <= set(dead):
+        for failed_servers in combinations(SERVERS, 2):
+            if set(servers) <= set(failed_servers):
                 raise AssertionError(
                     f"Page {page} of book {book} is on {' and '.join(servers)}. "
-                    f"If {' and '.join(dead)} fail, it is lost"
+                    f"If {' and '.join(failed_servers)} fail, it is lost"
                 )
 
     load = Counter(server for servers in places.values() for server in servers)
@@ -73,26 +73,32 @@ def _job_result(past: Past) -> dict[str, Any] | None:
     """Return the counts that the job has found, or None if it has not ended."""
     for call in past.calls:
         if call.reply and call.reply["$"] == "Result":
-            counts: dict[str, Any] = call.reply["found"]
-            return counts
+            word_counts: dict[str, Any] = call.reply["found"]
+            return word_counts
     return None
 
 
 @words_counted.on_end
-def _miscounted(past: Past) -> Finding | None:
-    counts = _job_result(past)
-    if counts is None:
+def _find_miscount(past: Past) -> Finding | None:
+    word_counts = _job_result(past)
+    if word_counts is None:
         hint = "reduce gets a word and the list of its values, and returns a number"
         return Finding("after five seconds there is still no result", hint=hint)
 
     expected = Counter(re.findall(r"[\w'-]+", POEM.lower()))
-    for word, number in expected.most_common():
-        if counts.get(word) != number:
-            actual = f"your count is {counts[word]}" if word in counts else "your result omits it"
+    for word, expected_count in expected.most_common():
+        if word_counts.get(word) != expected_count:
+            actual = (
+                f"your count is {word_counts[word]}"
+                if word in word_counts
+                else "your result omits it"
+            )
             hint = "map gets a piece of the text, and yields a pair for each word: yield word, 1"
-            return Finding(f"“{word}” occurs {number} times in the poem, but {actual}", hint=hint)
+            return Finding(
+                f"“{word}” occurs {expected_count} times in the poem, but {actual}", hint=hint
+            )
 
-    extra_words = set(counts) - set(expected)
+    extra_words = set(word_counts) - set(expected)
     if extra_words:
         text = f"you counted {show(min(extra_words))}, which is not a word in the poem"
         return Finding(text, hint="words(text) gives you the words")

@@ -17,26 +17,26 @@ OWNERS = {"phone1": "Dora", "phone2": "Ann", "phone3": "Bob"}
 
 def speaker(cluster: Cluster) -> Replay:
     """A read from one server misses a write to three."""
-    return _gate(cluster, "Is one reply enough?")
+    return _replay_gate(cluster, "Is one reply enough?")
 
 
 def battery(cluster: Cluster) -> Replay:
     """Two majority reads see an incomplete write in the wrong order."""
-    return _gate(cluster, "Can a later read return an older gate?")
+    return _replay_gate(cluster, "Can a later read return an older gate?")
 
 
 def repair(cluster: Cluster) -> Replay:
     """A read overtakes the repair that an earlier read has started."""
-    return _gate(cluster, "Does background repair help?")
+    return _replay_gate(cluster, "Does background repair help?")
 
 
-def _gate(cluster: Cluster, title: str) -> Replay:
+def _replay_gate(cluster: Cluster, title: str) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "gate" not in state:
             return None
         return f"gate {state['gate']}", "amber" if state["gate"] == 12 else "green"
 
-    def gate(step: Step) -> str | None:
+    def caption_gate(step: Step) -> str | None:
         if step.node not in OWNERS:
             return f"{step.node} stores gate {step.changed['gate']}."
         deliveries = cluster.trace.select("deliver", node=step.node)
@@ -56,4 +56,4 @@ def _gate(cluster: Cluster, title: str) -> Replay:
         if event.node != "Dora"
     ]
     outcome = f"{', and then '.join(reads)}.", "Dora had changed the gate to 40."
-    return Replay(cluster, title=title, watch=watch, says={"gate": gate}, outcome=outcome)
+    return Replay(cluster, title=title, watch=watch, says={"gate": caption_gate}, outcome=outcome)

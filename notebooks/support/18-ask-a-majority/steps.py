@@ -12,7 +12,7 @@ SERVERS = ("n1", "n2", "n3", "n4", "n5")
 PHONES = {"Dora": "phone1", "Ann": "phone2", "Bob": "phone3"}
 CHANGES = 20  # gate changes in one run, before two servers crash
 REPLY_TIMEOUT = 10.0  # seconds that a client waits for its phone
-SLOW = 1.0  # seconds that a message takes on a slow link
+SLOW_LATENCY = 1.0  # seconds that a message takes on a slow link
 
 
 def ask(s: Scenario, client: str, kind: str, to: str | None = None, **fields: int) -> None:
@@ -20,7 +20,7 @@ def ask(s: Scenario, client: str, kind: str, to: str | None = None, **fields: in
     s.call(client, to or PHONES[client], kind, timeout=REPLY_TIMEOUT, **fields)
 
 
-def _gate(version: int) -> int:
+def _gate_number(version: int) -> int:
     """Return an arbitrary gate number. No two versions in a run have the same one."""
     return 10 + 30 * version % 47
 
@@ -28,7 +28,9 @@ def _gate(version: int) -> int:
 def _set_slow_links(s: Scenario, client: str, slow_servers: list[str]) -> None:
     """Make the links between a client's phone and `slow_servers` slow, and the others normal."""
     for server in SERVERS:
-        s.cluster.link(PHONES[client], server, latency=SLOW if server in slow_servers else None)
+        s.cluster.link(
+            PHONES[client], server, latency=SLOW_LATENCY if server in slow_servers else None
+        )
 
 
 def _crash_two_servers(s: Scenario) -> None:
@@ -36,9 +38,9 @@ def _crash_two_servers(s: Scenario) -> None:
     for server in s.random.sample(SERVERS, 2):
         s.cluster.crash(server)
     version = CHANGES + 2
-    ask(s, "Dora", "Gate", version=version, number=_gate(version))
+    ask(s, "Dora", "Gate", version=version, number=_gate_number(version))
     ask(s, "Bob", "Read")
-    s.cluster.run(SLOW)  # a missing reply is reported only once its deadline has passed
+    s.cluster.run(SLOW_LATENCY)  # a missing reply is reported only once its deadline has passed
 
 
 @scenario
@@ -47,9 +49,9 @@ def announced(s: Scenario) -> None:
     s.cluster.start()
     for version in range(2, CHANGES + 2):
         _set_slow_links(s, "Dora", s.random.sample(SERVERS, 2))
-        ask(s, "Dora", "Gate", version=version, number=_gate(version))
+        ask(s, "Dora", "Gate", version=version, number=_gate_number(version))
         ask(s, "Bob", "Read")
-        s.cluster.run(2 * SLOW)  # so that no late reply arrives during the next read
+        s.cluster.run(2 * SLOW_LATENCY)  # so that no late reply arrives during the next read
     _crash_two_servers(s)
 
 
@@ -62,12 +64,12 @@ def half_told(s: Scenario) -> None:
     """
     s.cluster.start()
     for version in range(2, CHANGES + 2):
-        updated = SERVERS[version % 5]
-        _set_slow_links(s, "Ann", s.others(updated, among=SERVERS)[:3])
-        ask(s, "Dora", "Gate", to=updated, version=version, number=_gate(version))
+        updated_server = SERVERS[version % 5]
+        _set_slow_links(s, "Ann", s.others(updated_server, among=SERVERS)[:3])
+        ask(s, "Dora", "Gate", to=updated_server, version=version, number=_gate_number(version))
         ask(s, "Ann", "Read")
         ask(s, "Bob", "Read")
-        s.cluster.run(2 * SLOW)  # so that no late reply arrives during the next read
+        s.cluster.run(2 * SLOW_LATENCY)  # so that no late reply arrives during the next read
     _crash_two_servers(s)
 
 
@@ -110,30 +112,31 @@ def _versions_heard(past: Past, call: Call) -> dict[str, int]:
 
 
 @never_goes_back.on_reply()
-def _stale(past: Past, call: Call) -> Finding | None:
+def _find_stale_read(past: Past, call: Call) -> Finding | None:
     if call.reply is None or call.node in SERVERS:
         return None
     # past.memory holds the newest gate that any client has been told, and who that client was.
-    witness, newest = past.memory.get("newest", (call.client, call.reply))
-    if call.reply["version"] >= newest["version"]:
-        if not past.memory or call.reply["version"] > newest["version"]:
+    witness, newest_gate = past.memory.get("newest", (call.client, call.reply))
+    if call.reply["version"] >= newest_gate["version"]:
+        if not past.memory or call.reply["version"] > newest_gate["version"]:
             past.memory["newest"] = call.client, call.reply
         return None
     news = "Dora has announced" if witness == "Dora" else f"{witness}'s phone has shown"
     text = (
-        f"{news} gate {newest['number']}, and then {call.client}'s phone shows gate "
+        f"{news} gate {newest_gate['number']}, and then {call.client}'s phone shows gate "
         f"{call.reply['number']}"
     )
-    heard = _versions_heard(past, call)
-    if newest["version"] in heard.values():
+    heard_versions = _versions_heard(past, call)
+    if newest_gate["version"] in heard_versions.values():
         hint = (
             "Your phone also received the newer gate. Every `Gate` has a `version`: which reply "
             "is the newest?"
         )
         return Finding(text, [call.client, witness], hint=hint, diagnosis="not-newest")
-    if len(heard) < 3:
+    if len(heard_versions) < 3:
         hint = (
-            f"Your phone heard from {len(heard)} of 5 servers. If any three have the newer gate, "
+            f"Your phone heard from {len(heard_versions)} of 5 servers. "
+            "If any three have the newer gate, "
             "how many replies must it wait for?"
         )
         return Finding(text, [call.client, witness], hint=hint, diagnosis="small-quorum")
@@ -159,7 +162,7 @@ def report_write_back(trace: Trace) -> str:
     ]
     return (
         f"Bob never read an older gate than Ann. Her reads now take {max(waits):.1f} s instead of "
-        f"{2 * SLOW:.1f} s, because her phone writes the value back to a quorum before it "
+        f"{2 * SLOW_LATENCY:.1f} s, because her phone writes the value back to a quorum before it "
         "replies. This is the ABD algorithm, named after Hagit Attiya, Amotz Bar-Noy and Danny "
         "Dolev."
     )

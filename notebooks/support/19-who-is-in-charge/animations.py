@@ -18,7 +18,7 @@ def election(cluster: Cluster) -> Replay:
 
     def role(step: Step) -> str | None:
         if step.changed["role"] != "candidate":
-            return _elected(step)
+            return _caption_election(step)
         if step.sender:
             return "Each higher server answers, and asks those above it."
         return "n1 starts an election."
@@ -27,7 +27,7 @@ def election(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who takes over?",
-        watch=_follows,
+        watch=_leader_label,
         says={"role": role},
         start=start,
         outcome=_describe_leaders,
@@ -41,8 +41,8 @@ def cut(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who leads after the repair?",
-        watch=_follows,
-        says={"role": _elected, "drop": ""},
+        watch=_leader_label,
+        says={"role": _caption_election, "drop": ""},
         start=start,
         end=heal_time + 0.01,
         outcome=_describe_leaders,
@@ -59,12 +59,12 @@ def pause(cluster: Cluster) -> Replay:
             return f"leased to {state['holder']}" if state["holder"] else "free", None
         return (f"lease {state['token']}", "green") if state.get("holding") else None
 
-    def holder(step: Step) -> str | None:
+    def caption_new_holder(step: Step) -> str | None:
         if step.changed["holder"] != "w2":
             return None
         return "w1's lease has expired, so w2 gets the next one."
 
-    def stored(step: Step) -> str:
+    def caption_store(step: Step) -> str:
         return f"{step.sender} stores the list: {join_names(step.changed['value'])}."
 
     outcome = (
@@ -75,7 +75,7 @@ def pause(cluster: Cluster) -> Replay:
         cluster,
         title="Does a lease protect the list?",
         watch=watch,
-        says={"holder": holder, "value": stored},
+        says={"holder": caption_new_holder, "value": caption_store},
         start=next(cluster.trace.select("pause")).time,
         outcome=outcome,
     )
@@ -84,8 +84,8 @@ def pause(cluster: Cluster) -> Replay:
 def ring(cluster: Cluster) -> Replay:
     """Numbers travel around a ring until they meet a higher one."""
     (leader,) = (node for node in cluster.nodes.values() if node.role == "leader")
-    messages = len(list(cluster.trace.select("send")))
-    outcome = f"{leader.id} is elected, after {messages} messages."
+    message_count = len(list(cluster.trace.select("send")))
+    outcome = f"{leader.id} is elected, after {message_count} messages."
     return Replay(
         cluster,
         title="How far does each number travel?",
@@ -94,7 +94,7 @@ def ring(cluster: Cluster) -> Replay:
     )
 
 
-def _follows(node: str, state: Mapping[str, Any]) -> Label:
+def _leader_label(node: str, state: Mapping[str, Any]) -> Label:
     leader = state["leader"]
     if leader is None:
         return "electing", "amber"
@@ -102,7 +102,7 @@ def _follows(node: str, state: Mapping[str, Any]) -> Label:
     return text, "green" if leader == "n5" else "pink"
 
 
-def _elected(step: Step) -> str | None:
+def _caption_election(step: Step) -> str | None:
     if step.changed["role"] != "leader":
         return None
     return f"{step.node} gets no answer, and becomes the leader."

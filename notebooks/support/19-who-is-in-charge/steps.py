@@ -12,7 +12,7 @@ from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck, request
 from labkit.protocols.bully import Bully
 
-SETTLED = 0.5  # seconds after which the first election is over
+FIRST_ELECTION_SECONDS = 0.5  # seconds after which the first election is over
 
 
 def _check_only_one_link_was_slowed(past: Past) -> None:
@@ -34,15 +34,17 @@ def _check_only_one_link_was_slowed(past: Past) -> None:
 def check_slow_link(find: Callable[[str], Any]) -> tuple[str, Trace]:
     """Check that slowing down one link gave the bully algorithm a second leader, for a while."""
     cluster = Cluster(Bully, size=5, seed=1)
-    cluster.run(SETTLED)
+    cluster.run(FIRST_ELECTION_SECONDS)
     find("rush_hour")(cluster)
-    ended = cluster.now
+    rush_hour_end = cluster.now
     cluster.run(2.0)
     past = Past.of(cluster.trace)
     _check_only_one_link_was_slowed(past)
 
     role_changes = [
-        step for step in past.steps(since=SETTLED) if step.before["role"] != step.after["role"]
+        step
+        for step in past.steps(since=FIRST_ELECTION_SECONDS)
+        if step.before["role"] != step.after["role"]
     ]
     rivals = [step for step in role_changes if step.after["role"] == "leader" and step.node != "n5"]
     assert role_changes, (
@@ -54,7 +56,9 @@ def check_slow_link(find: Callable[[str], Any]) -> tuple[str, Trace]:
         f"{role_changes[0].node} started an election, but a higher server answered it in time, "
         "so it did not become a leader."
     )
-    recovered = rivals[-1].time < ended + 1.0 and past.state[rivals[-1].node]["role"] != "leader"
+    recovered = (
+        rivals[-1].time < rush_hour_end + 1.0 and past.state[rivals[-1].node]["role"] != "leader"
+    )
     assert recovered, (
         "There were two leaders, but the shop has not recovered a second later. Restore the "
         "link, and use a latency of well under a second: messages that are already in flight "
@@ -91,11 +95,11 @@ def late_requests(cluster: Cluster) -> None:
         cluster.link(worker, "storage", one_way=True, clog=True)
         cluster.client(client).invoke(worker, request(cluster, "Add", value=client), timeout=None)
         cluster.run(0.45)
-    for number in ARRIVALS[cluster.seed]:
+    for worker_number in ARRIVALS[cluster.seed]:
         # Open the link for long enough to let exactly one request through.
-        cluster.link(f"w{number}", "storage", one_way=True, clog=False)
+        cluster.link(f"w{worker_number}", "storage", one_way=True, clog=False)
         cluster.run(1.5 * LATENCY)
-        cluster.link(f"w{number}", "storage", one_way=True, clog=True)
+        cluster.link(f"w{worker_number}", "storage", one_way=True, clog=True)
         cluster.run(3 * LATENCY)
 
 
@@ -105,29 +109,30 @@ no_lost_order = Rule(
 
 
 @no_lost_order.on_change("value")
-def _overwritten(past: Past, step: Step) -> Finding | None:
+def _find_overwrite(past: Past, step: Step) -> Finding | None:
     write = step.message
     if write is None or write.kind != "Store":
         return None
     previous_token = past.memory.get("token", 0)
     past.memory["token"] = write["token"]
-    lost = [name for name in step.before["value"] if name not in step.after["value"]]
+    lost_orders = [name for name in step.before["value"] if name not in step.after["value"]]
     if write["token"] < previous_token:
         text = (
             f"{write.sender}'s write with token {write['token']} is accepted after a write with "
             f"token {previous_token}"
         )
-        if lost:
-            text += f", and erases {lost[0]}'s order"
+        if lost_orders:
+            text += f", and erases {lost_orders[0]}'s order"
         return Finding(
             text,
             [write.sender, step.node],
             hint="Compare `msg.token` with the highest token so far",
             diagnosis="stale",
         )
-    if lost:
+    if lost_orders:
         text = (
-            f"w2 fetched the list with token 2, w1 then stored {lost[0]}'s order with token 1, "
+            "w2 fetched the list with token 2, "
+            f"w1 then stored {lost_orders[0]}'s order with token 1, "
             "and now w2 erases it"
         )
         hint = (
@@ -144,7 +149,7 @@ newest_gets_through = Rule(
 
 
 @newest_gets_through.on_end
-def _turned_away(past: Past) -> Finding | None:
+def _find_rejected_worker(past: Past) -> Finding | None:
     for kind, reply in (("Fetch", "Fetched"), ("Store", "Stored")):
         if not past.sent("storage", reply, to="w2"):
             hint = (

@@ -26,7 +26,7 @@ def audits(cluster: Cluster) -> Replay:
     def report(step: Step) -> str:
         return f"{step.node} reports {step.sent[0].message['money']} coins."
 
-    def missed(step: Step) -> str | None:
+    def caption_missed_transfer(step: Step) -> str | None:
         if step.flight is None:
             return None
         sent_before_report = step.flight.time < replies[step.sender].time
@@ -39,7 +39,7 @@ def audits(cluster: Cluster) -> Replay:
         cluster,
         title="Do the balances add up?",
         watch=watch,
-        says={"Ask": report, "Transfer": missed},
+        says={"Ask": report, "Transfer": caption_missed_transfer},
         start=0.1,
         outcome=f"The auditor counts {cluster.nodes['auditor'].total} coins, not 400.",
     )
@@ -57,18 +57,18 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
             return f"recorded {money} + {in_channels}", "green"
         return f"recorded {money}", "green"
 
-    def recorded(step: Step) -> str:
+    def caption_recording(step: Step) -> str:
         cause = "gets its first marker" if step.sender else "starts"
         return f"{step.node} {cause}, and records {reports[step.node].money} coins."
 
-    def channel(step: Step) -> str | None:
+    def caption_channel(step: Step) -> str | None:
         amount = step.message.get("amount")
         if not amount:
             return None
         return f"{amount} coins arrive before {step.sender}'s marker, so {step.node} records them."
 
-    held = sum(report.money for report in reports.values())
-    moving = sum(
+    coins_in_branches = sum(report.money for report in reports.values())
+    coins_in_channels = sum(
         sum(amounts) for report in reports.values() for amounts in report.channels.values()
     )
     end = max(event.time for event in cluster.trace.select("state") if "channels" in event.data)
@@ -76,8 +76,11 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
         cluster,
         title=f"Can {len(reports)} branches count their {100 * len(reports)} coins?",
         watch=watch,
-        says={"recorded": recorded, "channels": channel},
+        says={"recorded": caption_recording, "channels": caption_channel},
         start=0.099,
         end=end,
-        outcome=f"{held} in the branches + {moving} in the channels = {held + moving}.",
+        outcome=(
+            f"{coins_in_branches} in the branches + {coins_in_channels} in the channels "
+            f"= {coins_in_branches + coins_in_channels}."
+        ),
     )

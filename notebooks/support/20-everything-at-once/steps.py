@@ -28,7 +28,7 @@ class Transfer(NamedTuple):
     received: float
 
 
-def _cuts() -> Iterator[tuple[dict[str, float], list[Transfer]]]:
+def _random_cuts() -> Iterator[tuple[dict[str, float], list[Transfer]]]:
     """Yield random cuts through runs with one transfer, and then through runs with several.
 
     Events are at odd hundredths of a second and cuts at even ones, so no event lies on a cut.
@@ -55,21 +55,21 @@ def _describe_transfer(cut: dict[str, float], transfer: Transfer) -> str:
 
 def check_in_flight(find: Callable[[str], Any]) -> str:
     """Compare the learner's function with the definitions."""
-    inconsistent = 0
-    for cut, transfers in _cuts():
-        forwards = []  # the amounts that are sent before the cut and received after it
-        backwards = []  # the amounts that are received before the cut and sent after it
+    inconsistent_count = 0
+    for cut, transfers in _random_cuts():
+        forward_amounts = []  # the amounts that are sent before the cut and received after it
+        backward_amounts = []  # the amounts that are received before the cut and sent after it
         for transfer in transfers:
             was_sent = transfer.sent < cut[transfer.sender]
             was_received = transfer.received < cut[transfer.receiver]
             if was_sent and not was_received:
-                forwards.append(transfer.amount)
+                forward_amounts.append(transfer.amount)
             elif was_received and not was_sent:
-                backwards.append(transfer.amount)
+                backward_amounts.append(transfer.amount)
 
-        if backwards:
-            inconsistent += 1
-        expected = None if backwards else sum(forwards)
+        if backward_amounts:
+            inconsistent_count += 1
+        expected = None if backward_amounts else sum(forward_amounts)
         actual = find("in_flight")(dict(cut), list(transfers))
         if actual == expected:
             continue
@@ -78,13 +78,15 @@ def check_in_flight(find: Callable[[str], Any]) -> str:
             case = _describe_transfer(cut, transfers[0])
         else:
             case = (
-                f"Of {len(transfers)} transfers, {len(forwards)} cross the cut forwards, and "
-                f"{len(backwards)} backwards"
+                f"Of {len(transfers)} transfers, "
+                f"{len(forward_amounts)} cross the cut forwards, and "
+                f"{len(backward_amounts)} backwards"
             )
-        truth = "The cut is inconsistent" if backwards else f"{expected} coins are in flight"
+        truth = "The cut is inconsistent" if backward_amounts else f"{expected} coins are in flight"
         raise AssertionError(f"{case}. {truth}, but your function returns {actual!r}.")
     return (
-        f"Your function is right about all {CUTS} cuts, of which {inconsistent} are inconsistent."
+        f"Your function is right about all {CUTS} cuts, "
+        f"of which {inconsistent_count} are inconsistent."
     )
 
 
@@ -107,7 +109,7 @@ not_early = Rule("Safety", "The auditor does not close while a cheque is in flig
 
 
 @not_early.on_change("closed")
-def _early(past: Past, step: Step) -> Finding | None:
+def _find_early_closing(past: Past, step: Step) -> Finding | None:
     in_flight = len(past.sent(kind="Cheque")) - len(past.received(kind="Cheque"))
     if not step.after["closed"] or not in_flight:
         return None
@@ -147,7 +149,7 @@ not_late = Rule(
 
 
 @not_late.on_end
-def _late(past: Past) -> Finding | None:
+def _find_late_closing(past: Past) -> Finding | None:
     if _closing_delay(past) <= CLOSING_DEADLINE:
         return None
     text = f"{CLOSING_DEADLINE:g} s after the last cheque has arrived, the auditor has not closed"

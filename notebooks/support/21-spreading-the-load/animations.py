@@ -23,11 +23,11 @@ def busy(cluster: Cluster) -> Replay:
     The run ends at such a moment.
     """
     orders = queues(cluster)
-    longest = max(orders, key=lambda id: orders[id])
-    idle = [id for id, count in orders.items() if count == 0]
+    busiest_server = max(orders, key=lambda id: orders[id])
+    idle_servers = [id for id, count in orders.items() if count == 0]
     outcome = (
-        f"{orders[longest] - 1} orders are waiting at {longest}.",
-        f"Idle at the same moment: {join_names(idle) or 'none'}.",
+        f"{orders[busiest_server] - 1} orders are waiting at {busiest_server}.",
+        f"Idle at the same moment: {join_names(idle_servers) or 'none'}.",
     )
     title = "Do equal turns give equal queues?"
     start = max(0.0, cluster.now - 4)
@@ -43,10 +43,10 @@ def busy(cluster: Cluster) -> Replay:
 
 def stale(cluster: Cluster, start: float) -> Replay:
     """Between two reports, all orders go to the server that had the shortest queue."""
-    dispatched = _dispatched(cluster, start)
-    server, count = dispatched.most_common(1)[0]
+    orders_by_server = _count_dispatched_orders(cluster, start)
+    server, count = orders_by_server.most_common(1)[0]
     outcome = (
-        f"{server} got {count} of the last {dispatched.total()} orders.",
+        f"{server} got {count} of the last {orders_by_server.total()} orders.",
         "Its queue was empty in the latest report.",
     )
     title = "Where does the herd go?"
@@ -66,9 +66,9 @@ def faulty(cluster: Cluster, start: float) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return ("fails at once", "violet") if node == "s1" else _queue_label(node, state)
 
-    dispatched = _dispatched(cluster, start)
+    orders_by_server = _count_dispatched_orders(cluster, start)
     outcome = (
-        f"The faulty server s1 got {dispatched['s1']} of {dispatched.total()} orders.",
+        f"The faulty server s1 got {orders_by_server['s1']} of {orders_by_server.total()} orders.",
         "A fair share is a quarter.",
     )
     says = {
@@ -86,7 +86,7 @@ def queues(cluster: Cluster) -> dict[str, int]:
     }
 
 
-def _dispatched(cluster: Cluster, start: float) -> Counter[str | None]:
+def _count_dispatched_orders(cluster: Cluster, start: float) -> Counter[str | None]:
     """Count the orders that the balancer has sent to each server since `start`."""
     sent = cluster.trace.select("send", node="balancer")
     return Counter(

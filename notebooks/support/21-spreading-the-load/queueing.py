@@ -37,7 +37,7 @@ def simulate(choose: Policy, servers: int, load: float, orders: int, refresh: fl
         refresh: The seconds between two updates of the lengths that the policy sees. With 0, it
             sees the current lengths.
     """
-    workload = Random(1)
+    workload_random = Random(1)
     random = Random(2)
     ids = list(range(servers))
     departures: list[deque[float]] = [deque() for _ in ids]  # when each queued order will finish
@@ -54,16 +54,16 @@ def simulate(choose: Policy, servers: int, load: float, orders: int, refresh: fl
     def reported_length(server: int) -> int:
         return reported_lengths[server]
 
-    for number in range(orders):
-        now += workload.expovariate(load * servers / WORK)
+    for order_index in range(orders):
+        now += workload_random.expovariate(load * servers / WORK)
         if refresh and now >= reported_at + refresh:
             reported_at = now
             reported_lengths = [length(server) for server in ids]
-        day.lengths.append(length(number % servers))
+        day.lengths.append(length(order_index % servers))
 
         server = choose(ids, reported_length if refresh else length, random)
         begin = departures[server][-1] if length(server) else now
-        end = begin + workload.expovariate(1 / WORK)
+        end = begin + workload_random.expovariate(1 / WORK)
         departures[server].append(end)
         day.times.append(end - now)
 

@@ -19,7 +19,7 @@ LOAD = 0.9
 ORDERS = 20_000
 # The mean response time to beat, in seconds. Two choices give about 1.3, and one choice gives 5 in
 # the long run.
-TARGET = 1.6
+TARGET_RESPONSE_SECONDS = 1.6
 
 
 def _controls(widget: Any) -> Iterator[tuple[Any, str, list[Any]]]:
@@ -78,45 +78,54 @@ def check_two_choices(find: Callable[[str], Any]) -> str:
     choose = find("choose")
     decisions: list[tuple[dict[int, int], int]] = []  # the lengths that it saw, and its choice
 
-    def recording(servers: Sequence[int], length: Callable[[int], int], random: Random) -> int:
-        seen: dict[int, int] = {}
+    def recording_policy(
+        servers: Sequence[int], length: Callable[[int], int], random: Random
+    ) -> int:
+        seen_lengths: dict[int, int] = {}
 
         def recording_length(server: int) -> int:
-            seen[server] = length(server)
-            return seen[server]
+            seen_lengths[server] = length(server)
+            return seen_lengths[server]
 
-        chosen = choose(list(servers), recording_length, random)
-        assert isinstance(chosen, int) and 0 <= chosen < SERVERS, (
-            f"choose returned {chosen!r:.60}, not a server."
+        chosen_server = choose(list(servers), recording_length, random)
+        assert isinstance(chosen_server, int) and 0 <= chosen_server < SERVERS, (
+            f"choose returned {chosen_server!r:.60}, not a server."
         )
-        assert len(seen) <= 2, (
-            f"For one order, you asked {len(seen)} servers for their lengths. You may ask two."
+        assert len(seen_lengths) <= 2, (
+            f"For one order, you asked {len(seen_lengths)} servers for their lengths. "
+            "You may ask two."
         )
-        decisions.append((seen, chosen))
-        return chosen
+        decisions.append((seen_lengths, chosen_server))
+        return chosen_server
 
-    mean = fmean(simulate(recording, SERVERS, LOAD, ORDERS).times)
+    mean = fmean(simulate(recording_policy, SERVERS, LOAD, ORDERS).times)
     random_mean = fmean(simulate(at_random, SERVERS, LOAD, ORDERS).times)
     summary = (
         f"In the first two minutes, an order takes {mean:.1f} s with your policy, and "
         f"{random_mean:.1f} s at random."
     )
-    if mean > TARGET:
+    if mean > TARGET_RESPONSE_SECONDS:
         raise AssertionError(f"{summary} {_explain_slowness(decisions)}")
     return summary
 
 
 def _explain_slowness(decisions: list[tuple[dict[int, int], int]]) -> str:
-    used = len({chosen for _, chosen in decisions})
-    if used <= SERVERS / 2:
-        return f"Only {used} of the {SERVERS} servers get any orders."
-    for seen, chosen in decisions:
-        if chosen not in seen:
-            return f"You returned server {chosen}, without asking for its length."
-        shortest = min(seen.values())
-        if seen[chosen] != shortest:
-            return f"You chose a queue of {seen[chosen]}, and had seen one of {shortest}."
-    return f"Less than {TARGET} s is possible. Do you compare two different random servers?"
+    used_server_count = len({chosen_server for _, chosen_server in decisions})
+    if used_server_count <= SERVERS / 2:
+        return f"Only {used_server_count} of the {SERVERS} servers get any orders."
+    for seen_lengths, chosen_server in decisions:
+        if chosen_server not in seen_lengths:
+            return f"You returned server {chosen_server}, without asking for its length."
+        shortest = min(seen_lengths.values())
+        if seen_lengths[chosen_server] != shortest:
+            return (
+                f"You chose a queue of {seen_lengths[chosen_server]}, "
+                f"and had seen one of {shortest}."
+            )
+    return (
+        f"Less than {TARGET_RESPONSE_SECONDS} s is possible. "
+        "Do you compare two different random servers?"
+    )
 
 
 STEPS = (

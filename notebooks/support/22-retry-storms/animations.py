@@ -12,13 +12,13 @@ from labkit.view.figures.style import LINES, axes, use_style
 
 # Requests a second. It is also the longest queue that is served within a client's timeout of 1 s.
 CAPACITY = 10
-BIN = 4  # seconds over which the timeline averages
+BIN_SECONDS = 4  # seconds over which the timeline averages
 
 
 def outage(cluster: Cluster, title: str) -> Replay:
     """The server's queue, from just before its pause to the end of the run."""
-    paused = next(cluster.trace.select("pause")).time
-    resumed = next(cluster.trace.select("resume")).time
+    paused_at = next(cluster.trace.select("pause")).time
+    resumed_at = next(cluster.trace.select("resume")).time
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "queue" not in state:
@@ -26,16 +26,19 @@ def outage(cluster: Cluster, title: str) -> Replay:
         return f"{state['queue']} waiting", "red" if state["queue"] >= CAPACITY else "green"
 
     def queue(step: Step) -> str | None:
-        if step.time > resumed + 1.5 and step.changed["queue"] >= 3 * CAPACITY:
+        if step.time > resumed_at + 1.5 and step.changed["queue"] >= 3 * CAPACITY:
             return "The server is healthy, but its queue is far longer than a client will wait."
-        if step.time > resumed and step.changed["queue"] == 0:
+        if step.time > resumed_at and step.changed["queue"] == 0:
             return "The queue is empty again."
         return None
 
-    waiting = cluster.nodes["server"].queue
-    backlog = cluster.trace.at(resumed + 0.001).state["server"]["queue"]
+    final_queue_length = cluster.nodes["server"].queue
+    backlog = cluster.trace.at(resumed_at + 0.001).state["server"]["queue"]
     outcome = (
-        f"{cluster.now - resumed:.0f} s after the pause, the queue length is {waiting}.",
+        (
+            f"{cluster.now - resumed_at:.0f} s after the pause, "
+            f"the queue length is {final_queue_length}."
+        ),
         f"When the pause ended, it was {backlog}.",
     )
     views = ["cluster", "load"]
@@ -46,7 +49,7 @@ def outage(cluster: Cluster, title: str) -> Replay:
         views=views,
         watch=watch,
         says=says,
-        start=paused - 0.1,
+        start=paused_at - 0.1,
         outcome=outcome,
     )
 
@@ -62,9 +65,9 @@ def timeline(counts: Mapping[str, list[int]], pause: tuple[float, float]) -> Any
     ax = axes(None, 7.0, 3.2)
     ax.axvspan(*pause, color="#cccccc", label="pause")
     for (name, totals), line in zip(counts.items(), LINES, strict=False):
-        ends = range(BIN, len(totals), BIN)
-        rates = [(totals[end] - totals[end - BIN]) / BIN for end in ends]
-        ax.plot([end - BIN / 2 for end in ends], rates, linestyle=line, label=name)
+        ends = range(BIN_SECONDS, len(totals), BIN_SECONDS)
+        rates = [(totals[end] - totals[end - BIN_SECONDS]) / BIN_SECONDS for end in ends]
+        ax.plot([end - BIN_SECONDS / 2 for end in ends], rates, linestyle=line, label=name)
     ax.set(xlabel="time (s)", ylabel="requests a second")
     ax.legend(frameon=False, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=4)
     return ax.figure

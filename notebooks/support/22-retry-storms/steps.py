@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from labkit.authoring import StepCheck
 
 PHONES = 100
-SLOT = 0.1  # seconds
+SLOT_SECONDS = 0.1  # seconds
 ACCEPTED_PER_SLOT = 10
 LONG_OUTAGE = 60.0  # seconds
 MAX_RETRIES = 200  # after these, the simulation gives up
@@ -45,16 +45,16 @@ def reconnect(
         infinite if a phone needs more than `MAX_RETRIES` retries.
     """
     random = Random(seed)
-    accepted: Counter[int] = Counter()  # by slot
+    accepted_by_slot: Counter[int] = Counter()  # by slot
     attempts = 0
     now = 0.0
-    due = [(0.0, phone, 0) for phone in range(PHONES)]
-    while due:
-        now, phone, retry = heappop(due)
+    due_attempts = [(0.0, phone, 0) for phone in range(PHONES)]
+    while due_attempts:
+        now, phone, retry = heappop(due_attempts)
         attempts += 1
-        slot = int(now / SLOT + 1e-9)  # rounding must not put 0.3 into the slot before it
-        if now >= outage and accepted[slot] < ACCEPTED_PER_SLOT:
-            accepted[slot] += 1
+        slot = int(now / SLOT_SECONDS + 1e-9)  # rounding must not put 0.3 into the slot before it
+        if now >= outage and accepted_by_slot[slot] < ACCEPTED_PER_SLOT:
+            accepted_by_slot[slot] += 1
         elif retry == MAX_RETRIES:
             return math.inf, attempts / PHONES
         else:
@@ -63,7 +63,7 @@ def reconnect(
                 f"pause({retry}, random) returned {seconds!r}. Return a number of seconds that is "
                 "not negative."
             )
-            heappush(due, (now + seconds, phone, retry + 1))
+            heappush(due_attempts, (now + seconds, phone, retry + 1))
     return now, attempts / PHONES
 
 
@@ -123,11 +123,11 @@ def serve(
     for _ in range(REQUESTS):
         arrival += random.expovariate(10 * load)
         while waiting and now <= arrival:
-            offered = list(waiting)
+            offered_requests = list(waiting)
             chosen = next_request(waiting, now)
             if chosen is None:
                 break
-            assert chosen in offered, (
+            assert chosen in offered_requests, (
                 f"next_request returned {chosen!r:.60}. Return a waiting request, or None."
             )
             assert chosen not in waiting, (
@@ -143,21 +143,22 @@ def serve(
 
 def check_shedding(find: Callable[[str], Any]) -> str:
     """Check that the learner's server serves everybody at 60% load, and stays useful at 200%."""
-    calm, _ = serve(find("next_request"), load=0.6)
-    surge, seconds = serve(find("next_request"), load=2.0)
+    calm_outcomes, _ = serve(find("next_request"), load=0.6)
+    surge_outcomes, seconds = serve(find("next_request"), load=2.0)
 
-    share = calm["in time"] / REQUESTS
+    share = calm_outcomes["in time"] / REQUESTS
     assert share >= 0.97, (
         f"At 60% load there is time for everybody, but only {share:.0%} are served in time."
     )
 
-    goodput = surge["in time"] / seconds
+    goodput = surge_outcomes["in time"] / seconds
     summary = f"At twice the server's capacity, the goodput is {goodput:.1f} requests a second"
     if goodput >= 9:
         return f"{summary}. At 60% load, {share:.0%} of the requests are served in time."
-    if surge["late"] >= surge.total() / 10:
+    if surge_outcomes["late"] >= surge_outcomes.total() / 10:
         raise AssertionError(
-            f"{summary}: {surge['late'] / surge.total():.0%} of those that you serve finish after "
+            f"{summary}: {surge_outcomes['late'] / surge_outcomes.total():.0%} "
+            "of those that you serve finish after "
             "their deadlines. Will the client still be waiting when the work is done?"
         )
     raise AssertionError(

@@ -38,13 +38,13 @@ def counts(museum: Cluster) -> str:
 
 def doors(museum: Cluster) -> Replay:
     """Three counts are merged after a partition."""
-    entered = sum(VISITORS.values())
+    visitor_total = sum(VISITORS.values())
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         visitors = state.get("visitors")
-        return f"{visitors} visitors", "green" if visitors == entered else "amber"
+        return f"{visitors} visitors", "green" if visitors == visitor_total else "amber"
 
-    def merged(step: Step) -> str:
+    def caption_merge(step: Step) -> str:
         before = step.before["visitors"]
         after = step.changed["visitors"]
         return (
@@ -52,10 +52,15 @@ def doors(museum: Cluster) -> Replay:
             f"{after}."
         )
 
-    outcome = f"{entered} visitors have entered. Of the three doors, {counts(museum)}."
+    outcome = f"{visitor_total} visitors have entered. Of the three doors, {counts(museum)}."
     title = "Does every visitor count?"
     return Replay(
-        museum, title=title, watch=watch, says={"visitors": merged}, start=0.99, outcome=outcome
+        museum,
+        title=title,
+        watch=watch,
+        says={"visitors": caption_merge},
+        start=0.99,
+        outcome=outcome,
     )
 
 
@@ -128,8 +133,8 @@ def lists(phones: Cluster, title: str) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if payload := state.get("payload"):
-            live = sorted(payload["added"].keys() - payload["removed"])
-            return ", ".join(f"{payload['added'][tag]} ({tag})" for tag in live) or "nothing"
+            live_tags = sorted(payload["added"].keys() - payload["removed"])
+            return ", ".join(f"{payload['added'][tag]} ({tag})" for tag in live_tags) or "nothing"
         return ", ".join(state.get("value", ())) or "nothing"
 
     def changed(step: Step) -> str:
@@ -166,21 +171,24 @@ def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
     guides.nodes["n1"].send("n1", rumour)
     guides.run(until=lambda guides: all(guide.news for guide in guides.nodes.values()), limit=30.0)
 
-    def knowing(time: float) -> int:
+    def count_informed(time: float) -> int:
         return sum(bool(state["news"]) for state in guides.trace.at(time).state.values())
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return ("knows", "green") if state.get("news") else ("", None)
 
-    def heard(step: Step) -> str:
-        return f"After round {int(step.time)}, {knowing(step.time + 0.1)} of {size} guides know."
+    def caption_round(step: Step) -> str:
+        return (
+            f"After round {int(step.time)}, "
+            f"{count_informed(step.time + 0.1)} of {size} guides know."
+        )
 
-    sent = sum(event.time >= 1 for event in guides.trace.select("send"))
+    sent_count = sum(event.time >= 1 for event in guides.trace.select("send"))
     outcome = (
-        f"{knowing(guides.now)} of {size} know after {int(guides.now)} rounds.",
-        f"That took {sent} messages.",
+        f"{count_informed(guides.now)} of {size} know after {int(guides.now)} rounds.",
+        f"That took {sent_count} messages.",
     )
     title = "How many rounds until every guide knows?"
     return Replay(
-        guides, title=title, watch=watch, says={"news": heard}, start=0.95, outcome=outcome
+        guides, title=title, watch=watch, says={"news": caption_round}, start=0.95, outcome=outcome
     )

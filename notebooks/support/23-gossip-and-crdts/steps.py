@@ -81,7 +81,7 @@ STORIES: list[tuple[list[Enter | Merge], str]] = [
 MAX_NARRATED_EVENTS = 7  # a longer story is only summarized
 
 
-def _validated(function: str, state: Any) -> dict[str, int]:
+def _validate_state(function: str, state: Any) -> dict[str, int]:
     """Check the state that one of the learner's functions has returned, and return a copy."""
     valid = isinstance(state, dict) and all(
         isinstance(key, str) and type(value) is int for key, value in state.items()
@@ -92,7 +92,7 @@ def _validated(function: str, state: Any) -> dict[str, int]:
     return dict(state)
 
 
-def _play(find: Callable[[str], Any], story: Iterable[Enter | Merge], question: str) -> None:
+def _play_story(find: Callable[[str], Any], story: Iterable[Enter | Merge], question: str) -> None:
     """Follow a story, and compare each total with the visitors that the door can know of."""
     # Every state that a door has had, each with the set of visitors that it should count.
     versions: dict[str, list[tuple[dict[str, int], set[int]]]] = {
@@ -103,15 +103,15 @@ def _play(find: Callable[[str], Any], story: Iterable[Enter | Merge], question: 
         door = event.door if isinstance(event, Enter) else event.receiver
         state, visitors = versions[door][-1]
         if isinstance(event, Enter):
-            state = _validated("increment", find("increment")(dict(state), door))
+            state = _validate_state("increment", find("increment")(dict(state), door))
             visitors = visitors | {number}
             narration.append(f"a visitor enters at {door}")
         else:
             their_state, their_visitors = versions[event.sender][event.after_changes or -1]
-            state = _validated("merge", find("merge")(dict(state), dict(their_state)))
+            state = _validate_state("merge", find("merge")(dict(state), dict(their_state)))
             visitors = visitors | their_visitors
-            which = "an old" if event.after_changes else "the"
-            narration.append(f"{door} receives {which} state of {event.sender}")
+            article = "an old" if event.after_changes else "the"
+            narration.append(f"{door} receives {article} state of {event.sender}")
         versions[door].append((state, visitors))
 
         total = find("total")(dict(state))
@@ -128,7 +128,7 @@ def _play(find: Callable[[str], Any], story: Iterable[Enter | Merge], question: 
 def check_counter(find: Callable[[str], Any]) -> str:
     """Play the stories above, and then random ones of growing length."""
     for story, question in STORIES:
-        _play(find, story, question)
+        _play_story(find, story, question)
 
     # Each entry is listed twice, so that visitors are as likely as merges.
     events: list[Enter | Merge] = [Enter(door) for door in DOORS * 2]
@@ -136,7 +136,7 @@ def check_counter(find: Callable[[str], Any]) -> str:
     rng = random.Random(1)
     for number in range(1, 101):
         story = rng.choices(events, k=number // 2 + 2)
-        _play(find, story, "Does each visitor count exactly once?")
+        _play_story(find, story, "Does each visitor count exactly once?")
     return (
         "Every visitor counts exactly once, whether a state arrives twice, late, or by way of a "
         "third door."
@@ -158,23 +158,23 @@ only_pulls = Rule(
 
 
 @only_pulls.on_send()
-def _sends(past: Past, message: Envelope) -> Finding | None:
+def _find_forbidden_send(past: Past, message: Envelope) -> Finding | None:
     node = message.sender
     other = message.receiver
     # Counts the unanswered Asks by (guide, peer), and all Asks by (guide, round).
-    asked = past.memory
+    ask_counts = past.memory
     if message.kind == "Ask":
-        asked[node, other] += 1
-        asked[node, int(message.time)] += 1
-        if asked[node, int(message.time)] > 1:
+        ask_counts[node, other] += 1
+        ask_counts[node, int(message.time)] += 1
+        if ask_counts[node, int(message.time)] > 1:
             return Finding(
                 f"{node} sends more than one Ask in a round",
                 [node],
                 "Ask one peer, and only in `round`",
             )
     elif message.kind == "Rumour":
-        asked[other, node] -= 1
-        if asked[other, node] < 0:
+        ask_counts[other, node] -= 1
+        if ask_counts[other, node] < 0:
             text = f"{node} sends a Rumour to {other}, which has not asked for it"
             return Finding(
                 text, [node, other], "Send the Rumour only in `asked`, and only to `sender`"
@@ -183,7 +183,7 @@ def _sends(past: Past, message: Envelope) -> Finding | None:
 
 
 @only_pulls.on_change("news")
-def _invents(past: Past, step: Step) -> Finding | None:
+def _find_invented_news(past: Past, step: Step) -> Finding | None:
     announced = [call.request["text"] for call in past.calls]
     if step.after["news"] and step.after["news"] not in announced:
         text = (
@@ -200,18 +200,23 @@ all_know = Rule("Everybody learns", f"After {ROUNDS} rounds, every guide knows."
 
 
 @all_know.on_end
-def _uninformed(past: Past) -> Finding | None:
+def _find_uninformed_guide(past: Past) -> Finding | None:
     for node in past.nodes:
         if past.state[node]["news"]:
             continue
-        asked = {message.receiver for message in past.sent(node, "Ask", since=past.now - ROUNDS)}
-        if not asked:
+        asked_peers = {
+            message.receiver for message in past.sent(node, "Ask", since=past.now - ROUNDS)
+        }
+        if not asked_peers:
             hint = f"{node} does not ask anybody. Which guides should send `Ask()` in every round?"
-        elif not past.sent(kind="Rumour") and any(past.state[other]["news"] for other in asked):
+        elif not past.sent(kind="Rumour") and any(
+            past.state[other]["news"] for other in asked_peers
+        ):
             hint = "No guide has replied with a Rumour. What should `asked` do if the guide knows?"
         else:
             hint = (
-                f"{node} has asked {len(asked)} of its {GUIDES - 1} peers. Does it draw a new one "
+                f"{node} has asked {len(asked_peers)} of its {GUIDES - 1} peers. "
+                "Does it draw a new one "
                 "in every round?"
             )
         return Finding(f"After {ROUNDS} rounds, {node} still does not know", [node], hint)

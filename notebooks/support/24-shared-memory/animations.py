@@ -23,18 +23,18 @@ def coins(run: Execution) -> Replay:
 def door(run: Execution) -> Replay:
     """Both processes read the sign before either changes it."""
 
-    def phase(step: Step) -> str | None:
+    def caption_entry(step: Step) -> str | None:
         return f"{step.node} sets busy, and enters." if step.changed["phase"] == CRITICAL else None
 
-    def read(step: Step) -> str:
+    def caption_read(step: Step) -> str:
         return f"{step.node} reads busy, and gets {step.message['value']}."
 
     return Replay(
         run.cluster(),
         title="Is a sign enough?",
-        watch=_phase,
+        watch=_phase_label,
         start=0.075,
-        says={"Value": read, "phase": phase},
+        says={"Value": caption_read, "phase": caption_entry},
         outcome="p0 and p1 are both in the critical section.",
     )
 
@@ -47,14 +47,14 @@ def fair(run: Execution) -> Replay:
         for event in cluster.trace.select("send", node="memory")
         if event.data.value is not None
     ]
-    unlucky = next(event.peer for event in replies if event.data.value is True)
+    starving_process = next(event.peer for event in replies if event.data.value is True)
 
-    def tried(step: Step) -> str:
+    def caption_attempt(step: Step) -> str:
         attempt = sum(event.peer == step.node and event.time <= step.time for event in replies)
         result = "finds the lock taken" if step.message["value"] else "takes the lock"
         return f"{step.node} {result} (attempt {attempt})."
 
-    def released(step: Step) -> str | None:
+    def caption_release(step: Step) -> str | None:
         if step.changed["phase"] != REMAINDER:
             return None
         return f"{step.node} releases the lock, and wants it again."
@@ -62,14 +62,14 @@ def fair(run: Execution) -> Replay:
     return Replay(
         cluster,
         title="Does every process get a turn?",
-        watch=_phase,
-        says={"Value": tried, "phase": released},
+        watch=_phase_label,
+        says={"Value": caption_attempt, "phase": caption_release},
         start=replies[0].time - 0.01,
-        outcome=(f"{unlucky} is still waiting.", "This schedule can repeat forever."),
+        outcome=(f"{starving_process} is still waiting.", "This schedule can repeat forever."),
     )
 
 
-def _phase(node: str, state: Mapping[str, Any]) -> Label:
+def _phase_label(node: str, state: Mapping[str, Any]) -> Label:
     labels: dict[str, Label] = {
         CRITICAL: ("inside", "green"),
         "trying": ("trying", "amber"),

@@ -38,11 +38,14 @@ def check_worst_schedule(find: Callable[[str], Any]) -> str:
         assert steps == 2 * COINS, (
             f"p{process} needs exactly {2 * COINS} steps, but your schedule gives it {steps}."
         )
-    left = play(till, 2, schedule, rounds=COINS).memory["x"]
-    fewest = min(search(till, 2, rounds=COINS).outcomes("x"))
-    assert left == fewest, f"Your schedule leaves {left} of the {2 * COINS} coins. It can be worse."
+    coins_left = play(till, 2, schedule, rounds=COINS).memory["x"]
+    fewest_coins = min(search(till, 2, rounds=COINS).outcomes("x"))
+    assert coins_left == fewest_coins, (
+        f"Your schedule leaves {coins_left} of the {2 * COINS} coins. It can be worse."
+    )
     return (
-        f"Only {left} coins are left, and no schedule leaves fewer. The same trick works with a "
+        f"Only {coins_left} coins are left, and no schedule leaves fewer. "
+        "The same trick works with a "
         "million coins each."
     )
 
@@ -81,8 +84,10 @@ def check_lock(find: Callable[[str], Any]) -> str:
     if result.finding is not None:
         # The search must be in the learner's own cell: after a failed check, `Yielding` is the
         # reference code until that cell is run again.
-        how = "To see the schedule, add `search(Yielding, 2)` at the end of your cell, and run it."
-        sentences = [f"{result.finding.message}.", _hint(result.finding), how]
+        search_advice = (
+            "To see the schedule, add `search(Yielding, 2)` at the end of your cell, and run it."
+        )
+        sentences = [f"{result.finding.message}.", _hint(result.finding), search_advice]
         raise AssertionError(" ".join(sentence for sentence in sentences if sentence))
     assert result.complete, (
         f"Your lock has more than {MAX_STATES:,} states. Does a variable or a flag keep growing?"

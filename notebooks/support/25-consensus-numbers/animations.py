@@ -24,13 +24,13 @@ def crash(cluster: Cluster) -> Replay:
             return "wants the lock", "amber"
         return "has the lock", "green"
 
-    def tried(step: Step) -> str | None:
+    def caption_attempt(step: Step) -> str | None:
         return f"{step.node} finds the lock taken." if step.message["value"] is True else None
 
     says: dict[str, Any] = {
         "busy": "{sender} takes the lock.",
         "track": "{sender} writes track {track}.",
-        "Value": tried,
+        "Value": caption_attempt,
         "crash": "{node} crashes.",
     }
     outcome = "p1 is still waiting.", "Only p0 could have released the lock."
@@ -50,12 +50,15 @@ def disagree(run: Execution) -> Replay:
         process = int(node.removeprefix("p"))
         return f"proposes {run.inputs[process]}", None
 
-    def decided(step: Step) -> str:
+    def caption_decision(step: Step) -> str:
         value = step.message["value"]
-        seen = "no other proposal" if value is None else f"the proposal {value}"
-        return f"{step.node} sees {seen}, and decides {step.changed['result']}."
+        proposal_text = "no other proposal" if value is None else f"the proposal {value}"
+        return f"{step.node} sees {proposal_text}, and decides {step.changed['result']}."
 
-    says: dict[str, Any] = {"result": decided, "Done": "{node} has announced its proposal."}
+    says: dict[str, Any] = {
+        "result": caption_decision,
+        "Done": "{node} has announced its proposal.",
+    }
     outcome = ", and ".join(f"p{me} decides {value}" for me, value in run.results.items()) + "."
     return Replay(
         run.cluster(), title="Do both take the same track?", watch=watch, says=says, outcome=outcome

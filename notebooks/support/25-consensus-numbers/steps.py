@@ -53,15 +53,15 @@ def check_consensus(find: Callable[[str], Any]) -> str:
 def _one_log(state: Any) -> str | None:
     """Say what is wrong with the logs that the processes have returned so far, if anything."""
     for me, log in state.results.items():
-        returns = f"p{me} returns {list(log)}"
+        result_text = f"p{me} returns {list(log)}"
         if not log or log[-1] != TRAINS[me]:
-            return f"{returns}, which does not end with its own train"
+            return f"{result_text}, which does not end with its own train"
         if len(set(log)) < len(log) or not set(log) <= set(TRAINS):
-            return f"{returns}, but a log may contain only trains, and each only once"
+            return f"{result_text}, but a log may contain only trains, and each only once"
         for other, other_log in state.results.items():
             if len(log) <= len(other_log) and other_log[: len(log)] != log:
                 return (
-                    f"{returns} and p{other} returns {list(other_log)}, so they disagree about "
+                    f"{result_text} and p{other} returns {list(other_log)}, so they disagree about "
                     "the order"
                 )
     return None

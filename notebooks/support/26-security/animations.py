@@ -27,7 +27,7 @@ def takeover(cluster: Cluster) -> Replay:
     def label(state: Mapping[str, Any]) -> Label:
         return f"leader: {state['leader']}", "green" if state["leader"] == "n1" else "red"
 
-    return _bank(cluster, "Can an outsider become the leader?", label, start=0.0)
+    return _replay_bank(cluster, "Can an outsider become the leader?", label, start=0.0)
 
 
 def replay(cluster: Cluster) -> Replay:
@@ -37,7 +37,7 @@ def replay(cluster: Cluster) -> Replay:
         colours = {0: None, 1: "green"}  # by the number of payments; any more are red
         return f"paid {total(state['ledger'])}", colours.get(len(state["ledger"]), "red")
 
-    return _bank(cluster, "Does a valid tag mean that a packet is new?", label)
+    return _replay_bank(cluster, "Does a valid tag mean that a packet is new?", label)
 
 
 def insider(cluster: Cluster) -> Replay:
@@ -49,10 +49,10 @@ def insider(cluster: Cluster) -> Replay:
             return None
         return entries, "red" if "Mallory" in entries else "green"
 
-    return _bank(cluster, "Does authentication stop a member that lies?", label)
+    return _replay_bank(cluster, "Does authentication stop a member that lies?", label)
 
 
-def _bank(
+def _replay_bank(
     cluster: Cluster, title: str, label: Callable[[Mapping[str, Any]], Label], start: float = 0.2
 ) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -61,21 +61,22 @@ def _bank(
         return label(state) if "ledger" in state else None
 
     # The second follower is described only if it ends up differently from the first.
-    described = ["n2"]
+    captioned_followers = ["n2"]
     if cluster.nodes["n3"].ledger != cluster.nodes["n2"].ledger:
-        described.append("n3")
+        captioned_followers.append("n3")
 
-    def received(step: Step) -> str | None:
-        if step.node not in described:
+    def caption_packet(step: Step) -> str | None:
+        if step.node not in captioned_followers:
             return None
         assert step.flight is not None
         packet = step.flight.data
         if "rejected" in step.changed:
             return f"{step.node} rejects “{packet['payload']}” from {packet['sender']}."
         count = step.changed.get("ledger", []).count(packet["payload"])
-        again = REPETITIONS.get(min(count, 3), "")
+        repeat_suffix = REPETITIONS.get(min(count, 3), "")
         return (
-            f"{step.node} executes “{packet['payload']}”{again}, in the name of {packet['sender']}."
+            f"{step.node} executes “{packet['payload']}”{repeat_suffix}, "
+            f"in the name of {packet['sender']}."
         )
 
     ledgers = {id: ", ".join(cluster.nodes[id].ledger) or "nothing" for id in ("n1", "n2", "n3")}
@@ -83,5 +84,10 @@ def _bank(
     victim = "n3" if only_n3_differs else "n2"
     outcome = f"{victim} has recorded: {ledgers[victim]}.", f"Ann's order was: {ledgers['n1']}."
     return Replay(
-        cluster, title=title, watch=watch, says={"Packet": received}, start=start, outcome=outcome
+        cluster,
+        title=title,
+        watch=watch,
+        says={"Packet": caption_packet},
+        start=start,
+        outcome=outcome,
     )

@@ -32,7 +32,7 @@ class Attack(NamedTuple):
 def _attacks(packet: Any, make_tag: Callable[[bytes, Any], str]) -> list[Attack]:
     theft = replace(packet, payload="9000 to Mallory")
     own_tag = make_tag(OTHER_KEY, replace(theft, tag=""))
-    covered = "Does the tag cover that field?"
+    coverage_question = "Does the tag cover that field?"
     return [
         Attack(
             "removes the tag", replace(packet, tag=""), "Do you compare it with the correct one?"
@@ -40,16 +40,21 @@ def _attacks(packet: Any, make_tag: Callable[[bytes, Any], str]) -> list[Attack]
         Attack(
             "shortens the tag", replace(packet, tag=packet.tag[:1]), "Do you compare all of it?"
         ),
-        Attack("changes the payload", theft, covered),
-        Attack("changes the sender to n3", replace(packet, sender="n3"), covered),
-        Attack("changes the number to 2", replace(packet, number=2), covered),
+        Attack("changes the payload", theft, coverage_question),
+        Attack("changes the sender to n3", replace(packet, sender="n3"), coverage_question),
+        Attack("changes the number to 2", replace(packet, number=2), coverage_question),
         Attack(
             "delivers n2's packet to n3, unchanged",
             packet,
             "Do you check that it is addressed to `me`?",
             server="n3",
         ),
-        Attack("changes the receiver to n3", replace(packet, receiver="n3"), covered, server="n3"),
+        Attack(
+            "changes the receiver to n3",
+            replace(packet, receiver="n3"),
+            coverage_question,
+            server="n3",
+        ),
         Attack(
             "turns packet 1, “250 to Bob”, into packet 12, “50 to Bob”",
             replace(packet, number=12, payload="50 to Bob"),
@@ -138,7 +143,7 @@ exactly_once = Rule("Exactly once", "A server executes each packet from its lead
 
 
 @exactly_once.on_receive("Packet")
-def _once(past: Past, step: Step) -> Finding | None:
+def _find_wrong_execution(past: Past, step: Step) -> Finding | None:
     node = step.node
     packet = step.message
     if packet is None or node == "router" or step.interrupted:
@@ -147,21 +152,21 @@ def _once(past: Past, step: Step) -> Finding | None:
         return None
 
     # When this server first executed each packet, by sender and number.
-    executed: dict[tuple[str, int], float] = past.memory.setdefault(node, {})
+    executed_at: dict[tuple[str, int], float] = past.memory.setdefault(node, {})
     sender = packet["sender"]
     number = packet["number"]
     name = f"packet {number} from {sender}, “{packet['payload']}”"
 
     if "rejected" in step.changed:
-        if (sender, number) in executed:
+        if (sender, number) in executed_at:
             return None
-        hint = _explain_rejection(node, sender, number, executed)
+        hint = _explain_rejection(node, sender, number, executed_at)
         return Finding(f"{node} rejects {name}, although it has never executed it", [node], hint)
 
-    if (sender, number) not in executed:
-        executed[sender, number] = step.time
+    if (sender, number) not in executed_at:
+        executed_at[sender, number] = step.time
         return None
-    if past.boots(node, since=executed[sender, number]):
+    if past.boots(node, since=executed_at[sender, number]):
         hint = "What survives a restart?"
         return Finding(f"{node} executes {name}, again after a restart", [node], hint)
     hint = (
@@ -172,14 +177,14 @@ def _once(past: Past, step: Step) -> Finding | None:
 
 
 def _explain_rejection(
-    node: str, sender: str, number: int, executed: dict[tuple[str, int], float]
+    node: str, sender: str, number: int, executed_at: dict[tuple[str, int], float]
 ) -> str:
     """Guess why a server has mistaken a new packet for a replay."""
-    if any(other == sender and other_number > number for other, other_number in executed):
+    if any(other == sender and other_number > number for other, other_number in executed_at):
         return (
             "It was overtaken by a packet with a higher number. Is a late packet always a replay?"
         )
-    if any(other != sender and other_number >= number for other, other_number in executed):
+    if any(other != sender and other_number >= number for other, other_number in executed_at):
         return (
             f"{node} has seen such numbers from the previous leader. Each sender counts for itself"
         )

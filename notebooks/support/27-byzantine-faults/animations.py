@@ -30,11 +30,11 @@ def raft(cluster: Cluster, start: float) -> Replay:
         value = _payee(state)
         return (f"pay {value}", COLOURS.get(value)) if value else None
 
-    def told(step: Step) -> str | None:
+    def caption_log(step: Step) -> str | None:
         value = _payee(step.changed)
         return f"n1 tells {step.node}: pay {value}." if value and step.node != "n1" else None
 
-    def applied(step: Step) -> str | None:
+    def caption_apply(step: Step) -> str | None:
         if step.node == "n1":
             return None
         return "The leader reports a majority, and the followers apply their entries."
@@ -44,7 +44,7 @@ def raft(cluster: Cluster, start: float) -> Replay:
         if id != "n1":
             payers.setdefault(node.store.get("pay"), []).append(id)
     outcome = "; ".join(f"{join_names(ids)} pay {value}" for value, ids in payers.items()) + "."
-    says = {"log": told, "store": applied}
+    says = {"log": caption_log, "store": caption_apply}
     return Replay(
         cluster,
         title="What if the leader lies?",
@@ -67,18 +67,21 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
             return f"{decision}s", COLOURS.get(decision)
         # A lieutenant has `orders` if they are signed, and otherwise `order` and `hearsay`.
         orders = state.get("orders") or [state.get("order"), state.get("hearsay")]
-        heard = ", ".join(order for order in orders if order)
-        return (f"told: {heard}", None) if heard else None
+        heard_orders = ", ".join(order for order in orders if order)
+        return (f"told: {heard_orders}", None) if heard_orders else None
 
-    def hears(step: Step) -> str | None:
+    def caption_order(step: Step) -> str | None:
         if step.node == traitor:
             return None
         sender = "The general" if step.sender == "general" else step.sender.title()
         return f"{sender} tells {step.node.title()}: “{step.message['value']}”."
 
-    loyal = [id for id in ("ann", "bob") if id != traitor]
-    outcome = " and ".join(f"{id.title()} {cluster.nodes[id].decision}s" for id in loyal) + "."
-    says = {"Order": hears, "SignedOrder": hears, "decision": lambda step: None}
+    loyal_lieutenants = [id for id in ("ann", "bob") if id != traitor]
+    outcome = (
+        " and ".join(f"{id.title()} {cluster.nodes[id].decision}s" for id in loyal_lieutenants)
+        + "."
+    )
+    says = {"Order": caption_order, "SignedOrder": caption_order, "decision": lambda step: None}
     return Replay(cluster, title=title, watch=watch, says=says, outcome=outcome)
 
 
@@ -94,25 +97,29 @@ def tendermint(cluster: Cluster) -> Replay:
             return f"decides {decision}", COLOURS[decision]
         return (f"told {vote}", COLOURS[vote]) if vote else None
 
-    def decided(step: Step) -> str | None:
+    def caption_decision(step: Step) -> str | None:
         value = step.changed["decision"]
         if value and step.node == "n4":
             return f"n4 has three precommits for “{value}”, and decides."
         return None
 
-    def locked(step: Step) -> str | None:
+    def caption_lock(step: Step) -> str | None:
         value = step.changed["locked_value"]
         if value and step.node == "n4":
             return f"n4 sees three prevotes for “{value}”, and precommits it."
         return None
 
-    def prevoted(step: Step) -> str | None:
+    def caption_prevote(step: Step) -> str | None:
         value = step.changed["prevoted"]
         if value and step.node in ("n2", "n3", "n4"):
             return f"{step.node} is told “{value}”, and prevotes for it."
         return None
 
-    captions = {"decision": decided, "locked_value": locked, "prevoted": prevoted}
+    captions = {
+        "decision": caption_decision,
+        "locked_value": caption_lock,
+        "prevoted": caption_prevote,
+    }
     decisions = sorted({f"“{cluster.nodes[id].decision}”" for id in ("n2", "n3", "n4")})
     outcome = f"The correct nodes decide {join_names(decisions)}."
     return Replay(

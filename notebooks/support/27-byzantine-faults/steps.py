@@ -29,8 +29,8 @@ def decisions(**nodes: type[Node]) -> dict[str, Any]:
 def check_traitor(find: Find) -> str:
     """Check that the learner's traitor wins as the general, and also as Bob."""
     traitor = find("Traitor")
-    obedient = find("Obedient")
-    ann, bob = decisions(general=traitor, ann=obedient, bob=obedient).values()
+    obedient_lieutenant = find("Obedient")
+    ann, bob = decisions(general=traitor, ann=obedient_lieutenant, bob=obedient_lieutenant).values()
     for order in (ann, bob):
         assert order in ("attack", "retreat"), (
             f"An order must be “attack” or “retreat”, but you sent {order!r}"
@@ -48,7 +48,7 @@ def check_traitor(find: Find) -> str:
     )
 
 
-def _sender(make_messages: Callable[[Node], dict[str, Message]]) -> type[Node]:
+def _make_sender_class(make_messages: Callable[[Node], dict[str, Message]]) -> type[Node]:
     """Make a node that sends one message to each receiver in `make_messages(node)`."""
 
     class Sender(Node):
@@ -66,32 +66,34 @@ def _sender(make_messages: Callable[[Node], dict[str, Message]]) -> type[Node]:
 
 def check_signatures(find: Find) -> str:
     """Check the learner's lieutenant without a traitor, with a false Bob, and a false general."""
-    careful = find("Careful")
+    careful_lieutenant = find("Careful")
     signed_order = find("SignedOrder")
 
     def signer(orders: dict[str, str]) -> type[Node]:
         """Make a node that signs these orders with its own key, and sends them."""
-        return _sender(
+        return _make_sender_class(
             lambda node: {id: node.sign(signed_order(value)) for id, value in orders.items()}
         )
 
     for value in ("retreat", "attack"):
         general = signer({"ann": value, "bob": value})
-        for id, decision in decisions(general=general, ann=careful, bob=careful).items():
+        for id, decision in decisions(
+            general=general, ann=careful_lieutenant, bob=careful_lieutenant
+        ).items():
             assert decision == value, (
                 f"Everyone is loyal and the order is “{value}”, but {id.title()} decides to "
                 f"{decision}. Does `self.orders` hold the order's value, and only once?"
             )
 
     loyal_general = signer({"ann": "attack", "bob": "attack"})
-    forged = signed_order("retreat", signer="general", signature="0123456789abcdef")
-    forger = _sender(lambda node: {"ann": forged})
+    forged_order = signed_order("retreat", signer="general", signature="0123456789abcdef")
+    forger = _make_sender_class(lambda node: {"ann": forged_order})
     false_bobs = {
         "he has signed himself": signer({"ann": "retreat"}),
         "names the general as its signer, but has a false signature": forger,
     }
     for description, bob in false_bobs.items():
-        ann = decisions(general=loyal_general, ann=careful, bob=bob)["ann"]
+        ann = decisions(general=loyal_general, ann=careful_lieutenant, bob=bob)["ann"]
         assert ann == "attack", (
             "The loyal general orders an attack, but Ann retreats: Bob sent her an order that "
             f"{description}"
@@ -103,7 +105,9 @@ def check_signatures(find: Find) -> str:
         "tells only Ann to attack": {"ann": "attack"},
     }
     for description, orders in plots.items():
-        ann, bob = decisions(general=signer(orders), ann=careful, bob=careful).values()
+        ann, bob = decisions(
+            general=signer(orders), ann=careful_lieutenant, bob=careful_lieutenant
+        ).values()
         assert ann == bob, (
             f"The general {description}. Then Ann {ann}s and Bob {bob}s. Does each get, and keep, "
             "the other's order with the general's signature still on it?"
@@ -120,9 +124,9 @@ def check_quorum_size(find: Find) -> str:
         size = find("quorum")(n, f)
         call = f"`quorum({n}, {f})`"
         # Two quorums of size q share at least 2q - n nodes, one of which must be correct.
-        safe = [q for q in range(1, n - f + 1) if 2 * q - n > f]
+        safe_sizes = [q for q in range(1, n - f + 1) if 2 * q - n > f]
         if size is None:
-            assert not safe, (
+            assert not safe_sizes, (
                 f"{call} returns None, but there is a size that is safe and can be reached"
             )
             continue
@@ -132,11 +136,13 @@ def check_quorum_size(find: Find) -> str:
         assert size <= n - f, (
             f"{call} returns {size}, but with {f} of the {n} nodes silent, only {n - f} can vote"
         )
-        assert size in safe, (
+        assert size in safe_sizes, (
             f"{call} returns {size}. Two such quorums may overlap in just {max(0, 2 * size - n)} "
             f"of the {n} nodes, and {f} may lie, so they need not share a correct node"
         )
-        assert size == safe[0], f"{call} returns {size}. That works, but a smaller quorum does too"
+        assert size == safe_sizes[0], (
+            f"{call} returns {size}. That works, but a smaller quorum does too"
+        )
     return "Your quorums are right for up to 13 nodes and 4 traitors."
 
 

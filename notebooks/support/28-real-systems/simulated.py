@@ -73,8 +73,8 @@ class Simulated:
             self._clerks = {id: f"clerk{id[1:]}" for id in self.ids}
             nodes |= dict.fromkeys(self._clerks.values(), clerk)
         self.cluster = Cluster(nodes=nodes, seed=seed)
-        self._get = get
-        self._put = put
+        self._get_class = get
+        self._put_class = put
         self._clients: list[_Client] = []
         self.events: list[dict[str, Any]] = []
         self.leaders: set[str] = set()
@@ -96,8 +96,8 @@ class Simulated:
                     leaders.append((raft.term, id))
         if not leaders:
             return None
-        _, newest = max(leaders)
-        return newest
+        _, newest_leader = max(leaders)
+        return newest_leader
 
     def partition(self, *groups: Any, label: str = "") -> None:
         """Cut off each group, which is one id or several, together with its clerks."""
@@ -110,8 +110,8 @@ class Simulated:
             sides_with_clerks.append(side + [self._clerks[id] for id in side if id in self._clerks])
         self.cluster.partition(*sides_with_clerks)
 
-        rest = [id for id in self.ids if not any(id in side for side in sides)]
-        self._record_fault("partition", [side for side in (*sides, rest) if side], label)
+        other_servers = [id for id in self.ids if not any(id in side for side in sides)]
+        self._record_fault("partition", [side for side in (*sides, other_servers) if side], label)
 
     def heal(self) -> None:
         self.cluster.heal()
@@ -160,13 +160,13 @@ class Simulated:
             if self.cluster.now > MAX_DURATION:
                 raise TimeoutError(f"a simulated test may take at most {MAX_DURATION:g} s")
             for client in self._clients:
-                self._advance(client)
+                self._advance_client(client)
             self.cluster.run(TICK)
             if leader := self.leader():
                 self.leaders.add(leader)
         return False
 
-    def _advance(self, client: _Client) -> None:
+    def _advance_client(self, client: _Client) -> None:
         if client.pending is not None:
             if client.pending.outcome != "pending":
                 self._complete(client)
@@ -178,10 +178,10 @@ class Simulated:
     def _invoke(self, client: _Client, operation: Operation) -> None:
         kind, key, value = operation
         if kind == "read":
-            request = self._get(key=key)
+            request = self._get_class(key=key)
         else:
             value = str(value)
-            request = self._put(key=key, value=value)
+            request = self._put_class(key=key, value=value)
         sender = self.cluster.client(client.name)
         client.pending = sender.invoke(client.target, request, timeout=TIMEOUT)
         client.invocation = {

@@ -30,7 +30,7 @@ WHY_NOT_LOST = {  # by the outcome of the addition
 }
 
 
-def _example() -> History:
+def _example_history() -> History:
     add = {"process": "Ann", "f": "add", "key": "numbers"}
     read = {"process": "Ann", "f": "read", "key": "numbers"}
     events: list[dict[str, Any]] = []
@@ -42,7 +42,7 @@ def _example() -> History:
     return History(events)
 
 
-def _numbers(returned: Any) -> set[int]:
+def _validate_numbers(returned: Any) -> set[int]:
     numbers = list(returned) if isinstance(returned, Iterable) else None
     if numbers is None or not all(isinstance(number, int) for number in numbers):
         raise AssertionError(
@@ -55,8 +55,8 @@ def _numbers(returned: Any) -> set[int]:
 def finds_lost_writes(find: Callable[[str], Any]) -> str:
     """Check `lost` on a history with every outcome, and then on the two recordings of Valkey."""
     lost = find("lost")
-    example = _example()
-    reported = _numbers(lost(list(example)))
+    example = _example_history()
+    reported = _validate_numbers(lost(list(example)))
     expected = {op.value for op in lost_writes(example)}
     if reported - expected:
         number = min(reported - expected)
@@ -68,19 +68,19 @@ def finds_lost_writes(find: Callable[[str], Any]) -> str:
             f"final read returned {FINAL_READ}, but you do not report it as lost."
         )
 
-    counts = []
+    lost_counts = []
     for experiment in EXPERIMENTS[:2]:
         history = recorded(experiment).history
-        reported = _numbers(lost(list(history)))
+        reported = _validate_numbers(lost(list(history)))
         expected = {op.value for op in lost_writes(history)}
         if reported != expected:
             number = min(reported ^ expected)
             raise AssertionError(
                 f"In a recording of Valkey, you are wrong about the number {number}."
             )
-        counts.append(len(reported))
+        lost_counts.append(len(reported))
     return (
-        f"In a recording of this test, your checker finds the same {counts[0]} lost writes as "
+        f"In a recording of this test, your checker finds the same {lost_counts[0]} lost writes as "
         "labkit's."
     )
 
@@ -101,7 +101,7 @@ def _run_restricted(nemesis: Callable[[Any], None], store: Simulated) -> None:
 def exposes_stale_reads(find: Callable[[str], Any]) -> str:
     """Check that `nemesis` exposes `LocalReads` whichever server leads, and repairs its faults."""
     nemesis = partial(_run_restricted, find("nemesis"))
-    stale = 0
+    stale_read_count = 0
     for seed in SEEDS:
         store = Simulated(LocalReads, seed=seed)
         store.run(until=Simulated.leader)
@@ -121,9 +121,9 @@ def exposes_stale_reads(find: Callable[[str], Any]) -> str:
                     f"You found the bug, but left a fault in place ({fault.label}). "
                     "Repair it at the end."
                 )
-        stale += len(reads)
+        stale_read_count += len(reads)
     return (
-        f"Whichever server leads, your nemesis exposes the bug: {stale} stale reads in "
+        f"Whichever server leads, your nemesis exposes the bug: {stale_read_count} stale reads in "
         f"{len(SEEDS)} runs."
     )
 

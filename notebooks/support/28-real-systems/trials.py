@@ -23,7 +23,7 @@ from labkit.testbed import Engine, EngineError, Etcd, Postgres, RealCluster, Val
 from .experiments import register_test, replica_test, set_test, transaction_test
 
 RECORDINGS = Path(__file__).with_name("recordings")
-BUDGET = 30.0  # seconds for a live experiment, with its retries
+BUDGET_SECONDS = 30.0  # seconds for a live experiment, with its retries
 Test = Callable[[RealCluster], None]
 
 
@@ -113,33 +113,33 @@ def trial(test: Test, engine: Engine) -> Trial:
         LabkitError: The engine cannot run, and this test has no recording with these settings.
     """
     reason = _why_not_live(engine)
-    known = _find_experiment(test, engine)
-    if known is None:
+    known_experiment = _find_experiment(test, engine)
+    if known_experiment is None:
         if reason:
             raise LabkitError(f"There is no recording of this test with {engine}. {reason}")
         return _run(Experiment("", str(engine), test, engine))
 
-    recording = recorded(known)
+    recording = recorded(known_experiment)
     if reason:
         notice = f"{recording.source}, not a live run."
         # The reason is given only once for each system, with its first experiment.
         same_system = [other for other in EXPERIMENTS if other.engine.name == engine.name]
-        print(f"{notice} {reason}" if known is same_system[0] else notice)
+        print(f"{notice} {reason}" if known_experiment is same_system[0] else notice)
         return recording
 
     print(f"Testing {engine.version()} on this computer. This takes about ten seconds.")
     try:
-        live = run_live(known)
+        live_trial = run_live(known_experiment)
     except (EngineError, Undecided) as error:
         print(f"The live run failed, so you will see a recording instead. The cause: {error}")
         return recording
-    if is_expected(known, live):
-        return live
+    if is_expected(known_experiment, live_trial):
+        return live_trial
     print(
         "The live run did not show the expected result. You will see it, followed by a recording "
         "that does."
     )
-    return replace(recording, surprise=live)
+    return replace(recording, surprise=live_trial)
 
 
 def _find_experiment(test: Test, engine: Engine) -> Experiment | None:
@@ -168,26 +168,26 @@ def run_live(experiment: Experiment) -> Trial:
 
     An unexpected violation is never retried.
     """
-    deadline = time.monotonic() + BUDGET
+    deadline = time.monotonic() + BUDGET_SECONDS
     while True:
-        began = time.monotonic()
+        began_at = time.monotonic()
         try:
             result = _run(experiment)
         except Undecided:
-            if not _can_repeat(began, deadline):
+            if not _can_repeat(began_at, deadline):
                 raise
             continue
         unexpected_violation = not experiment.anomaly and result.picture.outcome == "violated"
         if is_expected(experiment, result) or unexpected_violation:
             return result
-        if not _can_repeat(began, deadline):
+        if not _can_repeat(began_at, deadline):
             return result
 
 
-def _can_repeat(began: float, deadline: float) -> bool:
-    """Return whether another run as long as the one since `began` would meet the deadline."""
+def _can_repeat(began_at: float, deadline: float) -> bool:
+    """Return whether another run as long as the one since `began_at` would meet the deadline."""
     now = time.monotonic()
-    duration = now - began
+    duration = now - began_at
     return now + duration <= deadline
 
 
@@ -237,10 +237,13 @@ def cost(f: str, *trials: Trial) -> str:
         start = fault.start
         end = math.inf if fault.end is None else fault.end
         operations = [op for op in result.history if op.f == f]
-        before = [op for op in operations if op.type == "ok" and (op.completed or 0) < start]
-        during = [op for op in operations if start < op.invoked < end]
-        successful = sum(op.type == "ok" and (op.completed or 0) < end for op in during)
-        rows.append(f"| {result.setting} | {_latency(before)} | {successful} of {len(during)} |")
+        ops_before = [op for op in operations if op.type == "ok" and (op.completed or 0) < start]
+        ops_during = [op for op in operations if start < op.invoked < end]
+        success_count = sum(op.type == "ok" and (op.completed or 0) < end for op in ops_during)
+        rows.append(
+            f"| {result.setting} | {_format_median_latency(ops_before)} "
+            f"| {success_count} of {len(ops_during)} |"
+        )
     return "\n".join(rows)
 
 
@@ -254,6 +257,6 @@ def aborts(*trials: Trial) -> str:
     return "\n".join(rows)
 
 
-def _latency(operations: list[Op]) -> str:
+def _format_median_latency(operations: list[Op]) -> str:
     seconds = [op.end - op.time for op in operations if op.end is not None and op.time is not None]
     return f"{1000 * median(seconds):.1f} ms" if seconds else "none succeeded"

@@ -114,10 +114,10 @@ class Choice:
     ) -> None:
         """Check a setting's type and range. `description` has a placeholder for each bound."""
         value = getattr(self, name)
-        least, most = bounds
-        if type(value) not in types or not least <= value <= most:
+        minimum, maximum = bounds
+        if type(value) not in types or not minimum <= value <= maximum:
             raise LabkitError(
-                f"`{name}` is {value!r:.40}, but it must be {description.format(least, most)}"
+                f"`{name}` is {value!r:.40}, but it must be {description.format(minimum, maximum)}"
             )
 
     @classmethod
@@ -163,7 +163,7 @@ def region_of(node: str) -> str:
 def _check_setting_exists(name: Any, design: str) -> None:
     settings = (*COMMON_SETTINGS, *SETTINGS[design])
     if name not in settings:
-        known = ", ".join(setting for setting in settings if setting != "design")
+        setting_names = ", ".join(setting for setting in settings if setting != "design")
         raise LabkitError(
-            f"the design {design} has no setting {name!r:.40}; its settings are {known}"
+            f"the design {design} has no setting {name!r:.40}; its settings are {setting_names}"
         )

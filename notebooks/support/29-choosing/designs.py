@@ -95,7 +95,7 @@ class PrimaryBackup(Server):
         self.epoch = self.epoch + self.rank()
         self.role = "primary"
         self._backup_lengths = dict.fromkeys(self.peers, 0)  # the length of each backup's log
-        self._busy = set()  # the backups that have yet to acknowledge a Ship
+        self._busy_backups = set()  # the backups that have yet to acknowledge a Ship
         self.heartbeat()
 
     def extend(self, entries):
@@ -124,21 +124,21 @@ class PrimaryBackup(Server):
                 self.ship(peer)
 
     def ship(self, peer):
-        self._busy.add(peer)
+        self._busy_backups.add(peer)
         start = self._backup_lengths[peer]
         self.send(peer, Ship(epoch=self.epoch, start=start, entries=self._log[start:]))
 
     def replicate(self):
         """Send each idle backup what it lacks, and acknowledge what a write quorum has."""
         for peer in self.peers:
-            if peer not in self._busy and self._backup_lengths[peer] < len(self._log):
+            if peer not in self._busy_backups and self._backup_lengths[peer] < len(self._log):
                 self.ship(peer)
 
         lengths = sorted([len(self._log), *self._backup_lengths.values()], reverse=True)
-        replicated = lengths[self.choice.write_quorum - 1]
+        replicated_length = lengths[self.choice.write_quorum - 1]
         while self._waiting:
-            needed, later = self._waiting[0]
-            if needed > replicated:
+            needed_length, later = self._waiting[0]
+            if needed_length > replicated_length:
                 break
             self._waiting.pop(0)
             self.answer(later, Done())
@@ -162,7 +162,7 @@ class PrimaryBackup(Server):
     def shipped(self, msg, sender):
         if self.role == "primary" and msg.epoch == self.epoch:
             self._backup_lengths[sender] = msg.length
-            self._busy.discard(sender)
+            self._busy_backups.discard(sender)
             self.replicate()
 
 
@@ -286,8 +286,8 @@ class CrdtServer(Server):
     def add(self, msg, sender):
         before = self._sets.get(msg.key, ORSet())
         after = before.add(self.id, msg.value)
-        new = {tag: item for tag, item in after.added.items() if tag not in before.added}
-        delta = Merge(sets={msg.key: ORSet(added=new)})
+        new_items = {tag: item for tag, item in after.added.items() if tag not in before.added}
+        delta = Merge(sets={msg.key: ORSet(added=new_items)})
         self.merge(delta, self.id)
         self.broadcast(delta)
         return Done()

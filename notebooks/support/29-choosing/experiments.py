@@ -137,7 +137,7 @@ def simulate(
             "clients"
         )
     cluster, history = across_regions(choice, workload, trace)
-    struck = _inject(cluster, choice, workload, fault, region) if fault else BEGIN
+    struck = _inject_fault(cluster, choice, workload, fault, region) if fault else BEGIN
     until = struck + DURATION if fault else FAULT_FREE_DURATION
     cluster.run(until - cluster.now)
 
@@ -156,11 +156,15 @@ def _lost_writes(cluster: Cluster, history: list[Operation]) -> list[Operation]:
     """Return the acknowledged writes that no running server has."""
     survivors: list[Any] = [cluster.nodes[id] for id in cluster.ids if cluster.up(id)]
     keys = {op.key for op in history}
-    kept = {item for server, key in product(survivors, keys) for item in server.items(key)}
-    return [op for op in history if op.is_write and op.has_ended and op.item not in kept]
+    surviving_items = {
+        item for server, key in product(survivors, keys) for item in server.items(key)
+    }
+    return [op for op in history if op.is_write and op.has_ended and op.item not in surviving_items]
 
 
-def _inject(cluster: Cluster, choice: Choice, workload: Workload, fault: str, region: str) -> float:
+def _inject_fault(
+    cluster: Cluster, choice: Choice, workload: Workload, fault: str, region: str
+) -> float:
     """Run until the fault, inject it, and return the time.
 
     Servers are destroyed at a bad moment: just after one of them has acknowledged a write. The run
@@ -220,9 +224,11 @@ def lagging(choice: Choice, behind: str, trace: bool = False) -> tuple[Cluster, 
     cluster = deploy(choice, {f"{choice.replicas[0]}-client": prober}, latency=0.001, trace=trace)
 
     group = choice.groups[0]
-    split = group.index(behind)
-    for prompt, late in product(group[:split], group[split:]):
-        cluster.link(prompt, late, latency=LAG)
+    first_lagging_index = group.index(behind)
+    for prompt_replica, lagging_replica in product(
+        group[:first_lagging_index], group[first_lagging_index:]
+    ):
+        cluster.link(prompt_replica, lagging_replica, latency=LAG)
     cluster.run(BEGIN + 10 * LAG)
     return cluster, Outcome(
         history, lost=[], fault="lag", region=behind, struck=BEGIN, until=cluster.now
@@ -250,11 +256,13 @@ def throughput(choice: Choice, size: int = 100) -> int:
     This is a model: see `SERVICE`, `TLS_FACTOR` and `BANDWIDTH`. Distance does not limit throughput
     if there are enough clients, so all nodes are in one region.
     """
-    return _saturated(replace(choice, replicas=["ohio"] * len(choice.replicas), timeout=1.0), size)
+    return _saturated_throughput(
+        replace(choice, replicas=["ohio"] * len(choice.replicas), timeout=1.0), size
+    )
 
 
 @lru_cache(maxsize=256)
-def _saturated(choice: Choice, size: int) -> int:
+def _saturated_throughput(choice: Choice, size: int) -> int:
     history: list[Operation] = []
     hammer = configured(Hammer, choice=choice, history=history, size=size)
     clients = {f"ohio-{100 + number}": hammer for number in range(CLIENTS * choice.shards)}
@@ -293,7 +301,7 @@ def forged(choice: Choice, insider: bool) -> float:
                 cluster.link("attacker", server, cut=True)
     cluster.run(0.01)
 
-    corrupted = [
+    corrupted_groups = [
         group for group in groups if any("forged" in cluster.nodes[id].items("key") for id in group)
     ]
-    return len(corrupted) / len(groups)
+    return len(corrupted_groups) / len(groups)

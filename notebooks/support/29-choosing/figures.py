@@ -31,12 +31,12 @@ def bars(panels: Mapping[str, Mapping[str, float]], same_scale: bool = False) ->
     figure, axes = _figure(2.2 * nrows, nrows=nrows, ncols=3, sharey=True)
     longest_of_all = max(max(values.values()) for values in panels.values())
     for ax, (title, values) in zip(axes.flat, panels.items(), strict=True):
-        drawn = ax.barh(range(len(values)), list(values.values()), color=COLOURS)
-        ax.bar_label(drawn, fmt="{:,g}", padding=3)
+        drawn_bars = ax.barh(range(len(values)), list(values.values()), color=COLOURS)
+        ax.bar_label(drawn_bars, fmt="{:,g}", padding=3)
         rows(ax, list(values))
-        longest = longest_of_all if same_scale else max(values.values())
+        longest_bar = longest_of_all if same_scale else max(values.values())
         # The extra width leaves room for the labels.
-        ax.set(xticks=[], xlim=(0, 1.35 * longest or 1))
+        ax.set(xticks=[], xlim=(0, 1.35 * longest_bar or 1))
         ax.spines["bottom"].set_visible(False)
         ax.set_title(title, loc="left", fontsize=10)
     return figure
@@ -64,14 +64,16 @@ def timelines(outcomes: Mapping[str, Outcome], clients: tuple[str, ...]) -> Any:
         ax.axvspan(
             outcome.struck, outcome.until, color=GREY, alpha=0.15, linewidth=0, label="the fault"
         )
-        row = {f"{region}-writer": place for region, place in rows(ax, list(clients)).items()}
-        kept = [write for write in outcome.writes if write not in outcome.lost]
+        row_by_client = {
+            f"{region}-writer": place for region, place in rows(ax, list(clients)).items()
+        }
+        kept_writes = [write for write in outcome.writes if write not in outcome.lost]
         for label, writes, marker, colour in (
-            ("kept", kept, "o", COLOURS[0]),
+            ("kept", kept_writes, "o", COLOURS[0]),
             ("lost", outcome.lost, "x", FAULT),
         ):
             times = [write.end for write in writes]
-            places = [row[write.client] for write in writes]
+            places = [row_by_client[write.client] for write in writes]
             ax.scatter(
                 times, places, s=18, marker=marker, color=colour, label=f"acknowledged and {label}"
             )

@@ -15,7 +15,7 @@ from .choice import Choice, region_of, round_trip
 from .designs import DESIGNS
 
 BEGIN = 0.5  # seconds that the servers have to choose a leader before the clients start
-PACE = 0.25  # seconds between two requests of a client
+REQUEST_INTERVAL = 0.25  # seconds between two requests of a client
 BACKOFF = 0.02  # seconds that a client waits after a refusal that names no leader
 
 
@@ -122,13 +122,13 @@ class Writer(Client):
             region = region_of(self.id)
             shard = serial % self.choice.shards
             await self.perform(shard, self.key(region, shard), f"{region}-{serial}", serial)
-            await self.sleep(PACE - self.now % PACE)
+            await self.sleep(REQUEST_INTERVAL - self.now % REQUEST_INTERVAL)
 
 
 class Reader(Client):
     async def work(self):
         while True:
-            await self.sleep(self.random.uniform(0, 2 * PACE))
+            await self.sleep(self.random.uniform(0, 2 * REQUEST_INTERVAL))
             shard = self.random.randrange(self.choice.shards)
             owner = self.random.choice(self.workload.clients)
             await self.perform(shard, self.key(owner, shard))
