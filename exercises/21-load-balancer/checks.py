@@ -45,8 +45,6 @@ MAX_FAULT_SECONDS = 3.0
 SERVER_FAULTS = ("crash", "slow", "full")
 SLOW_SERVER_DELAY = 0.4  # seconds; an order usually takes 0.1 s
 
-# A server completes 10 orders a second, so the usual four servers complete 40.
-
 
 def temporary_fault(s: Scenario, server: str, kind: str, seconds: float) -> Process:
     """Crash a server, slow it down or fill its disk, and repair it after `seconds`."""
@@ -131,6 +129,8 @@ def run_load(
 
     The orders come from `regulars` named clients, or from anonymous ones if that is 0. The share
     `star` of them comes from a single client.
+
+    A server completes 10 orders a second, so the usual four servers complete 40.
     """
     tell(s, CROWD, "Today", rate=rate, regulars=regulars, star=star)
     s.wait(seconds)

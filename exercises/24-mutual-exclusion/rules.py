@@ -10,7 +10,8 @@ from __future__ import annotations
 from labkit.authoring import Call, Finding, Past, Rule, requests_answered
 from labkit.check import answers_linearizable
 
-REPLY_DEADLINE = 3.0  # seconds of a stable period within which a request is answered
+# Once the cluster is stable, a request must be answered within this many seconds.
+REPLY_DEADLINE = 3.0
 
 Cause = tuple[str, str, str]  # what happened, a diagnosis, and a hint
 

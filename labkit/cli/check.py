@@ -30,7 +30,7 @@ LEVELS = (
 )
 STATUS = {HOLDS: 0, VIOLATED: 1, UNKNOWN: 2}  # the exit status for each verdict
 BAD_INPUT = 3
-REGISTERS = ("register", "cas-register")
+REGISTER_MODELS = ("register", "cas-register")
 PAGE_HEAD = (
     '<!doctype html><meta charset="utf-8"><meta name="color-scheme" content="light dark">'
     "<title>History</title>"
@@ -156,8 +156,8 @@ def _judge(
     linearizable_keys: bool,
 ) -> tuple[History, Any]:
     """Return the history as it was interpreted, and the verdict on it."""
-    if nil and model not in REGISTERS:
-        raise LabkitError(f"--nil applies only to --model {', '.join(REGISTERS)}")
+    if nil and model not in REGISTER_MODELS:
+        raise LabkitError(f"--nil applies only to --model {', '.join(REGISTER_MODELS)}")
     if model in WORKLOADS:
         return history, _judge_transactions(history, model, level, max_steps, linearizable_keys)
     if level in LEVELS:
@@ -173,7 +173,7 @@ def _judge(
     if nil == "unknown":
         history = history.with_unknown_nil()
     verdict = verdict_on(history)
-    nil_is_ambiguous = nil is None and history.from_jepsen and model in REGISTERS
+    nil_is_ambiguous = nil is None and history.from_jepsen and model in REGISTER_MODELS
     if nil_is_ambiguous and verdict.outcome == VIOLATED:
         return _reconsider_nil(history, verdict, verdict_on)
     return history, verdict

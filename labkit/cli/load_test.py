@@ -117,7 +117,7 @@ def load_test(
     labkit load-test LAB LAB.ipynb --rate 50 --kill leader@5
     """  # noqa: D301 (click does not rewrap the paragraph after a real backspace character)
     try:
-        program = services.find(service) if file is None else services.of_file(service, file)
+        program = services.find(service) if file is None else services.from_file(service, file)
         planned_kills = None  # None selects the lab's default kills
         if kills or no_kill:
             planned_kills = [_planned_kill(kill) for kill in kills]

@@ -30,7 +30,7 @@ class FaultInjection:
 
     if TYPE_CHECKING:  # `Cluster` defines these.
 
-        def check_id(self, id: Any, clients: bool = False) -> str: ...  # noqa: D102
+        def check_id(self, id: Any, allow_clients: bool = False) -> str: ...  # noqa: D102
         def do(self, fault: Fault) -> None: ...  # noqa: D102
         def _check_new_id(self, id: Any) -> None: ...
         def _injection_time(self) -> float: ...
@@ -223,7 +223,7 @@ class FaultInjection:
         """
         for id in (a, b):
             if id is not None:
-                self.check_id(id, clients=True)
+                self.check_id(id, allow_clients=True)
         if one_way:
             settings["one_way"] = True
         self.do(Fault(self._injection_time(), "link", a, b, **settings))
@@ -285,8 +285,8 @@ class FaultInjection:
         self, action: str, message: tuple[str, str, str | None, int], seconds: float | None = None
     ) -> None:
         sender, receiver, _, _ = message
-        self.check_id(sender, clients=True)
-        self.check_id(receiver, clients=True)
+        self.check_id(sender, allow_clients=True)
+        self.check_id(receiver, allow_clients=True)
         options: dict[str, Any] = {} if seconds is None else {"seconds": seconds}
         fault = Fault(self._injection_time(), action, *message, **options)
 

@@ -633,23 +633,23 @@ class Cluster(FaultInjection, display.Displayable):
 
     # --- ids
 
-    def check_id(self, id: Any, clients: bool = False) -> str:
+    def check_id(self, id: Any, allow_clients: bool = False) -> str:
         """Return `id` if it names a member of the cluster.
 
         Args:
             id: The id to check.
-            clients: Whether the id of a client is valid too.
+            allow_clients: Whether the id of a client is valid too.
 
         Raises:
             UnknownNode: There is no such node, or it has been removed.
         """
         is_member = id in self.programs and not self.network.machines[id].removed
-        if is_member or (clients and id in self._clients):
+        if is_member or (allow_clients and id in self._clients):
             return id  # type: ignore[no-any-return]
 
         problem = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
         message = f"{problem} this cluster; the nodes are {', '.join(self.ids)}"
-        if clients:
+        if allow_clients:
             message += ", and a client exists only after cluster.client(...) has been called"
         raise UnknownNode(message)
 

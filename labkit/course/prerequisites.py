@@ -159,11 +159,13 @@ def advice_to_pass(lab: Lab) -> str:
     )
 
 
-def save_passing_answer(lab: Lab, nodes: Iterable[str], notebook: Mapping[str, Any]) -> str:
+def save_passing_answer(
+    lab: Lab, node_class_names: Iterable[str], notebook: Mapping[str, Any]
+) -> str:
     """Save a learner's passing code for later labs.
 
-    The file gets the classes `nodes`, whatever the lab's given cells and solution cells define, and
-    everything that those need.
+    The file gets the named node classes, whatever the lab's given cells and solution cells define,
+    and everything that those need.
 
     Returns:
         A note for the learner on where the code is, or "" if this is not a learner's notebook.
@@ -173,7 +175,7 @@ def save_passing_answer(lab: Lab, nodes: Iterable[str], notebook: Mapping[str, A
     file = _own_file(lab)
     docstring = f'"""My own {lab.name}, kept when all its parts passed."""'
     try:
-        candidates = [*given_names(lab), *_solution_names(lab), *nodes]
+        candidates = [*given_names(lab), *_solution_names(lab), *node_class_names]
         names = [name for name in candidates if name in notebook and not name.startswith("__")]
         code = as_module(names, notebook)
         file.parent.mkdir(exist_ok=True)

@@ -129,7 +129,7 @@ class Timer:
         self.due = due
         if process.traced:
             process.world.record((now, "set", process.id, None, self.id, due, self.name))
-        process.wake(due, process.fire, self)
+        process.wake_at(due, process.fire, self)
 
     def __repr__(self) -> str:
         status = f"due at {self.due:g} s" if self.pending else "not pending"

@@ -64,7 +64,7 @@ class World(Protocol):
         call that the message answers.
         """
 
-    def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
+    def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         """Call `callback(argument)` at the time `due`, as a separate step."""
 
     def record(self, event: Event) -> None:

@@ -273,7 +273,7 @@ class Harness:
         self.record((self.now, "send", id, to, None, None, message))
         self._pass_crash_point("send")
 
-    def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
+    def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         # A timer that is reset replaces its earlier alarm.
         self.alarms = [alarm for alarm in self.alarms if alarm.argument is not argument]
         delay = due - self.now

@@ -55,12 +55,15 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
         yield 1, partial(_work_in_this_process, job)
     else:
         pool = _start_pool(job, count)
+
+        def submit_to_pool(start: int, stop: int, seconds: float) -> Future[Chunk]:
+            return pool.submit(_work_in_pool, start, stop, seconds)
+
         try:
-            yield count, partial(pool.submit, _work_in_pool)
+            yield count, submit_to_pool
         except BaseException:
-            _kill_workers(
-                pool
-            )  # After an interrupt or an endless run, do not wait for the workers.
+            # After an interrupt or an endless run, do not wait for the workers.
+            _kill_workers(pool)
             raise
         finally:
             pool.shutdown(wait=True, cancel_futures=True)

@@ -338,7 +338,7 @@ class Outbox(Network):
 
         return send
 
-    def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
+    def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         self._wake_count += 1
         wake_id = self._wake_count
         timer_id = None

@@ -318,7 +318,7 @@ class RemoteProcess:
         # A wake-up in the past would turn the clock back. The negation also refuses NaN.
         if not effect.due >= self._network.now:
             raise wire.WireError(f"a timer for {effect.due}, which is past")
-        self._network.wake(effect.due, self._forward_wake, effect)
+        self._network.wake_at(effect.due, self._forward_wake, effect)
 
     def _apply_state(self, effect: wire.State) -> None:
         record = self._network.record if self.gate is None else self.gate.show

@@ -53,19 +53,19 @@ def _reason(result: Result) -> str:
 
 
 def _figure_lines(result: Result) -> Iterator[str]:
-    figures = result.figures
-    operations = figures["operations"]
-    messages = figures["messages"]
+    statistics = result.statistics
+    operations = statistics["operations"]
+    messages = statistics["messages"]
 
     yield f"operations    {_format_counts(operations)}"
     if len(operations["by_f"]) > 1:
         for function, outcome_counts in operations["by_f"].items():
             yield f"  {function:<12}{_format_counts(outcome_counts)}"
-    if figures["availability"] is not None:
-        yield f"availability  {figures['availability']:.1%}"
+    if statistics["availability"] is not None:
+        yield f"availability  {statistics['availability']:.1%}"
 
-    if "all" in figures["latency"]:
-        yield f"latency       {_format_quantiles(figures['latency']['all'])}"
+    if "all" in statistics["latency"]:
+        yield f"latency       {_format_quantiles(statistics['latency']['all'])}"
     stable_latency = result.verdicts["workload"].details.get("stable_latency")
     if stable_latency:
         yield f"stable after  {_format_quantiles(stable_latency)}"

@@ -39,7 +39,7 @@ class Result:
     folder: Path
     valid: bool | None
     verdicts: dict[str, Verdict]
-    figures: dict[str, Any]
+    statistics: dict[str, Any]
     troubles: list[NodeProblem]
     history: History
 
@@ -180,7 +180,7 @@ class _Test:
             folder=self.files.folder,
             valid=valid,
             verdicts=verdicts,
-            figures=statistics,
+            statistics=statistics,
             troubles=problems,
             history=history,
         )

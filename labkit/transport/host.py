@@ -319,7 +319,7 @@ class Host:
 
         return send
 
-    def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
+    def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         self.time.loop.push(due, callback, argument)
 
     def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:

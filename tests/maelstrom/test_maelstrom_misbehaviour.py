@@ -83,7 +83,7 @@ def test_misbehaving_programs_are_reported_with_the_line_and_their_stderr(
         assert all(word in text for word in words), (how, text)
         assert text.splitlines()[-2].startswith("INVALID: "), how
         assert not any(alive(pid) for pid in logged_pids(result.folder)), how
-        counts[how] = result.figures["operations"]
+        counts[how] = result.statistics["operations"]
     # a definite error: it did not happen
     assert counts["refuses"]["fail"] == counts["refuses"]["count"]
     # an indefinite one: nobody knows

@@ -76,14 +76,14 @@ def test_correct_programs_are_valid(tmp_path: Path) -> None:
         ),
         lambda case, result: (
             getattr(result, "valid", False) is False
-            or (result.valid and result.figures["operations"]["ok"] > 5)
+            or (result.valid and result.statistics["operations"]["ok"] > 5)
         ),
     )
     for case, result in zip(cases, results, strict=True):
         assert isinstance(result, Result), (case, result)
         assert result.valid is True, (case, result.verdicts)
         assert not result.troubles, case
-        assert result.figures["operations"]["ok"] > 5, case
+        assert result.statistics["operations"]["ok"] > 5, case
 
 
 @pytest.mark.slow

@@ -62,7 +62,7 @@ def load_test(
     """
     if own:
         names = [program.__name__ for program in own]
-        service = services.of_cells(name, sys._getframe(1).f_globals, names)
+        service = services.from_notebook(name, sys._getframe(1).f_globals, names)
     else:
         service = services.find(name)
     test = LoadTest(service, seconds=seconds, rate=rate, planned_kills=kill, back=back)

@@ -67,7 +67,7 @@ def find(name: str) -> Service:
     return Service(name, import_file(current_course().lab(name), "load").Workload)
 
 
-def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str]) -> Service:
+def from_notebook(name: str, notebook: Mapping[str, Any], own: Collection[str]) -> Service:
     """Return a lab's service with the classes named in `own`, from a running notebook.
 
     Raises:
@@ -76,7 +76,7 @@ def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str]) -> Se
     return _with_source(find(name), as_module(own, notebook), origin="this notebook")
 
 
-def of_file(name: str, path: str | Path) -> Service:
+def from_file(name: str, path: str | Path) -> Service:
     """Return a lab's service with the classes in a saved notebook or a Python file.
 
     Raises:

@@ -79,10 +79,10 @@ class PaxosNarrator(Narrator):
         if step.kind == "ok":
             return () if self._is_acceptor(node) else None
 
-        sent_by_kind = {flight.name.lower(): flight for flight in step.sent_by_kind}
-        labels = {flight.id: self._label(flight.message) for flight in step.sent_by_kind}
+        sent_by_kind = {flight.name.lower(): flight for flight in step.sent}
+        labels = {flight.id: self._label(flight.message) for flight in step.sent}
         if "prepare" in sent_by_kind:
-            return [self._phase_one_caption(node, step.sent_by_kind[0].message.get("n"), labels)]
+            return [self._phase_one_caption(node, step.sent[0].message.get("n"), labels)]
         self._count_promise(step)
         if "accept" in sent_by_kind:
             return [self._proposal_caption(node, sent_by_kind["accept"].message, labels)]
@@ -218,7 +218,7 @@ class SlotNarrator(Narrator):
         return _SLOT_MESSAGES.get(message["$"]) == set(message) - {"$"}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        flights = [flight for flight in step.sent_by_kind if self.wants(flight.message)]
+        flights = [flight for flight in step.sent if self.wants(flight.message)]
         sent_by_kind = {flight.name: flight.message for flight in flights}
         labels = {flight.id: self._label(flight.message) for flight in flights}
         if "Prepare" in sent_by_kind:

@@ -162,7 +162,7 @@ agreement = Rule(
 @agreement.on_change("decision")
 def _decisions_differ(past: Past, step: Step) -> Finding | None:
     node = step.node
-    old_decision = step.old_decision["decision"]
+    old_decision = step.before["decision"]
     value = step.after["decision"]
     if node in past.byzantine or old_decision == value:
         return None

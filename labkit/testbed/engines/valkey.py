@@ -67,7 +67,7 @@ class Valkey(Engine):
             appendonly yes
             repl-diskless-sync-delay 0
             replica-announce-port {self._proxy_ports[id]}
-            {"" if id == "n1" else f"replicaof {LOOPBACK} {self._proxies['n1']}"}
+            {"" if id == "n1" else f"replicaof {LOOPBACK} {self._proxy_ports['n1']}"}
         """
 
     def _sentinel_settings(self, id: str, proxy: int) -> str:

@@ -124,7 +124,10 @@ class NarratorSet:
         return self._typed_items_cache[key]
 
     def check_fields(self, message: Mapping[str, Any]) -> None:
-        """Drop the narrators whose `fields` show that they mean another message by this name."""
+        """Drop each narrator that expects a field which this message lacks.
+
+        Such a narrator was written for another message class with the same name.
+        """
         for narrator in list(self.active):
             expected_fields = narrator.fields.get(message["$"], ())
             if any(field not in message for field in expected_fields):

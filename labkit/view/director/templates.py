@@ -10,7 +10,7 @@ from labkit.engine.descriptions import brief
 
 Phrase = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
 _PLACEHOLDER = re.compile(r"\{\}|\(s\)")
-# A long list gives this many names and counts the others, so that a caption stays short.
+# A caption shows at most this many names, and then the number of the others.
 MAX_NAMES = 5
 
 

@@ -17,7 +17,8 @@ TRIPS = range(1, 101)
 UNDECIDED = ("uncertain", "ready")  # the states of a participant that has voted yes
 DECISIONS = ("committed", "aborted")
 COORDINATOR_SENDS = 6  # in three-phase commit: three phases, two participants
-# There is room for 75 trips, but some are refused a place that is only on hold.
+# At most 75 trips fit. Fewer may be booked, because a trip is refused while the last places are
+# held for other trips, which may abort later.
 MIN_BOOKINGS = 60
 
 
