@@ -141,9 +141,8 @@ def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Finding | N
         )
         return Finding(text, [node], hint, "log-behind-snapshot")
 
-    first_dropped_index = (
-        len(new_log) + 1
-    )  # the index of the first entry that the server may have dropped
+    # The index of the first entry that the server may have dropped.
+    first_dropped_index = len(new_log) + 1
     if (
         first_dropped_index <= len(old_log)
         and old_log[:first_dropped_index] == leaders_log[:first_dropped_index]

@@ -266,9 +266,8 @@ def coordinator_crashes(s: Scenario) -> None:
     """The coordinator crashes at each point, while the banks cannot reach each other."""
     clients = Clients(s)
     s.cluster.partition(*([COORDINATOR, bank] for bank in BANKS))
-    send_crash_points = [
-        ("send", count) for count in range(1, 8)
-    ]  # three Prepares, three Decisions, a reply
+    # Three Prepares, three Decisions, a reply.
+    send_crash_points = [("send", count) for count in range(1, 8)]
     crash_during_transfers(
         clients, [COORDINATOR], [("write", 1), ("deliver", 3), *send_crash_points]
     )

@@ -199,9 +199,8 @@ def _possible_commits(
     bank = step.node
     names_in_doubt = in_doubt(step.after)
     ended_txns = [txn for name, txn in ledger.pending[bank].items() if name not in names_in_doubt]
-    ended_txns.sort(
-        key=lambda txn: True not in txn.outcomes
-    )  # those committed elsewhere come first
+    # Those committed elsewhere come first.
+    ended_txns.sort(key=lambda txn: True not in txn.outcomes)
 
     candidates: list[tuple[Transaction, ...]] = []
     for size in range(min(len(ended_txns), MAX_SUBSET_SIZE) + 1):

@@ -232,9 +232,8 @@ class Views:
             while start < len(core) and budget.left > 0:
                 removed_ops = self._with_dependents(core[start : start + chunk_size], core)
                 remaining_ops = [op for op in core if op not in removed_ops]
-                budget.spend(
-                    len(core) + len(remaining_ops) ** 2
-                )  # the cost of deriving the constraints
+                # The cost of deriving the constraints.
+                budget.spend(len(core) + len(remaining_ops) ** 2)
                 if remaining_ops and Views(remaining_ops, self.model).is_refuted(
                     process, consistency, budget
                 ):

@@ -420,9 +420,8 @@ class Definitions:
         for function in self._called_functions(statement):
             mutated_names |= function.mutates
             if "setattr" in function.reads:
-                mutated_names |= (
-                    statement.eager
-                )  # the helper may add methods to a class passed to it
+                # The helper may add methods to a class passed to it.
+                mutated_names |= statement.eager
             for node in ast.walk(function.code):
                 if isinstance(node, ast.Global):
                     assigned_names.update(node.names)

@@ -32,11 +32,8 @@ HEALTHY: dict[str, Any] = {
     "rot": 0.0,
     "checksum": True,
 }
-SURVIVAL_POLICIES = (
-    "prefix",
-    "subset",
-    "none",
-)  # the policies for which unsynced writes survive a crash
+# The policies for which unsynced writes survive a crash.
+SURVIVAL_POLICIES = ("prefix", "subset", "none")
 
 
 def check_settings(settings: dict[str, Any]) -> None:

@@ -284,9 +284,8 @@ class Gradebook:
                 and new_submission.order < old_submission.order
             )
             if old_digest == digest and is_current and not is_older:
-                self._update_submission(
-                    id, old_submission, new_submission
-                )  # The code is the same, so its result stands.
+                # The code is the same, so its result stands.
+                self._update_submission(id, old_submission, new_submission)
                 return
             if (
                 old_digest == digest and old_submission.order == new_submission.order

@@ -36,9 +36,8 @@ CANVAS_IDENTITY_COLUMNS = (
     "Root Account",
     "Section",
 )
-PARTICIPANT_PATTERN = re.compile(
-    r"\D+(\d+)"
-)  # Moodle's first column: "Participant 12", in any language
+# Moodle's first column: "Participant 12", in any language.
+PARTICIPANT_PATTERN = re.compile(r"\D+(\d+)")
 EMAIL_PATTERN = re.compile(r"[^@\s]+@[^@\s]+")
 
 

@@ -21,9 +21,8 @@ def read_sheet(data: bytes, name: str) -> tuple[list[list[str]], str]:
     """
     if data.startswith(WORKBOOK_SIGNATURES):
         raise LabkitError(f"{name} is a workbook. Save it as CSV (UTF-8).")
-    text = re.sub(
-        r"\Asep=.\r?\n", "", _decode_text(data)
-    )  # Excel's optional line about the delimiter
+    # Excel's optional line about the delimiter.
+    text = re.sub(r"\Asep=.\r?\n", "", _decode_text(data))
 
     # The delimiter is the candidate that occurs most often in the header, outside quotes.
     header = text.partition("\n")[0]

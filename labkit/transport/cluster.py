@@ -343,9 +343,8 @@ def _check_descriptors(link_count: int) -> None:
     except ImportError:  # Windows has no such limit
         return
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    needed_descriptors = (
-        2 * link_count + SPARE_DESCRIPTORS
-    )  # a link's connection has a descriptor at both ends
+    # A link's connection has a descriptor at both ends.
+    needed_descriptors = 2 * link_count + SPARE_DESCRIPTORS
     if limit != resource.RLIM_INFINITY and needed_descriptors > limit:
         raise LabkitError(
             f"this cluster needs {needed_descriptors:,} open files, but the system allows "

@@ -77,9 +77,8 @@ class LoadTest:
         self.over = False
         self._fault_events: list[Event] = []
         self._down_since: dict[str, float] = {}
-        self._restarting_servers: set[str] = (
-            set()
-        )  # the servers that run again but do not listen yet
+        # The servers that run again but do not listen yet.
+        self._restarting_servers: set[str] = set()
         self._last_fetch_time = 0.0
 
     def __enter__(self) -> LoadTest:

@@ -27,9 +27,8 @@ class RingElectionNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._discarded_numbers: set[int] = (
-            set()
-        )  # the discarded numbers that already have a caption
+        # The discarded numbers that already have a caption.
+        self._discarded_numbers: set[int] = set()
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message

@@ -33,9 +33,8 @@ def one_by_one(cluster: Cluster) -> None:
     if cluster.seed % 3 != 1:
         cluster.link("bob", "alpha" if cluster.seed % 3 == 2 else "gamma", loss=1.0)
         cluster.link("cho", "gamma", loss=1.0)
-        cluster.advance(
-            1.5 * FAST_LATENCY
-        )  # Ann's Prepare has arrived, but she has not sent Accept yet
+        # Ann's Prepare has arrived, but she has not sent Accept yet.
+        cluster.advance(1.5 * FAST_LATENCY)
         for acceptor in ("beta", "gamma"):
             cluster.link("ann", acceptor, loss=1.0)
         if cluster.seed > 3:
