@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.consistency import ConsistencyTable, consistency, consistent
+from labkit.check.evidence import cite
 from labkit.check.history import History
 from labkit.check.invariants import Violation, no_errors
 from labkit.check.linearizability import linearizable
@@ -26,6 +27,7 @@ from labkit.check.steps import Call, Envelope, Fields, Step, encoded_size
 from labkit.check.timeline import Timeline, timeline
 from labkit.check.verdict import VIOLATED, Verdict
 from labkit.engine.state import ClusterState
+from labkit.engine.violation import Evidence
 from labkit.errors import Undecided
 
 if TYPE_CHECKING:
@@ -38,6 +40,7 @@ __all__ = [
     "ClusterState",
     "ConsistencyTable",
     "Envelope",
+    "Evidence",
     "Fields",
     "History",
     "KeyValueSpec",
@@ -53,6 +56,7 @@ __all__ = [
     "Violation",
     "answers_linearizable",
     "by_name",
+    "cite",
     "classify",
     "clients_served",
     "consistency",

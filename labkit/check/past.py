@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from itertools import combinations
 from typing import Any, Literal, NamedTuple
 
+from labkit.check.evidence import cite
 from labkit.check.names import Kind, check_kind, is_of_kind, mention
 from labkit.check.stability import FAULTS, StablePeriod
 from labkit.check.steps import (
@@ -24,6 +25,7 @@ from labkit.engine import signatures
 from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
+from labkit.engine.violation import Evidence
 
 
 class Deadline(NamedTuple):
@@ -175,6 +177,40 @@ class Past:
         """
         return self._last_calls[client]
 
+    def cite(
+        self,
+        node: str,
+        attribute: str,
+        text: str,
+        *,
+        key: Hashable = None,
+        element: Hashable = None,
+    ) -> Evidence:
+        """Return evidence about a present value: the step that last changed it.
+
+        A value that has not changed since the node's last boot is attributed to that boot.
+
+        Args:
+            node: The node's id.
+            attribute: One of its public attributes.
+            text: The fact, as for `cite`.
+            key: A key of a dict, or an index of a list. Then only changes of that item count.
+            element: An element of a set or a list. Then only its addition and its removal count.
+        """
+
+        def value_in(attributes: Fields) -> Any:
+            value = attributes.get(attribute)
+            if element is not None:
+                return isinstance(value, list) and plain(element) in value
+            return value if key is None else _item(value, key)
+
+        item = key if element is None else element
+        for step in reversed(self.steps(node)):
+            is_change = attribute in step.changed and value_in(step.before) != value_in(step.after)
+            if is_change or step.cause == "boot":
+                return cite(step, text, attribute=attribute, key=item)
+        return Evidence(text=text, seq=self.seq, node=node, attribute=attribute, key=item)
+
     def disk_size(self, node: str) -> int:
         """Return the number of bytes on a node's disk, keys included."""
         return encoded_size(self.disk[node])
@@ -252,6 +288,15 @@ class Past:
             check: Takes no arguments, and returns a `Violation` or None.
         """
         self._deadlines.append(Deadline(seconds, check, "stable"))
+
+
+def _item(collection: Any, key: Hashable) -> Any:
+    """Return an item of a dict or a list in a trace, or None if it is missing."""
+    if isinstance(collection, dict):
+        return collection.get(str(plain(key)))  # In a trace, all keys are strings.
+    if isinstance(collection, list) and isinstance(key, int) and 0 <= key < len(collection):
+        return collection[key]
+    return None
 
 
 def _of_kind(envelopes: Iterable[Envelope], kind: Kind | None) -> Iterable[Envelope]:

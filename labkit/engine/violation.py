@@ -16,22 +16,49 @@ if TYPE_CHECKING:
     from labkit.check.verdict import Verdict
 
 
+@dataclass(frozen=True, kw_only=True)
+class Evidence:
+    """A fact of a run that a violation rests on. `cite` and `Past.cite` create one.
+
+    Attributes:
+        text: The fact, as a sentence without a final period.
+        seq: The sequence number of the event that shows it.
+        node: The node or client that it is about, if any.
+        attribute: The node's public attribute that it is about, if any.
+        key: The key, index or element of that attribute, or None for all of it.
+        is_message: Whether it is about the message that the event sends, and not the whole step.
+
+    Example:
+        >>> from labkit.check import Evidence
+        >>> Evidence(text="n1 leads term 2", seq=40, node="n1", attribute="role").attribute
+        'role'
+    """
+
+    text: str
+    seq: int
+    node: str = ""
+    attribute: str = ""
+    key: Any = None
+    is_message: bool = False
+
+
 @dataclass(frozen=True)
 class Violation:
     """A violation of a property in a run.
 
-    A rule's handler gives only the message, and perhaps the next five attributes. The rule adds its
+    A rule's handler gives only the message, and perhaps the next six attributes. The rule adds its
     own title, kind and statement, and the moment.
 
     Attributes:
         message: What happened, as a sentence without a final period.
         nodes: The nodes involved.
-        hint: The cause if the trace shows it, and otherwise a question that leads to it.
+        hint: The cause, if the trace shows it. A rule never guesses.
         diagnosis: A short identifier of that cause, such as "stale-vote". Mutants name it, and
             shrinking preserves it.
+        evidence: The steps and values that the rule read, the most telling first.
         at: The step or call at which the violation occurred, if it was before the one that the
             handler was called for. The rule turns it into `seq` and `time`.
-        verdict: The evidence of a history checker, if one found the violation. It is neither
+        verdict: The verdict of a history checker, if one found the violation. It is neither
             compared nor pickled.
         property: The name of the property.
         seq: The sequence number of the event at which the property was violated.
@@ -50,6 +77,7 @@ class Violation:
     hint: str = ""
     diagnosis: str = ""
     _: KW_ONLY
+    evidence: Sequence[Evidence] = field(default=(), compare=False, repr=False)
     at: Step | Call | None = field(default=None, compare=False, repr=False)
     verdict: Verdict | None = field(default=None, compare=False, repr=False)
     property: str = ""

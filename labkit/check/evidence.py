@@ -1,0 +1,62 @@
+"""`cite`, with which a rule names the facts that its violation rests on."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+from labkit.check.steps import Call, Envelope, Step
+from labkit.engine.state import Event
+from labkit.engine.violation import Evidence
+from labkit.errors import LabkitError
+
+
+def cite(
+    subject: Step | Call | Envelope | Event,
+    text: str,
+    *,
+    attribute: str = "",
+    key: Hashable = None,
+) -> Evidence:
+    """Return one piece of evidence for a `Violation`. For a present value, use `Past.cite`.
+
+    Args:
+        subject: What happened. A report lists it together with what belongs to it: a call's request
+            and its reply, or a message's sending and its arrival or loss.
+        text: The fact, as a sentence without a final period, such as "n2 votes for n1 in term 3".
+        attribute: The public attribute that the fact is about, if any. The replay draws it.
+        key: The key, index or element of that attribute, if the fact is about only one.
+
+    Raises:
+        LabkitError: The subject is something else.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> from labkit.check import Past, cite
+        >>> cluster = Cluster(Node, size=1)
+        >>> _ = cluster.run(1.0)
+        >>> (boot,) = Past.of(cluster.trace).boots("n1")
+        >>> cite(boot, "n1 starts").node
+        'n1'
+    """
+    match subject:
+        case Step():
+            node = subject.node
+            seq = subject.seq
+        case Call():
+            node = subject.client
+            seq = subject.seq if subject.end_seq is None else subject.end_seq
+        case Envelope():
+            node = subject.sender
+            seq = subject.seq
+        case Event():
+            node = subject.node or ""
+            seq = subject.seq
+        case _:
+            raise LabkitError(
+                f"cannot cite {subject!r}: pass a Step, a Call, an Envelope or an Event. For the "
+                "value of an attribute, use past.cite(node, attribute, text)"
+            )
+    is_message = isinstance(subject, Envelope)
+    return Evidence(
+        text=text, seq=seq, node=node, attribute=attribute, key=key, is_message=is_message
+    )

@@ -1,0 +1,144 @@
+"""`Recording` and its parts: plain data about the steps of one run.
+
+Steps are numbered from 1, in the order in which they happened. A report, the replay's debugger and
+`debug(step=...)` all use these numbers. Values are stored as short texts, for people to read.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+# The first four are steps of a node. "client" is a request, its reply or its timeout. "fault" is
+# whatever was done to the cluster, repairs and lost messages included.
+StepKind = Literal["boot", "message", "timer", "wakeup", "client", "fault"]
+
+
+class Source(msgspec.Struct, frozen=True, kw_only=True):
+    """A cell or a file that holds some of the program's code.
+
+    Attributes:
+        label: Where the reader finds it, such as "In [3]" or "the given code".
+        lines: Its lines, without line breaks.
+        is_given: Whether it is the course's code, and not the learner's.
+    """
+
+    label: str
+    lines: tuple[str, ...]
+    is_given: bool = False
+
+
+class Line(msgspec.Struct, frozen=True, array_like=True):
+    """A line of the program.
+
+    Attributes:
+        source: An index into `Recording.sources`.
+        number: The line's number in that source, from 1.
+    """
+
+    source: int
+    number: int
+
+
+class Change(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A value that a step changed.
+
+    Attributes:
+        name: The value as the program would write it: "self.log[3]" or "self.disk['term']".
+        attribute: The node's attribute that holds it, such as "log". It is "disk" for the disk.
+        before: The old value, or None if there was none.
+        after: The new value, or None if it was deleted.
+        previous: The step that had last changed it, if any.
+    """
+
+    name: str
+    attribute: str
+    before: str | None = None
+    after: str | None = None
+    previous: int | None = None
+
+
+class Read(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A value that a step read from the node's memory or disk.
+
+    Attributes:
+        name: As in `Change`.
+        value: The value when the step first read it.
+        writer: The step that had last changed it, if any.
+    """
+
+    name: str
+    value: str
+    writer: int | None = None
+
+
+class Sent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A message that a step sent, and what became of it.
+
+    Attributes:
+        text: The message, such as "Vote(term=2)".
+        receiver: The receiver's id.
+        received: The step in which it first arrived, if it did.
+        dropped: Why it was lost, as in `Envelope`. Empty if it arrived or is still in flight.
+    """
+
+    text: str
+    receiver: str
+    received: int | None = None
+    dropped: str = ""
+
+
+class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
+    """One step of a node, one event of a client, or one fault.
+
+    Attributes:
+        number: Its number in the run, from 1.
+        kind: What sort of step it is.
+        node: The node or client that takes it, or "network".
+        time: The virtual time, in seconds.
+        first_seq: The sequence number of its first event in the trace.
+        end_seq: One more than that of its last event. It equals `first_seq` for a wakeup that left
+            no event.
+        text: What happens, without the subject: "receives Vote(term=1) from n2".
+        cause: The step that sent its message, set its timer, or last ran its coroutine.
+        lines: The lines that ran, each once, in the order in which they first did.
+        printed: What it printed or logged.
+        reads: What it read, in order.
+        changes: What it changed. Writing the value that was there is no change.
+        sent: The messages that it sent.
+        error: The exception that ended it, if one did. The last of `lines` raised it.
+        needs: Maps each earlier step that it directly depends on to a distance. The distance is 1
+            for its `cause` and for the writer of a value that it read, and more for a writer of one
+            item of a collection that it read as a whole.
+    """
+
+    number: int
+    kind: StepKind
+    node: str
+    time: float
+    first_seq: int
+    end_seq: int
+    text: str
+    cause: int | None = None
+    lines: tuple[Line, ...] = ()
+    printed: str = ""
+    reads: tuple[Read, ...] = ()
+    changes: tuple[Change, ...] = ()
+    sent: tuple[Sent, ...] = ()
+    error: str = ""
+    needs: dict[int, int] = {}
+
+
+class Recording(msgspec.Struct, kw_only=True, omit_defaults=True):
+    """The steps of one run.
+
+    Attributes:
+        steps: All steps, in order: `steps[0]` has the number 1.
+        sources: The code that their `lines` refer to.
+        notices: Sentences that say what is missing and why, such as output that was cut short.
+    """
+
+    steps: list[RecordedStep]
+    sources: list[Source] = []
+    notices: list[str] = []
