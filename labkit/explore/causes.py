@@ -145,7 +145,7 @@ class CausalPast:
     def picture(self) -> dict[str, Any]:
         """Return the trace document for a replay that ends at the violation.
 
-        It omits irrelevant messages and timers, and includes a history checker's evidence.
+        It omits irrelevant messages and timers, and includes a history checker's verdict.
         """
         violation = self.violation
         last_seq = violation.seq
@@ -167,9 +167,9 @@ class CausalPast:
 
         # Where nodes play the clients, their operations are messages, and there is no history.
         if violation.verdict is not None and "invoke" in events["kind"]:
-            from labkit.view.evidence import evidence
+            from labkit.view.verdicts import verdict_document
 
-            document["evidence"] = evidence(violation.verdict, document)
+            document["verdict"] = verdict_document(violation.verdict, document)
             document["views"] = ["cluster", "history", "spacetime"]
         return document
 

@@ -13,12 +13,11 @@ from labkit.display import STYLE, markup
 from labkit.engine.trace import Trace
 from labkit.view import assets
 from labkit.view.director import Focus, say, story
-from labkit.view.evidence import evidence as verdict_evidence
-from labkit.view.evidence import violation
 from labkit.view.fallback import NOTICE
 from labkit.view.layout import positions
 from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
+from labkit.view.verdicts import verdict_document, violation
 from labkit.view.views import COMPACT, chosen, chosen_layout, height
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
@@ -97,7 +96,7 @@ class Replay:
             down where something happens.
         views: The names of the views to open, in order, such as `["cluster", "logs"]`. The default
             is those that a document names under "views", or else "cluster".
-        evidence: A checker's verdict on this trace's history. From it, the view "history" shows
+        verdict: A checker's verdict on this trace's history. From it, the view "history" shows
             the linearization points, or the operation that cannot be linearized.
         layout: "full", "compact" (a small picture of the cluster alone) or "minimal" (no controls
             but Play).
@@ -130,7 +129,7 @@ class Replay:
         at: int | float | None = None,
         speed: float | None = None,
         views: Iterable[str] | None = None,
-        evidence: Any = None,
+        verdict: Any = None,
         layout: str = "full",
         **focus: Any,
     ):
@@ -152,9 +151,9 @@ class Replay:
             self._focus.check(Trace.from_document(document))
             document["title"] = self._focus.title or document["title"]
 
-        if evidence is not None:
-            document["evidence"] = verdict_evidence(evidence, document)
-            verdict_marks = violation(document["evidence"], document)
+        if verdict is not None:
+            document["verdict"] = verdict_document(verdict, document)
+            verdict_marks = violation(document["verdict"], document)
             document["marks"] = [*self._marks(), *verdict_marks]
         if marks is not None:
             document["marks"] = list(marks)

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 def open_history(page: Page, tmp_path, **options) -> None:
     trace = copies().trace
     if options.pop("judged", False):
-        options["evidence"] = linearizable(History.of(trace), "register")
+        options["verdict"] = linearizable(History.of(trace), "register")
     page.goto(Replay(trace, views=["history"], **options).save(tmp_path / "run.html").as_uri())
     page.wait_for_selector("[data-view=history] .lk-op")
 
@@ -59,7 +59,7 @@ def test_a_linearization_point_lies_within_its_operation(page: Page, tmp_path):
 def test_choosing_an_operation_moves_the_cursor_to_it(page: Page, tmp_path):
     open_history(page, tmp_path, at=0.5)
     view = page.locator("[data-view=history]")
-    expect(view.locator(".lk-note")).to_contain_text("evidence=verdict")
+    expect(view.locator(".lk-note")).to_contain_text("verdict=verdict")
     view.locator(".lk-op", has_text="alice: Write 2").first.click()
     page.click("text=Step through")
     expect(page.locator(".lk-inspector")).to_contain_text("alice asks n1 for")

@@ -43,7 +43,7 @@ def idle_run(size: int) -> dict[str, Any]:
 def document_with_verdict() -> dict[str, Any]:
     """Return the document of a run together with a linearizability verdict."""
     cluster = protocol_runs.copies()
-    return Replay(cluster.trace, evidence=linearizable(History.of(cluster), "register")).document
+    return Replay(cluster.trace, verdict=linearizable(History.of(cluster), "register")).document
 
 
 def settle(page: Page) -> None:

@@ -82,13 +82,13 @@ def test_the_replay_of_a_counterexample_shows_the_checkers_result_in_its_history
     assert counterexample is not None
     replay = counterexample.view()
     events = replay.document["events"]
-    evidence = replay.document["evidence"]
-    assert evidence["outcome"] == "violated" and evidence["consistency"] == "linearizable"
-    assert (events["kind"][evidence["wrong"]], events["node"][evidence["wrong"]]) == (
+    shown = replay.document["verdict"]
+    assert shown["outcome"] == "violated" and shown["consistency"] == "linearizable"
+    assert (events["kind"][shown["wrong"]], events["node"][shown["wrong"]]) == (
         "invoke",
         "c2",
     )
-    assert {events["kind"][seq] for order in evidence["orders"] for seq in order["operations"]} == {
+    assert {events["kind"][seq] for order in shown["orders"] for seq in order["operations"]} == {
         "invoke"
     }
     assert "history" in replay.views

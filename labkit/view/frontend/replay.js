@@ -83,7 +83,7 @@ class RecordedTree extends RunTree {
       return trace;
     }
     const { base, from, events, now, marks, story } = recording.runs[run];
-    const trace = new Trace({ ...recording, now, marks, story, evidence: null, left_out: null });
+    const trace = new Trace({ ...recording, now, marks, story, verdict: null, left_out: null });
     trace.append(this.trace(base).columns(from), 0);
     trace.append(events, now);
     return trace;

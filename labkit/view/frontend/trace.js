@@ -133,7 +133,7 @@ export class Trace {
     this.positions = header.positions ?? [];
     this.marks = [...(header.marks ?? [])].sort((a, b) => a.time - b.time);
     this.drawn = header.drawn ?? {};
-    this.evidence = header.evidence ?? null;
+    this.verdict = header.verdict ?? null;
     this.leftOut = header.left_out ?? null;
     this.now = header.now ?? 0;
     this.film = new Film(header.story);

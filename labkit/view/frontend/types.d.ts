@@ -62,7 +62,7 @@ export interface TraceHeader {
   /** For each node, the `drawn` dictionary of its class. */
   drawn?: Record<string, Record<string, string>>;
   /** A checker's verdict on the clients' history. */
-  evidence?: Evidence | null;
+  verdict?: Verdict | null;
   /** The beginning of the run that a recording omits. */
   left_out?: OmittedEvents | null;
   /** How far the run has advanced. */
@@ -94,7 +94,7 @@ export interface Mark {
 }
 
 /** A checker's verdict on a history. An operation is identified by the seq of its invocation. */
-export interface Evidence {
+export interface Verdict {
   /** The property that was checked, such as "linearizable". */
   consistency: string;
   /** The name of the sequential model, such as "kv". */

@@ -10,7 +10,7 @@ import { clip, formatArguments, formatCall, formatSeconds, plural } from "../wor
 
 /** @import { Area } from "../lanes.js" */
 /** @import { Trace } from "../trace.js" */
-/** @import { Direction, Evidence, Handlers, Point, Scene, View } from "../types.d.ts" */
+/** @import { Direction, Handlers, Point, Scene, Verdict, View } from "../types.d.ts" */
 
 /** More operations than this in one window would be slow to draw, and illegible. */
 const MAX_DRAWN_OPERATIONS = 400;
@@ -129,13 +129,13 @@ function readLinearization(trace) {
   const { byInvocation } = gather(trace, Operations);
   const orders = [];
   const points = new Map();
-  for (const { operations: seqs } of trace.evidence?.orders ?? []) {
+  for (const { operations: seqs } of trace.verdict?.orders ?? []) {
     const order = seqs.map((seq) => byInvocation.get(seq)).filter(Boolean);
     const times = linearizationTimes(trace, order);
     order.forEach((operation, i) => points.set(operation, { rank: i + 1, time: times[i] }));
     orders.push(order);
   }
-  return { orders, points, culprit: byInvocation.get(trace.evidence?.wrong) ?? null };
+  return { orders, points, culprit: byInvocation.get(trace.verdict?.wrong) ?? null };
 }
 
 /**
@@ -239,7 +239,7 @@ class HistoryPanel {
     this.element = html(
       "div",
       { class: "lk-history" },
-      trace.evidence && this._verdictLine(trace.evidence),
+      trace.verdict && this._verdictLine(trace.verdict),
       this._lanes.element,
       html("div", { class: "lk-row lk-op-row" }, previousButton, nextButton, this._detail),
     );
@@ -268,8 +268,8 @@ class HistoryPanel {
       const ellipsis = invokedOperations.length > latestDescriptions.length ? "… " : "";
       text += `: ${ellipsis}${latestDescriptions.join("; ")}`;
     }
-    const { evidence } = this._trace;
-    return evidence ? `${text}. ${evidence.outcome}: ${evidence.why}` : `${text}.`;
+    const { verdict } = this._trace;
+    return verdict ? `${text}. ${verdict.outcome}: ${verdict.why}` : `${text}.`;
   }
 
   /* --- Selecting operations --- */
@@ -301,7 +301,7 @@ class HistoryPanel {
 
   /* --- Sentences --- */
 
-  /** @param {Evidence} evidence */
+  /** @param {Verdict} verdict */
   _verdictLine({ outcome, consistency, model, why }) {
     const { culprit } = this._linearization;
     const showButton = culprit && button({
@@ -360,9 +360,9 @@ class HistoryPanel {
       this._operations.countInvoked(this._cursorCount),
       "operation",
     );
-    const hint = this._trace.evidence
+    const hint = this._trace.verdict
       ? "Numbered points: the order in which they take effect."
-      : "Pass a verdict to see where each takes effect: Replay(trace, evidence=verdict).";
+      : "Pass a verdict to see where each takes effect: Replay(trace, verdict=verdict).";
     return `${operationCountText} so far. ${hint}`;
   }
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from labkit.check.verdict import Verdict
 
 
-def evidence(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
+def verdict_document(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
     """Express a verdict on a run's history in terms of the events of the run's document.
 
     Returns:
@@ -25,7 +25,7 @@ def evidence(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
     """
     if not hasattr(verdict, "consistency") or not hasattr(verdict, "outcome"):
         raise LabkitError(
-            "evidence must be a verdict from labkit.check, such as the result of "
+            "verdict= must be a verdict from labkit.check, such as the result of "
             f"linearizable(history, 'kv'), not a {type(verdict).__name__}"
         )
     invocations = _invocations(document)
@@ -51,7 +51,7 @@ def evidence(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
 
 
 def violation(verdict: dict[str, Any], document: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the marks for a result of `evidence`: one at the unexplained reply, or none."""
+    """Return the marks for a `verdict_document`: one at the unexplained reply, or none."""
     if verdict["wrong"] is None or verdict["outcome"] != "violated":
         return []
     events = document["events"]

@@ -16,8 +16,8 @@ def test_a_violation_refers_to_the_events_of_the_trace():
     trace = copies().trace
     verdict = linearizable(History.of(trace), "register")
     assert verdict.outcome == "violated"
-    replay = Replay(trace, evidence=verdict, views=["cluster", "history"])
-    found = replay.document["evidence"]
+    replay = Replay(trace, verdict=verdict, views=["cluster", "history"])
+    found = replay.document["verdict"]
     wrong = trace[found["wrong"]]
     assert (wrong.kind, wrong.node) == ("invoke", "a-client-with-a-long-name")
     assert [trace[seq].node for seq in found["orders"][0]["operations"]] == [
@@ -31,28 +31,28 @@ def test_a_violation_refers_to_the_events_of_the_trace():
     )
     assert trace[replay.at].kind == "ok"
     assert json.loads(json.dumps(found)) == found
-    assert unpack(replay.html())["evidence"] == found
+    assert unpack(replay.html())["verdict"] == found
 
 
 def test_the_trace_itself_is_not_changed_by_a_verdict():
     trace = copies().trace
-    Replay(trace, evidence=linearizable(History.of(trace), "register"))
-    assert not trace.marks and "evidence" not in trace.document()
+    Replay(trace, verdict=linearizable(History.of(trace), "register"))
+    assert not trace.marks and "verdict" not in trace.document()
 
 
 def test_a_linearizable_history_gives_an_order_of_all_operations_and_no_mark():
     trace = copies().trace
     history = [line for line in History.of(trace).events if line["process"] == "alice"]
-    replay = Replay(trace, evidence=linearizable(history, "register"))
-    assert len(replay.document["evidence"]["orders"][0]["operations"]) == 2
+    replay = Replay(trace, verdict=linearizable(history, "register"))
+    assert len(replay.document["verdict"]["orders"][0]["operations"]) == 2
     assert not replay.document.get("marks")
 
 
-def test_evidence_must_be_a_verdict_on_the_same_run():
+def test_the_verdict_must_be_on_the_same_run():
     verdict = linearizable(History.of(copies()), "register")
     with pytest.raises(
         LabkitError, match="the verdict is about a different run: this trace has no operation by"
     ):
-        Replay(eventful_run(), evidence=verdict)
+        Replay(eventful_run(), verdict=verdict)
     with pytest.raises(LabkitError, match="not a str"):
-        Replay(eventful_run(), evidence="violated")
+        Replay(eventful_run(), verdict="violated")
