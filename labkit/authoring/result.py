@@ -90,6 +90,14 @@ class ExerciseResult:
         """The points that the exercise is worth."""
         return round(sum(part.max for part in self.parts), 2)
 
+    @property
+    def counterexample(self) -> Counterexample | None:
+        """The counterexample that is shown: that of the first failed part that has one."""
+        for part in self.parts:
+            if not part.passed and part.counterexample is not None:
+                return part.counterexample
+        return None
+
     def to_json(self) -> dict[str, Any]:
         """Return the result as JSON data, without the pictures."""
         return {

@@ -1,6 +1,7 @@
 """The API for learners' notebooks.
 
-Labs use `check`, `submit`, `defend` and `load_test`. Units use `step` and `predict`.
+Labs use `check`, `submit`, `defend` and `load_test`. Units use `step` and `predict`. Both use
+`debug` after a failure.
 """
 
 from labkit.authoring.labs import load
@@ -15,11 +16,13 @@ from labkit.course.prerequisites import continue_from, earlier
 from labkit.course.processes import Processes
 from labkit.course.statement import system_model
 from labkit.course.steps import step
+from labkit.debugger import debug
 
 __all__ = [
     "Processes",
     "check",
     "continue_from",
+    "debug",
     "defend",
     "draw_history",
     "earlier",

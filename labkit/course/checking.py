@@ -29,6 +29,7 @@ from labkit.course.program import Program, assemble, lab_of, read_notebook, save
 from labkit.course.progress import record_lab
 from labkit.display import markup
 from labkit.errors import LabkitError
+from labkit.explore import last_failure
 from labkit.explore.counterexample_view import sentence
 from labkit.explore.repeatability import MakeRun, repeatability_warning
 
@@ -238,6 +239,7 @@ def _evaluate(
     finally:
         progress.clear()
 
+    last_failure.remember(result.counterexample)
     notes = [*program.notes, *result.notes]
     if warning is not None:
         notes.append(warning.removesuffix("."))

@@ -26,6 +26,7 @@ from labkit.course.kernel import (
 from labkit.course.progress import record_step
 from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
+from labkit.explore import last_failure
 from labkit.explore.counterexample_view import ended, replay_html, sentence, with_code
 from labkit.view import Replay
 
@@ -257,6 +258,7 @@ def _simulate(check: StepCheck, part: Part, find: Callable[[str], Any]) -> StepV
     judge = Judge(build, nodes=check.writes, shrinking=check.shrinking)
     counterexample = part.judge(judge, check.seeds).counterexample
     if counterexample is not None:
+        last_failure.remember(counterexample)
         violation = counterexample.violation
         return StepVerdict(
             sentence(violation.message, counterexample.picture["nodes"]),

@@ -13,6 +13,7 @@ from typing import Any
 from labkit.engine.timetable import Delivery, Timetable
 from labkit.engine.values import is_number
 from labkit.errors import LabkitError
+from labkit.explore import last_failure
 from labkit.explore.counterexample import Counterexample
 from labkit.explore.exhaustive import OPTIONS as EXHAUSTIVE_OPTIONS
 from labkit.explore.exhaustive import exhaustive
@@ -171,18 +172,21 @@ def explore(
     max_seconds = seconds or math.inf
     with Progress(progress) as progress_line:
         if is_exhaustive:
-            return exhaustive(
+            report = exhaustive(
                 experiment, states=runs, seconds=max_seconds, progress=progress_line, **bounds
             )
-        return randomized(
-            experiment,
-            runs=runs,
-            seconds=max_seconds,
-            progress=progress_line,
-            seed=seed,
-            workers=workers or cores(),
-            scheduler=scheduler,
-        )
+        else:
+            report = randomized(
+                experiment,
+                runs=runs,
+                seconds=max_seconds,
+                progress=progress_line,
+                seed=seed,
+                workers=workers or cores(),
+                scheduler=scheduler,
+            )
+    last_failure.remember(report.counterexample)
+    return report
 
 
 def _check_options(strategy: str, bounds: dict[str, Any]) -> None:

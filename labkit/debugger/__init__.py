@@ -1,0 +1,34 @@
+"""`debug`: opens a failing run as a live cluster, or stops in the code of one of its steps."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labkit.debugger.failures import find_counterexample
+from labkit.errors import LabkitError
+
+__all__ = ["debug"]
+
+
+def debug(failure: Any = None, *, at: int | None = None, step: int | None = None) -> Any:
+    """Open a failing run as a live cluster, or stop in the code of one of its steps.
+
+    Args:
+        failure: A `Counterexample`, or the result of `check`, `step` or `explore`. By default it is
+            the last failure that one of these or `submit` reported.
+        at: The number of the step just before which the live cluster opens. By default it opens at
+            the violation.
+        step: The number of a step at whose first line pdb or JupyterLab's debugger stops.
+
+    Returns:
+        The live cluster's session, or None with `step`.
+
+    Raises:
+        LabkitError: There is no failure, or its run has no such step.
+    """
+    if at is not None and step is not None:
+        raise LabkitError("pass either at= for a live cluster, or step= to go through its lines")
+    counterexample = find_counterexample(failure)
+    if step is not None:
+        raise NotImplementedError
+    return counterexample

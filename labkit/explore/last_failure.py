@@ -1,0 +1,19 @@
+"""Keeps the last counterexample that was reported to the user, which `debug()` opens."""
+
+from __future__ import annotations
+
+from labkit.explore.counterexample import Counterexample
+
+_last_counterexample: Counterexample | None = None
+
+
+def remember(counterexample: Counterexample | None) -> None:
+    """Make a `counterexample` the last failure. None, for a pass, leaves the last one in place."""
+    global _last_counterexample  # noqa: PLW0603
+    if counterexample is not None:
+        _last_counterexample = counterexample
+
+
+def recall() -> Counterexample | None:
+    """Return the last failure, or None if nothing has failed in this process."""
+    return _last_counterexample
