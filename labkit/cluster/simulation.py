@@ -20,6 +20,7 @@ from labkit.engine.faulty_disk import FaultyStore
 from labkit.engine.latency import DEFAULT, Latency
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Machine, Network
+from labkit.engine.observation import Observer, process_factory
 from labkit.engine.process import Process
 from labkit.engine.timetable import Timetable, TimetableScheduler
 from labkit.engine.trace import Trace, compact
@@ -77,6 +78,7 @@ class Cluster(FaultInjection, display.Displayable):
         programs: Maps each id to the node's class.
         faults: The faults that have been injected so far.
         schedule: The schedule that was passed to `follow`, or None.
+        observer: The observer that was passed to `observe`, or None.
         started: Whether the nodes have been booted.
         scripted: If True, the fault methods do nothing, so that only the faults that were
             scheduled before take effect.
@@ -148,6 +150,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.nodes: Mapping[str, Node] = Nodes(self)
         self.faults = Faults()
         self.schedule: Timetable | None = None
+        self.observer: Observer | None = None
         self.started = False
         self.scripted = False
         self.ignored_faults = 0
@@ -622,6 +625,19 @@ class Cluster(FaultInjection, display.Displayable):
         self._watchers.append(callback)
         return unregister
 
+    def observe(self, observer: Observer) -> None:
+        """Tell an `observer` when each step of a node begins and ends. A fork is not observed.
+
+        Raises:
+            LabkitError: The run has started, or already has an observer.
+        """
+        if self.started or self.observer is not None:
+            raise LabkitError(
+                "a run can have only one observer, from its start: pass this one to a new cluster"
+            )
+        self.observer = observer
+        observer.begin_run(self.trace)
+
     def _notify_watchers(self) -> None:
         self.trace.now = self.now
         for watcher in tuple(self._watchers):
@@ -698,7 +714,8 @@ def _launch_in_this_process(cluster: Cluster, machine: Machine, seed: str) -> Pr
 def _create_process(
     cluster: Cluster, machine: Machine, program: type[Node], seed: str, traced: bool
 ) -> Process:
-    return Process(
+    create = process_factory(None if machine.is_client else cluster.observer)
+    return create(
         program,
         machine.id,
         machine.peers,

@@ -6,7 +6,13 @@ import inspect
 import io
 import math
 from collections.abc import Callable, Sequence
-from contextlib import redirect_stderr, redirect_stdout, suppress
+from contextlib import (
+    AbstractContextManager,
+    nullcontext,
+    redirect_stderr,
+    redirect_stdout,
+    suppress,
+)
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -69,6 +75,8 @@ DEFAULT_MODEL = SystemModel(
 # A lab knows how much work a correct answer does, but `explore` does not. So its budget for a run
 # is ten times a lab's, which an endless run still uses up within seconds.
 DEFAULT_STEPS = 500_000
+
+Watch = Callable[[Cluster], AbstractContextManager[Any]]
 
 # What a workload may run into because of a fault. It then ends early, and the run is still judged.
 _ERRORS_FROM_FAULTS = (TimeoutError, RemoteError, NodeDown)
@@ -202,29 +210,39 @@ class Experiment:
         object.__setattr__(self, "rules", as_properties(self.rules))
         object.__setattr__(self, "model", fit_model(self.program, self.model, self.topology))
 
-    def run(self, plan: Plan) -> Run:
-        """Make and judge one run, and discard what it prints.
+    def run(self, plan: Plan, *, watch: Watch | None = None) -> Run:
+        """Make and judge one run.
 
         Args:
             plan: The run's inputs.
+            watch: Is called with the new cluster before it starts, and returns a context that is
+                held during the run. Without it, whatever the run prints is discarded.
 
         Raises:
             LabkitError: The program cannot be built, or the workload or a rule raised an exception.
         """
+        if watch is not None:
+            return self._run(plan, watch)
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
-            if isinstance(plan.schedule, Schedule):
-                clients = (plan.script or self.script).clients
-                trace = plan.schedule.follow(self.make(plan.seed), clients)
-                return self._judge(Run(plan, trace, Faults(), trace.now, violation=None))
+            return self._run(plan, nullcontext)
 
-            # The rehearsal comes first, because in the grader a new cluster ends the previous one.
-            is_attacked = plan.script is None and self.adds_faults
-            cluster = self.make(plan.seed, plan.faults)
-            if isinstance(plan.schedule, Timetable):
-                cluster.follow(plan.schedule)
-            cluster.scripted = plan.scripted
-            if plan.until is not None:
-                cluster.loop.push_last(plan.until, _stop_run, None)
+    def _run(self, plan: Plan, watch: Watch) -> Run:
+        if isinstance(plan.schedule, Schedule):
+            clients = (plan.script or self.script).clients
+            cluster = self.make(plan.seed)
+            with watch(cluster):
+                trace = plan.schedule.follow(cluster, clients)
+            return self._judge(Run(plan, trace, Faults(), trace.now, violation=None))
+
+        # The rehearsal comes first, because in the grader a new cluster ends the previous one.
+        is_attacked = plan.script is None and self.adds_faults
+        cluster = self.make(plan.seed, plan.faults)
+        if isinstance(plan.schedule, Timetable):
+            cluster.follow(plan.schedule)
+        cluster.scripted = plan.scripted
+        if plan.until is not None:
+            cluster.loop.push_last(plan.until, _stop_run, None)
+        with watch(cluster):
             return self._drive_and_judge(cluster, plan, is_attacked)
 
     def make(self, seed: int, faults: Faults | None = None) -> Cluster:

@@ -16,6 +16,7 @@ from labkit.engine.disk import Write
 from labkit.engine.envelope import Envelope
 from labkit.engine.futures import Waiter
 from labkit.engine.loop import VirtualLoop
+from labkit.engine.observation import Observer, process_factory
 from labkit.engine.process import CALLS_PER_BOOT, Clock, MidStepCrash, Process
 from labkit.engine.timers import Timer
 from labkit.engine.values import plain
@@ -101,6 +102,7 @@ class Harness:
         make_random: Creates the node's random number generator from the seed of a boot.
         has_clock: Whether the node may read its clock, which then advances with each event.
         record: Receives the events for a trace, with the times of the whole run.
+        observer: Is told of the node's steps.
 
     Attributes:
         time: The time on the node's clock.
@@ -121,6 +123,7 @@ class Harness:
         *,
         has_clock: bool,
         record: Callable[[Any], None] | None = None,
+        observer: Observer | None = None,
     ):
         self.spec = spec
         self._clients = clients
@@ -129,6 +132,7 @@ class Harness:
         self._has_clock = has_clock
         self._clock: Any = Clock() if has_clock else NoClock()
         self._record = record
+        self._create_process = process_factory(observer)
 
         self.process: Process | None = None
         self.time = 0.0
@@ -152,7 +156,7 @@ class Harness:
         self._begin_step(until)
         self.boots += 1
         seed = f"{self.spec.id}/{self.boots}"
-        self.process = Process(
+        self.process = self._create_process(
             self.spec.program,
             self.spec.id,
             self.spec.peers,

@@ -7,14 +7,17 @@ passed.
 
 from __future__ import annotations
 
+import io
 import json
 import random
 from collections.abc import Iterable, Sequence
+from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
+from labkit.engine.observation import Observer
 from labkit.engine.process import CALLS_PER_BOOT
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -130,7 +133,7 @@ class Schedule(list[Choice]):
         """Run the nodes of a cluster under this schedule. The cluster itself does not run.
 
         Args:
-            cluster: Provides the nodes' classes and links.
+            cluster: Provides the nodes' classes and links, and the observer.
             requests: Each client's requests, as in `Script.clients`.
 
         Returns:
@@ -140,9 +143,10 @@ class Schedule(list[Choice]):
             LabkitError: The program can no longer make one of the choices. The error names it.
         """
         # A send event records when the message will arrive, which only a first run can tell.
-        first_run = self.trace(cluster, requests)
+        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+            first_run = self.trace(cluster, requests)
         arrival_times = {event.id: event.time for event in first_run.select("deliver")}
-        return _Replay(cluster, requests, arrival_times).run(self)
+        return _Replay(cluster, requests, arrival_times, cluster.observer).run(self)
 
     def trace(self, cluster: Cluster, requests: Clients) -> Trace:
         """Like `follow(cluster, requests)`, but twice as fast and without arrival times."""
@@ -183,7 +187,13 @@ class _ImpossibleChoice(Exception):
 class _Replay:
     """Runs all nodes under a schedule, each in a harness, and records a trace."""
 
-    def __init__(self, cluster: Cluster, requests: Clients, arrival_times: dict[int | None, float]):
+    def __init__(
+        self,
+        cluster: Cluster,
+        requests: Clients,
+        arrival_times: dict[int | None, float],
+        observer: Observer | None = None,
+    ):
         self._requests = requests
         self._arrival_times = arrival_times  # by message id
         self._trace = Trace(
@@ -191,6 +201,8 @@ class _Replay:
         )
         self._trace.drawn = cluster.trace.drawn
         self._trace.programs = cluster.trace.programs
+        if observer is not None:
+            observer.begin_run(self._trace)
         self._loop = VirtualLoop()  # type: ignore[abstract]
         # The unused draws of the current choice. All nodes' random generators share this list.
         self._remaining_draws: list[int] = []
@@ -199,7 +211,13 @@ class _Replay:
         self._requests_sent = dict.fromkeys(requests, 0)
         self._harnesses = {
             spec.id: Harness(
-                spec, requests, self._loop, self._make_random, has_clock=True, record=self._record
+                spec,
+                requests,
+                self._loop,
+                self._make_random,
+                has_clock=True,
+                record=self._record,
+                observer=observer,
             )
             for spec in node_specs(cluster)
         }

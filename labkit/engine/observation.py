@@ -1,0 +1,79 @@
+"""The hook through which a debugger sees every step of a run.
+
+A cluster with an `Observer` boots its nodes as `ObservedProcess`. Any other cluster uses the plain
+`Process`, and so pays nothing for the hook.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Literal, Protocol
+
+from labkit.engine.process import Process
+from labkit.engine.timers import Timer
+from labkit.engine.trace import Trace
+
+NodeStepKind = Literal["boot", "message", "timer", "wakeup"]
+
+
+class Observer(Protocol):
+    """Is told when the steps of a cluster's nodes begin and end. Clients are not observed."""
+
+    def begin_run(self, trace: Trace) -> None:
+        """Receive the trace to which the following steps add their events."""
+
+    def begin_step(self, process: Process, kind: NodeStepKind) -> None:
+        """Prepare for a step. The "start", "deliver" or "timer" event is in the trace already."""
+
+    def end_step(self, process: Process, error: BaseException | None) -> None:
+        """Conclude a step, which the node's code may have ended with an exception."""
+
+
+class ObservedProcess(Process):
+    """A process that reports its steps to an observer. The other arguments are `Process`'s."""
+
+    def __init__(self, observer: Observer, *arguments: Any, **options: Any):
+        super().__init__(*arguments, **options)
+        self._observer = observer
+        self._has_booted = False
+        self._is_in_step = False
+        self._fatal_error: BaseException | None = None
+
+    def deliver(
+        self, message: Any, sender: str | None, call: int | None = None, reply: int | None = None
+    ) -> None:
+        if self._is_in_step:  # The cleanup at the end of a step belongs to that step.
+            super().deliver(message, sender, call, reply)
+            return
+
+        kind = self._kind_of_step(message, sender)
+        self._has_booted = True
+        self._observer.begin_step(self, kind)
+        self._is_in_step = True
+        try:
+            super().deliver(message, sender, call, reply)
+        finally:
+            self._is_in_step = False
+            self._observer.end_step(self, self._fatal_error)
+
+    def _kind_of_step(self, event: Any, sender: str | None) -> NodeStepKind:
+        if not self._has_booted:
+            return "boot"
+        if sender is not None:
+            return "message"
+        if type(event) is Timer:
+            return "timer"
+        return "wakeup"
+
+    def _fail(self, error: BaseException) -> None:
+        if self.alive:  # Otherwise a fault has crashed the node in mid-step.
+            self._fatal_error = error
+        super()._fail(error)
+
+
+def process_factory(observer: Observer | None) -> Callable[..., Process]:
+    """Return what creates a process, given the arguments of `Process`."""
+    if observer is None:
+        return Process
+    return partial(ObservedProcess, observer)
