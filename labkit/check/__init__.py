@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.consistency import ConsistencyTable, consistency, consistent
-from labkit.check.evidence import cite
+from labkit.check.evidence import Cause, cite
 from labkit.check.history import History
 from labkit.check.invariants import Violation, no_errors
 from labkit.check.linearizability import linearizable
@@ -37,6 +37,7 @@ __all__ = [
     "MODELS",
     "VIOLATED",
     "Call",
+    "Cause",
     "ClusterState",
     "ConsistencyTable",
     "Envelope",

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
+from typing import NamedTuple
 
 from labkit.check.steps import Call, Envelope, Step
 from labkit.engine.state import Event
@@ -60,3 +61,22 @@ def cite(
     return Evidence(
         text=text, seq=seq, node=node, attribute=attribute, key=key, is_message=is_message
     )
+
+
+class Cause(NamedTuple):
+    """What a run shows about the reason for a violation.
+
+    Attributes:
+        diagnosis: A short identifier, as in `Violation`.
+        hint: The cause in words, or "" if the run does not show it.
+        evidence: The facts that the diagnosis rests on.
+
+    Example:
+        >>> from labkit.check import Cause
+        >>> Cause("not-durable", "n1 has restarted. Was its vote on disk?").evidence
+        ()
+    """
+
+    diagnosis: str
+    hint: str = ""
+    evidence: Sequence[Evidence] = ()
