@@ -86,6 +86,7 @@ def assemble(
     given_code.ignore_redefinitions()
     extended_messages = given_code.review_messages()
     ignored = set(given_code.ignored)
+    ignored.update(_imports_that_hide_own_debug(notebook))
     if saved:
         ignored.update(_leftover_stubs(notebook))
 
@@ -232,6 +233,25 @@ def _leftover_stubs(notebook: Sequence[Cell]) -> Iterator[Statement]:
                 yield statement
             else:
                 fewest_gaps |= dict.fromkeys(statement.binds, gap_count)
+
+
+def _imports_that_hide_own_debug(notebook: Sequence[Cell]) -> list[Statement]:
+    """Return the imports of labkit's `debug`, if the learner uses that name for something else.
+
+    It is a common name for a helper or a flag, and the cell that checks the lab imports it later.
+    """
+    imports = []
+    has_own_debug = False
+    for cell in notebook:
+        for statement in cell.statements:
+            if "debug" not in statement.binds:
+                continue
+            code = statement.code
+            if isinstance(code, ast.ImportFrom) and code.module == "labkit.course":
+                imports.append(statement)
+            else:
+                has_own_debug = True
+    return imports if has_own_debug else []
 
 
 def _unused_candidates(

@@ -41,7 +41,7 @@ def find_counterexample(failure: Any) -> Counterexample:
 
     if counterexample.run is None:
         raise LabkitError(
-            "this counterexample was stored, so it has no program to debug. Make the run again with "
-            "the test that its as_test() returns, or watch it with its view()."
+            "this counterexample was stored, so it has no program to debug. Make the run again "
+            "with the test that its as_test() returns, or watch it with its view()."
         )
     return counterexample

@@ -9,7 +9,7 @@ _last_counterexample: Counterexample | None = None
 
 def remember(counterexample: Counterexample | None) -> None:
     """Make a `counterexample` the last failure. None, for a pass, leaves the last one in place."""
-    global _last_counterexample  # noqa: PLW0603
+    global _last_counterexample
     if counterexample is not None:
         _last_counterexample = counterexample
 
