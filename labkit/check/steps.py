@@ -8,6 +8,7 @@ the message that caused it and to the messages that it sent.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
@@ -85,6 +86,8 @@ class Envelope(msgspec.Struct, eq=False):
         delivered: When it arrived, or None if it has not arrived so far.
         dropped: Why it was lost, such as "loss", "partition", "cut" or "down". Empty if it has not
             been lost so far.
+        due: When it was to arrive, as planned at the time of sending.
+        uncorrupted: The message as it was sent, if the network has altered it since.
 
     Example:
         >>> from labkit import Cluster, Message, Node, on
@@ -115,6 +118,8 @@ class Envelope(msgspec.Struct, eq=False):
     original: Envelope | None = None
     delivered: float | None = None
     dropped: str = ""
+    due: float | None = None
+    uncorrupted: Any = None
 
     def __getitem__(self, name: str) -> Any:
         message = self.message
@@ -176,6 +181,7 @@ class Step(msgspec.Struct, eq=False):
         sent: The messages that the node sent.
         written: Its durable writes, by key. None means that the key was deleted.
         notes: The texts that it passed to `self.note`.
+        error: The data of its "error" event, if an exception ended it.
         interrupted: Whether the node crashed during the step. It may have sent and written, but
             `after` lacks its changes. A step that changed no attribute and is followed by a crash
             at the same instant also counts as interrupted.
@@ -209,6 +215,7 @@ class Step(msgspec.Struct, eq=False):
     sent: list[Envelope] = []
     written: dict[str, Any] = {}
     notes: list[str] = []
+    error: dict[str, str] | None = None
     interrupted: bool = False
 
     def __repr__(self) -> str:
@@ -265,91 +272,141 @@ def kind_of(message: Any) -> str:
     return message.get("$", "") if type(message) is dict else type(message).__name__
 
 
-# The loop runs for every event of every run that is checked. It stays in one function, and creates
-# `Event` objects only for what it yields, because a call for each event would slow it down.
-def read_steps(trace: Trace) -> Iterator[Step | Event]:  # noqa: C901
+def read_steps(trace: Trace) -> Iterator[Step | Event]:
     """Yield the steps of the nodes, and all other events in between, in order.
 
     A yielded event that concerns a message, such as "drop", has the `Envelope` as its `data`. Sends
     and deliveries are yielded only for clients, because those of nodes belong to their steps.
     """
-    nodes = frozenset(trace.nodes)
-    envelopes: dict[int, Envelope] = {}  # by message id
-    attributes = dict.fromkeys(nodes, Attributes())  # each node's attributes after its last step
+    return StepReader(trace).read()
 
-    step: Step | None = None  # the step being read
-    has_state = False  # whether its "state" event has been read, after which only timers are set
-    side_effects: list[Event] = []  # the network and disk events to yield after the current step
 
-    for first_seq, values in trace.raw():
-        # `values` is flat. This cuts it into one tuple for each event.
-        records = zip(*[iter(values)] * WIDTH, strict=True)
-        for seq, record in enumerate(records, first_seq):
-            time, kind, node, peer, message_id, _, data = record
+class StepReader:
+    """Reads a trace that may still grow, as `read_steps` does."""
 
-            # End the current step, unless this event belongs to it or occurs in the middle of it.
-            if step is not None:
-                same_node_and_time = node == step.node and time == step.time
-                may_follow = kind == "set" if has_state else kind in _EFFECTS
-                if not (same_node_and_time and may_follow):
-                    if kind == "damage" and data["how"] == "rotten":
-                        if same_node_and_time:
-                            # Rot is recorded during a boot, but the booting node already sees it.
-                            yield Event(seq, *record)
+    def __init__(self, trace: Trace):
+        self._trace = trace
+        self._events_read = 0
+        self._envelopes: dict[int, Envelope] = {}  # by message id
+        # Each node's attributes after its last step.
+        self._attributes: dict[str, Attributes] = defaultdict(Attributes)
+
+    def forget(self, envelope: Envelope) -> None:
+        """Free a message that has arrived or was lost, and its links to everything before it."""
+        if envelope.id is not None:
+            self._envelopes.pop(envelope.id, None)
+        envelope.step = None
+
+    def _unread_chunks(self) -> Iterator[tuple[int, list[Any]]]:
+        for first_seq, values in self._trace.raw(self._events_read):
+            start = self._events_read
+            unread = values[(start - first_seq) * WIDTH :] if start > first_seq else values
+            self._events_read += len(unread) // WIDTH
+            yield start, unread
+
+    # The loop runs for every event of every run that is checked. It stays in one function, and
+    # creates `Event` objects only for what it yields, because a call for each would slow it down.
+    def read(self) -> Iterator[Step | Event]:  # noqa: C901
+        """Yield the steps and events since the last call."""
+        nodes = frozenset(self._trace.nodes)
+        envelopes = self._envelopes
+        attributes = self._attributes
+
+        step: Step | None = None  # the step being read
+        has_state = (
+            False  # whether its "state" event has been read, after which only timers are set
+        )
+        side_effects: list[
+            Event
+        ] = []  # the network and disk events to yield after the current step
+
+        for first_seq, values in self._unread_chunks():
+            # `values` is flat. This cuts it into one tuple for each event.
+            records = zip(*[iter(values)] * WIDTH, strict=True)
+            for seq, record in enumerate(records, first_seq):
+                time, kind, node, peer, message_id, due, data = record
+
+                # End the current step, unless this event belongs to it or occurs in its middle.
+                if step is not None:
+                    same_node_and_time = node == step.node and time == step.time
+                    may_follow = kind == "set" if has_state else kind in _EFFECTS
+                    if not (same_node_and_time and may_follow):
+                        if kind == "damage" and data["how"] == "rotten":
+                            if same_node_and_time:
+                                # Rot is recorded during a boot, but the node already sees it.
+                                yield Event(seq, *record)
+                                continue
+                        elif kind in _SIDE_EFFECTS and time == step.time and not has_state:
+                            side_effects.append(_attach_envelope(Event(seq, *record), envelopes))
                             continue
-                    elif kind in _SIDE_EFFECTS and time == step.time and not has_state:
-                        side_effects.append(_attach_envelope(Event(seq, *record), envelopes))
+
+                        step.interrupted = same_node_and_time and kind == "crash" and not has_state
+                        yield step
+                        step = None
+                        if side_effects:
+                            yield from side_effects
+                            side_effects.clear()
+
+                # Begin a new step, unless this is a fault, or a client's or the network's event.
+                if step is None:
+                    if node not in nodes or not (kind in _EFFECTS or kind in _CAUSES):
+                        yield _attach_envelope(Event(seq, *record), envelopes)
                         continue
+                    cause = _CAUSES.get(kind, "wakeup")
+                    attributes_before = attributes[node]
+                    step = Step(
+                        node,
+                        time,
+                        seq,
+                        seq,
+                        cause,
+                        before=attributes_before,
+                        after=attributes_before,
+                    )
+                    has_state = False
 
-                    step.interrupted = same_node_and_time and kind == "crash" and not has_state
-                    yield step
-                    step = None
-                    if side_effects:
-                        yield from side_effects
-                        side_effects.clear()
-
-            # Begin a new step, unless this is a fault or an event of a client or of the network.
-            if step is None:
-                if node not in nodes or not (kind in _EFFECTS or kind in _CAUSES):
-                    yield _attach_envelope(Event(seq, *record), envelopes)
+                # Add the event to the step.
+                if kind == "send":
+                    envelope = Envelope(
+                        kind_of(data),
+                        node,
+                        peer,
+                        time,
+                        seq,
+                        message=data,
+                        step=step,
+                        id=message_id,
+                        due=due,
+                    )
+                    envelopes[message_id] = envelope
+                    step.sent.append(envelope)
+                elif kind == "deliver":
+                    step.message = envelopes.get(message_id) or _unknown_envelope(
+                        Event(seq, *record)
+                    )
+                    step.message.delivered = time
+                elif kind == "state":
+                    attributes[node] = step.after = Attributes(step.after)
+                    step.after.update(data)
+                    step.changed = data
+                    has_state = True
+                elif kind == "timer":
+                    step.timer = data
+                elif kind == "disk":
+                    step.written.update(data)
+                elif kind == "start":
+                    step.after = Attributes()
+                elif kind == "note":
+                    step.notes.append(data)
+                else:
+                    if kind == "error":
+                        step.error = data
                     continue
-                cause = _CAUSES.get(kind, "wakeup")
-                attributes_before = attributes[node]
-                step = Step(
-                    node, time, seq, seq, cause, before=attributes_before, after=attributes_before
-                )
-                has_state = False
+                step.seq = seq
 
-            # Add the event to the step.
-            if kind == "send":
-                envelope = Envelope(
-                    kind_of(data), node, peer, time, seq, message=data, step=step, id=message_id
-                )
-                envelopes[message_id] = envelope
-                step.sent.append(envelope)
-            elif kind == "deliver":
-                step.message = envelopes.get(message_id) or _unknown_envelope(Event(seq, *record))
-                step.message.delivered = time
-            elif kind == "state":
-                attributes[node] = step.after = Attributes(step.after)
-                step.after.update(data)
-                step.changed = data
-                has_state = True
-            elif kind == "timer":
-                step.timer = data
-            elif kind == "disk":
-                step.written.update(data)
-            elif kind == "start":
-                step.after = Attributes()
-            elif kind == "note":
-                step.notes.append(data)
-            else:
-                continue
-            step.seq = seq
-
-    if step is not None:
-        yield step
-        yield from side_effects
+        if step is not None:
+            yield step
+            yield from side_effects
 
 
 def _attach_envelope(event: Event, envelopes: dict[Any, Envelope]) -> Event:
@@ -363,7 +420,12 @@ def _attach_envelope(event: Event, envelopes: dict[Any, Envelope]) -> Event:
     elif kind == "duplicate":
         source = _find_duplicated(event, envelopes) or _new_envelope(event)
         envelopes[event.id] = msgspec.structs.replace(
-            source, id=event.id, original=source.original or source, delivered=None, dropped=""
+            source,
+            id=event.id,
+            original=source.original or source,
+            delivered=None,
+            dropped="",
+            due=event.due,
         )
     elif event.id not in envelopes:
         envelopes[event.id] = _unknown_envelope(event)
@@ -372,6 +434,7 @@ def _attach_envelope(event: Event, envelopes: dict[Any, Envelope]) -> Event:
     elif kind == "drop":
         envelopes[event.id].dropped = event.data
     elif kind == "corrupt":
+        envelopes[event.id].uncorrupted = envelopes[event.id].message
         envelopes[event.id].message = event.data
     return event._replace(data=envelopes[event.id])
 
@@ -386,6 +449,7 @@ def _new_envelope(event: Event) -> Envelope:
         seq=event.seq,
         message=event.data,
         id=event.id,
+        due=event.due,
     )
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from labkit.view.director.caption import DETAIL, HEADLINE, LABELS_ONLY, STEP, Caption
-from labkit.view.director.step_reader import Arrivals
+from labkit.view.director.narrated_steps import Arrivals
 from labkit.view.director.templates import Phrase, duration, say
 
 # Real seconds. A caption stays long enough to be read, but not so long that the animation drags.

@@ -19,9 +19,9 @@ from labkit.view.director.default_captions import (
     with_cause,
 )
 from labkit.view.director.focus import Focus
+from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
 from labkit.view.director.pacing import Pacing, Votes
-from labkit.view.director.step_reader import StepReader
 from labkit.view.director.templates import say
 
 # A step of `Focus.says` labels the messages that it sends, unless they would clutter the picture.
@@ -54,7 +54,7 @@ class Director:
         self._shown_sentences: set[str] = set()  # those from `Focus.says`
         self._marks_read = 0
         self._message_names: dict[Any, str] = {}  # by class, for summaries
-        self._reader = StepReader(trace, self._run, self._register_message_type)
+        self._reader = NarratedSteps(trace, self._run, self._register_message_type)
         self._pacing = Pacing(
             self._reader.arrivals, self._message_names, self._collect_votes, self._focus.start
         )
