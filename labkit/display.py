@@ -105,6 +105,18 @@ _RULES = [
     ),
     ('.labkit-result .scores span[class=""]', "border-color:#767676"),
     (".labkit-result .why", "margin:.25em 0"),
+    (".labkit-result[class][class] .evidence", "list-style:none;margin:.3em 0;padding:0"),
+    (".labkit-result .evidence li", "padding-left:5.4em;text-indent:-5.4em"),
+    (".labkit-result .evidence .step", "display:inline-block;width:5.4em;text-indent:0"),
+    (
+        ".labkit-result :is(button[data-step],a)",
+        (
+            "font:inherit;padding:0;border:0;background:none;cursor:pointer;"
+            "text-decoration:underline;color:var(--jp-content-link-color,LinkText)"
+        ),
+    ),
+    (".labkit-result .next", "margin:.5em 0;padding-top:.4em;border-top:1px solid #8884"),
+    (".labkit-result .guide h2", "font-size:1.05em;margin:.8em 0 .3em"),
     (".labkit-verdict[class][class] :is(th,td:first-child)", "white-space:nowrap"),
     (f"{_REPORT_OR_STILL_SELECTOR} .more", "font-size:13px;margin:.2em 0"),
     (f"{_REPORT_OR_STILL_SELECTOR} .when", "font-variant-numeric:tabular-nums;white-space:nowrap"),

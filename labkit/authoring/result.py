@@ -71,6 +71,7 @@ class ExerciseResult:
         parts: The results of its parts, in order.
         notes: Sentences without their full stop, such as where a passing program was saved.
         slip: A Python mistake, such as a missing `await`, if a part failed.
+        unrun_edit: A warning that the saved notebook has newer code than the one that was judged.
     """
 
     exercise: str
@@ -79,6 +80,7 @@ class ExerciseResult:
     parts: tuple[PartResult, ...]
     notes: tuple[str, ...] = ()
     slip: str = ""
+    unrun_edit: str = ""
 
     @property
     def score(self) -> float:

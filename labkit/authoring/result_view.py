@@ -6,8 +6,14 @@ from html import escape
 from typing import NamedTuple
 
 from labkit.authoring.result import ExerciseResult, PartResult
-from labkit.display import STYLE
-from labkit.explore.counterexample_view import explanation_lines, sentence, story_html, with_code
+from labkit.explore.counterexample_view import (
+    explanation_lines,
+    sentence,
+    story_html,
+    verdict_html,
+    with_code,
+)
+from labkit.explore.guide import guide_html, guide_reference
 
 
 class _Outcome(NamedTuple):
@@ -27,6 +33,8 @@ _UNSCORED = _Outcome("", "○", "--")
 def result_text(result: ExerciseResult) -> str:
     """Return the result for a terminal."""
     lines = [_heading(result)]
+    if result.unrun_edit:
+        lines.append(f"  {result.unrun_edit}")
     if result.slip:
         lines.append(f"  {result.slip}.")
     featured_part = _featured_part(result)
@@ -36,6 +44,8 @@ def result_text(result: ExerciseResult) -> str:
         if part is featured_part and part.counterexample is not None:
             details += explanation_lines(part.counterexample)
         lines += [f"       {line}" for line in details]
+    if featured_part is not None and featured_part.counterexample is None:
+        lines.append(guide_reference())
     return "\n".join([*lines, *map(sentence, result.notes)])
 
 
@@ -55,7 +65,14 @@ def result_html(result: ExerciseResult) -> str:
             f'<div class="scores">{scores}</div>{_failure_html(featured_part, result, all_parts)}'
         )
     heading = f"<h4>{escape(_heading(result))}</h4>"
-    return f'<div class="labkit-result"><style>{STYLE}</style>{heading}{notes}{body}</div>'
+    return verdict_html(f"{heading}{unrun_edit_html(result.unrun_edit)}{notes}{body}")
+
+
+def unrun_edit_html(warning: str) -> str:
+    """Return the warning that older code than the saved one was judged, if there is one."""
+    if not warning:
+        return ""
+    return f'<div class="said partly"><strong>{with_code(warning)}</strong></div>'
 
 
 def _heading(result: ExerciseResult) -> str:
@@ -114,8 +131,8 @@ def _failure_html(part: PartResult, result: ExerciseResult, footer: str) -> str:
     if result.slip or part.counterexample is None:
         message = with_code(sentence(result.slip or f"{part.name}: {part.message}", [part.name]))
         css_class = _outcome(part).css_class
-        return f'<div class="said {css_class}"><strong>{message}</strong>{footer}</div>'
-    reproduction = _reproduction_html(part, result.exercise)
-    return story_html(
-        part.counterexample, label=part.name, reproduction=reproduction, footer=footer
-    )
+        guide = f'<div class="next">{guide_html()}</div>'
+        return f'<div class="said {css_class}"><strong>{message}</strong>{guide}{footer}</div>'
+    call = f'check("{result.exercise}", part="{part.name}")'
+    after_edit = f"After an edit, run the edited cell and then `{call}`."
+    return story_html(part.counterexample, label=part.name, after_edit=after_edit, footer=footer)

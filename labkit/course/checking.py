@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import os
 import sys
 import time
 from collections.abc import Container, Iterator, Mapping, Sequence
@@ -27,6 +26,7 @@ from labkit.course.kernel import executed_cells
 from labkit.course.prerequisites import save_passing_answer
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.course.progress import record_lab
+from labkit.course.unrun_edits import find_unrun_edit, open_notebook_path
 from labkit.display import markup
 from labkit.errors import LabkitError
 from labkit.explore import last_failure
@@ -78,8 +78,10 @@ def check(
     chosen_seeds = _seeds_to_run(seed, count=seeds)
 
     notebook = sys._getframe(1).f_globals
-    find, program = answer(lab, _required_names(exercise, notebook), notebook)
-    result = _evaluate(exercise, find, program, chosen_seeds)
+    names = _required_names(exercise, notebook)
+    find, program = answer(lab, names, notebook)
+    unrun_edit = find_unrun_edit(names, notebook, _own_notebook(lab))
+    result = replace(_evaluate(exercise, find, program, chosen_seeds), unrun_edit=unrun_edit)
     if chosen_seeds is not None:
         return result  # the learner chose the runs, so this is not a score
 
@@ -136,7 +138,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     exercise = load(name)
     lab = current_course().lab(name)
     notebook = sys._getframe(1).f_globals
-    path = Path(file).resolve() if file else _open_notebook_path(lab, notebook)
+    path = Path(file).resolve() if file else open_notebook_path(notebook, _own_notebook(lab))
 
     program = saved_program(lab, exercise.nodes, _read_submission(path, lab))
     notes = list(program.objections)
@@ -179,16 +181,8 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     return replace(result, notes=(f"hand in the file {short_path}", *notes, *result.notes))
 
 
-def _open_notebook_path(lab: Lab, notebook: Mapping[str, Any]) -> Path:
-    """Return the running notebook's file as Jupyter or VS Code reports it, or else the lab's."""
-    reported_path = Path(
-        notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", "")
-    )
-    # Some servers report a path relative to their root, but a kernel starts in the notebook's
-    # folder. Then only the bare file name leads to the file.
-    for path in (reported_path, Path(reported_path.name)):
-        if path.suffix == ".ipynb" and path.is_file():
-            return path.resolve()
+def _own_notebook(lab: Lab) -> Path:
+    """Return the file in which a lab is usually worked on."""
     return lab.solved if sealed.solved() else lab.notebook
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import io
+import sys
 from base64 import b64encode
 from functools import cached_property
 from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.course import progress, sealed
+from labkit.course.unrun_edits import record_run_times
 from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
@@ -75,6 +77,8 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
         cluster = options[0]
         picture = Replay(cluster, at=float(cluster.now)).poster()
         options = tuple(cluster.ids)
+    # A unit asks before its first task, so `step` will know when each cell of the answer ran.
+    record_run_times(sys._getframe(1).f_globals)
     prediction = Prediction(question, options, answer, show)
     _close_figures(show)
 

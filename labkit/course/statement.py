@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import sys
+
 from labkit.authoring import Exercise, Part, Rule
 from labkit.authoring.labs import load
 from labkit.catalog import CourseError
+from labkit.course.unrun_edits import record_run_times
 from labkit.display import STYLE, Card, markup
 
 _SYSTEM_MODEL_HTML = """
@@ -33,6 +36,8 @@ def system_model(name: str) -> Card:
     Raises:
         CourseError: There is no such lab, or it declares no model.
     """
+    # This is a lab's first cell, so `check` will know when each cell of the answer ran.
+    record_run_times(sys._getframe(1).f_globals)
     exercise = load(name)
     if exercise.model is None:
         raise CourseError(f"{name} declares no system model. Its notebook states the assumptions.")

@@ -7,13 +7,15 @@ import sys
 import traceback
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from html import escape
 from typing import Any, NamedTuple
 
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Judge, Part
 from labkit.authoring.python_mistakes import find_mistake
+from labkit.authoring.result_view import unrun_edit_html
 from labkit.authoring.step_check import StepCheck
-from labkit.catalog import CourseError, current_course, import_file
+from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.catalog.cells import unwritten
 from labkit.course import sealed
 from labkit.course.definitions import Cell, Definitions
@@ -24,34 +26,38 @@ from labkit.course.kernel import (
     find_replaced_dependency,
 )
 from labkit.course.progress import record_step
-from labkit.display import STYLE, Card, markup
+from labkit.course.unrun_edits import find_unrun_edit
+from labkit.display import Card, markup
 from labkit.engine.trace import Trace
 from labkit.explore import last_failure
-from labkit.explore.counterexample_view import ended, replay_html, sentence, with_code
+from labkit.explore.counterexample import Counterexample
+from labkit.explore.counterexample_view import ended, sentence, story_html, verdict_html, with_code
+from labkit.explore.guide import guide_html
 from labkit.view import Replay
 
 # The notebook's global variable that maps the name of each unfinished step to its `_Attempt`.
 ATTEMPTS_VARIABLE = "_labkit_attempts"
 
 # Each hint is nested inside the one before it, and the reference code inside the last.
+_HINTS_HTML = """
+{% for hint in hints %}
+  <details><summary>{{ "A hint" if loop.first else "Another hint" }}</summary>{{ hint|safe }}
+{% endfor %}
+{% if code %}
+  <details>
+    <summary>{{ "The reference code" if passed else "Show the reference code" }}</summary>
+    <pre>{{ code }}</pre>
+  </details>
+{% endif %}
+{% for hint in hints %}</details>{% endfor %}
+"""
 _VERDICT_HTML = """
-<div class="labkit-result">
-  <style>{{ style|safe }}</style>
-  <div class="said {{ state }}">
-    <strong>{% if passed %}✓ {% endif %}{{ message|safe }}</strong>
-    {% for hint in hints %}
-      <details><summary>{{ "A hint" if loop.first else "Another hint" }}</summary>{{ hint|safe }}
-    {% endfor %}
-    {% if code %}
-      <details>
-        <summary>{{ "The reference code" if passed else "Show the reference code" }}</summary>
-        <pre>{{ code }}</pre>
-      </details>
-    {% endif %}
-    {% for hint in hints %}</details>{% endfor %}
-    {{ picture|safe }}
-    {% if footer %}<p>{{ footer }}</p>{% endif %}
-  </div>
+<div class="said {{ state }}">
+  <strong>{% if passed %}✓ {% endif %}{{ message|safe }}</strong>
+  {{ hints|safe }}
+  {{ picture|safe }}
+  {{ footer|safe }}
+  {% if guide %}<div class="next">{{ guide|safe }}</div>{% endif %}
 </div>
 """
 
@@ -64,15 +70,27 @@ class StepVerdict:
         message: The feedback for the learner.
         passed: Whether the code is correct.
         wrong: Whether the code has a mistake.
-        hint: A hint about this particular mistake.
-        picture: A replay, as HTML.
+        counterexample: The run that shows the mistake, if one does.
+        picture: A replay of a passing run, as HTML.
     """
 
     message: str
     passed: bool = False
     wrong: bool = False
-    hint: str = ""
+    counterexample: Counterexample | None = None
     picture: str = ""
+
+
+class StepCard(Card):
+    """The output of `step`.
+
+    Attributes:
+        counterexample: The failing run, which `debug` can open, or None.
+    """
+
+    def __init__(self, html: str, text: str, counterexample: Counterexample | None):
+        super().__init__(html, text)
+        self.counterexample = counterexample
 
 
 class _Attempt(NamedTuple):
@@ -81,15 +99,15 @@ class _Attempt(NamedTuple):
     Attributes:
         cells: The learner's cells that were checked.
         reference: The reference code's objects that have replaced the learner's, by name.
-        card: The feedback.
+        verdict: The verdict on those cells.
     """
 
     cells: list[Cell]
     reference: dict[str, Any]
-    card: Card
+    verdict: StepVerdict
 
 
-def step(name: str) -> Card:
+def step(name: str) -> StepCard:
     """Check the notebook's code for a step.
 
     If the code does not pass, the reference code replaces it in the notebook's namespace, so that
@@ -105,22 +123,27 @@ def step(name: str) -> Card:
         CourseError: There is no such step.
     """
     notebook = sys._getframe(1).f_globals
-    *earlier_steps, this_step = _steps_up_to(name)
+    unit, steps = _steps_up_to(name)
+    *earlier_steps, this_step = steps
     # This step may build on earlier ones that the learner has skipped.
     attempts = notebook.get(ATTEMPTS_VARIABLE, {})
     for earlier_step in earlier_steps:
         if earlier_step.name not in attempts and _is_unwritten(earlier_step, notebook):
             _install_reference(earlier_step, notebook)
-    return check_step(this_step, notebook)
+
+    own_notebook = unit.solved if sealed.solved() else unit.notebook
+    unrun_edit = find_unrun_edit(this_step.writes, notebook, own_notebook)
+    return check_step(this_step, notebook, unrun_edit)
 
 
 def find_step(name: str) -> StepCheck:
     """Return the current course's step with this name, or raise `CourseError` if there is none."""
-    return _steps_up_to(name)[-1]
+    _, steps = _steps_up_to(name)
+    return steps[-1]
 
 
-def _steps_up_to(name: str) -> Sequence[StepCheck]:
-    """Return the steps of a unit up to and including the one with this name."""
+def _steps_up_to(name: str) -> tuple[Unit, Sequence[StepCheck]]:
+    """Return the unit that has a step with this name, and its steps up to and including it."""
     course = current_course()
     files = {unit: unit.folder / "steps.py" for unit in course.units}
     units = [unit for unit, file in files.items() if file.is_file()]
@@ -132,7 +155,7 @@ def _steps_up_to(name: str) -> Sequence[StepCheck]:
         steps: Sequence[StepCheck] = getattr(import_file(unit, "steps"), "STEPS", ())
         names = [check.name for check in steps]
         if name in names:
-            return steps[: names.index(name) + 1]
+            return unit, steps[: names.index(name) + 1]
         all_names += names
     raise CourseError(
         f"the course in {course.root} has no step {name!r}. Its steps are: "
@@ -140,8 +163,14 @@ def _steps_up_to(name: str) -> Sequence[StepCheck]:
     )
 
 
-def check_step(check: StepCheck, notebook: dict[str, Any]) -> Card:
-    """Check a step in a notebook's globals, and install the reference code there if it fails."""
+def check_step(check: StepCheck, notebook: dict[str, Any], unrun_edit: str = "") -> StepCard:
+    """Check a step in a notebook's globals, and install the reference code there if it fails.
+
+    Args:
+        check: The step.
+        notebook: The notebook's globals.
+        unrun_edit: A warning to show above the verdict.
+    """
     cells = _learners_cells(check, notebook)
     attempts: dict[str, _Attempt] = notebook.setdefault(ATTEMPTS_VARIABLE, {})
 
@@ -154,22 +183,18 @@ def check_step(check: StepCheck, notebook: dict[str, Any]) -> Card:
         if holds_reference and all(in_place) and cells == previous_attempt.cells:
             # The learner's cells are unchanged, and the reference code has replaced their objects,
             # so there is nothing new to check.
-            return previous_attempt.card
+            last_failure.remember(previous_attempt.verdict.counterexample)
+            return _card(check, previous_attempt.verdict, unrun_edit, uses_reference=True)
         del attempts[check.name]
 
     verdict = _verdict(check, notebook, holds_reference)
     record_step(check.name, verdict.passed, notebook)
     if verdict.passed:
-        return _card(check, verdict)
+        return _card(check, verdict, unrun_edit, uses_reference=False)
 
     reference = _install_reference(check, notebook)
-    footer = ""
-    if reference:
-        names = " and ".join(check.writes)
-        footer = f"Until it passes, the cells below use the reference {names}."
-    card = _card(check, verdict, footer)
-    attempts[check.name] = _Attempt(cells, reference, card)
-    return card
+    attempts[check.name] = _Attempt(cells, reference, verdict)
+    return _card(check, verdict, unrun_edit, uses_reference=bool(reference))
 
 
 def _learners_cells(check: StepCheck, notebook: Mapping[str, Any]) -> list[Cell]:
@@ -263,8 +288,7 @@ def _simulate(check: StepCheck, part: Part, find: Callable[[str], Any]) -> StepV
         return StepVerdict(
             sentence(violation.message, counterexample.picture["nodes"]),
             wrong=True,
-            hint=ended(violation.hint),
-            picture=replay_html(counterexample),
+            counterexample=counterexample,
         )
 
     trace = part.run(build, check.seeds[0]).trace
@@ -310,27 +334,56 @@ def _explain_exception(error: Exception, notebook: Mapping[str, Any]) -> str:
 # --- Showing the verdict
 
 
-def _card(check: StepCheck, verdict: StepVerdict, footer: str = "") -> Card:
-    sealed_step = sealed.step(check.name)
-    if verdict.passed:
-        state = "holds"
-        hints = []
-    else:
-        state = "violated" if verdict.wrong else ""
-        hints = [hint for hint in (verdict.hint, *sealed_step.hints) if hint]
+def _card(
+    check: StepCheck, verdict: StepVerdict, unrun_edit: str, *, uses_reference: bool
+) -> StepCard:
+    footer = ""
+    if uses_reference:
+        names = escape(" and ".join(check.writes))
+        footer = f"<p>Until it passes, the cells below use the reference {names}.</p>"
 
+    hints = _hints_html(check, verdict)
+    if verdict.counterexample is not None:
+        after_edit = "After an edit, run the edited cell and then this one."
+        body = story_html(
+            verdict.counterexample, folded_hints=hints, after_edit=after_edit, footer=footer
+        )
+    else:
+        body = markup(
+            _VERDICT_HTML,
+            state=_css_class(verdict),
+            passed=verdict.passed,
+            message=with_code(verdict.message),
+            hints=hints,
+            picture=verdict.picture,
+            footer=footer,
+            guide=guide_html() if verdict.wrong else "",
+        )
+    html = verdict_html(f"{unrun_edit_html(unrun_edit)}{body}")
+    return StepCard(html, f"{unrun_edit}\n{verdict.message}".strip(), verdict.counterexample)
+
+
+def _css_class(verdict: StepVerdict) -> str:
+    if verdict.passed:
+        return "holds"
+    return "violated" if verdict.wrong else ""
+
+
+def _hints_html(check: StepCheck, verdict: StepVerdict) -> str:
+    """Return the folded hints, from the one about this mistake to the reference code."""
+    sealed_step = sealed.step(check.name)
+    hints = []
+    if verdict.counterexample is not None and verdict.counterexample.violation.hint:
+        hints.append(ended(verdict.counterexample.violation.hint))
+    if not verdict.passed:
+        hints += sealed_step.hints
     html = markup(
-        _VERDICT_HTML,
-        style=STYLE,
-        state=state,
+        _HINTS_HTML,
         passed=verdict.passed,
-        message=with_code(verdict.message),
         hints=[sealed.rendered(hint) for hint in hints],
         code=_from_first_definition(sealed_step.code, check.writes),
-        picture=verdict.picture,
-        footer=footer,
     )
-    return Card(str(html), verdict.message)
+    return str(html)
 
 
 def _folded_replay(trace: Trace | None) -> str:

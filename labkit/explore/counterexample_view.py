@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container
+import sys
+from collections.abc import Container, Sequence
 from html import escape
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labkit.display import STYLE, markup
+from labkit.explore.experiment import Run
+from labkit.explore.guide import guide_html, guide_reference
 
 if TYPE_CHECKING:
     from labkit.explore.counterexample import Counterexample
 
-# The replay comes first, and the rest is folded.
+# What the learner must read comes first, so that it fits on a laptop's screen above the replay.
 _STORY_TEMPLATE = """
 <div class="said violated">
   <strong>{% if label %}{{ label }}: {% endif %}{{ message|safe }}</strong>
+  {{ evidence|safe }}
   {% for remark in remarks %}<div class="why">{{ remark|safe }}</div>{% endfor %}
+  {{ folded_hints|safe }}
+  <div class="next"><strong>Next:</strong> {{ advice|safe }} {{ guide|safe }}</div>
   {{ replay|safe }}
   <details>
-    <summary>The rule, the steps, and how to reproduce this run</summary>
+    <summary>The rule, the steps as a list, and this run as a test</summary>
     <div class="why">Violated: <strong>{{ rule }}</strong>. {{ statement }}</div>
     <div class="why">{{ summary }}:</div>
     <div class="labkit-report">
@@ -31,7 +37,6 @@ _STORY_TEMPLATE = """
         {% endfor %}
       </tbody></table>
     </div>
-    {{ reproduction|safe }}
     {% if test %}
       <div class="why">As a test, to paste into a cell:</div><pre>{{ test }}</pre>
     {% endif %}
@@ -39,6 +44,37 @@ _STORY_TEMPLATE = """
   {{ footer|safe }}
 </div>
 """
+_EVIDENCE_TEMPLATE = """
+{% if facts %}
+  <ul class="evidence">
+    {% for step, text in facts %}
+      <li>
+        <span class="step">
+          {% if step %}
+            <button type="button" data-step="{{ step }}" title="Show it in the replay">
+              Step {{ step }}
+            </button>
+          {% endif %}
+        </span>
+        {{ text|safe }}
+      </li>
+    {% endfor %}
+  </ul>
+{% endif %}
+"""
+_VERDICT_TEMPLATE = """
+<div class="labkit-result"><style>{{ style|safe }}</style>{{ body|safe }}{{ script|safe }}</div>
+"""
+
+# More evidence would push the next thing to do off the screen. The replay lists the rest.
+MAX_SHOWN_EVIDENCE = 6
+
+
+class _Fact(NamedTuple):
+    """A piece of evidence, as a report shows it."""
+
+    step: int | None
+    text: str
 
 
 def ended(text: str) -> str:
@@ -67,50 +103,79 @@ def with_code(text: str) -> str:
 
 
 def counterexample_text(counterexample: Counterexample) -> str:
-    """Return the violation, the hint and the steps, for a terminal."""
+    """Return the violation, its evidence, the hint and the steps, for a terminal."""
     return "\n".join([str(counterexample.violation), *explanation_lines(counterexample)])
 
 
 def explanation_lines(counterexample: Counterexample) -> list[str]:
     """Return the lines of text that follow the violation."""
-    lines = [*_remarks(counterexample), f"{counterexample.summary}:"]
-    for moment, step in zip(_moments(counterexample), counterexample.steps, strict=True):
-        lines.append(f"  {moment}  {step.node} {step.text}")
-    return lines
+    lines = []
+    for step, text in _facts(counterexample):
+        lines.append(f"  Step {step}: {text}" if step else f"  {text}")
+    lines += [*_remarks(counterexample, with_hint=True), f"{counterexample.summary}:"]
+    for moment, listed_step in zip(_moments(counterexample), counterexample.steps, strict=True):
+        lines.append(f"  {moment}  {listed_step.node} {listed_step.text}")
+    return [*lines, guide_reference()]
+
+
+def verdict_html(body: str) -> str:
+    """Wrap the HTML of a verdict with its style sheet, and the script that brings it into view."""
+    from labkit.view.assets import script_element
+
+    script = script_element("verdict.js")
+    return str(markup(_VERDICT_TEMPLATE, style=STYLE, body=body, script=script))
 
 
 def counterexample_html(counterexample: Counterexample) -> str:
-    """Return the HTML of a counterexample that stands by itself, with the style sheet."""
-    return f'<div class="labkit-result"><style>{STYLE}</style>{story_html(counterexample)}</div>'
+    """Return the HTML of a counterexample that stands by itself."""
+    return verdict_html(story_html(counterexample))
 
 
 def story_html(
-    counterexample: Counterexample, *, label: str = "", reproduction: str = "", footer: str = ""
+    counterexample: Counterexample,
+    *,
+    label: str = "",
+    remarks: Sequence[str] = (),
+    folded_hints: str = "",
+    after_edit: str = "",
+    footer: str = "",
 ) -> str:
-    """Return the HTML of a counterexample, for an element of the class "labkit-result".
+    """Return the HTML of a counterexample, for the body of `verdict_html`.
 
     Args:
         counterexample: The counterexample.
         label: Plain text that precedes the violation, such as the name of a part.
-        reproduction: HTML that says how to make the run again.
+        remarks: Sentences to show below the evidence. Backticks mark code.
+        folded_hints: HTML that takes the place of the violation's hint.
+        after_edit: A sentence that says how to try the run again with edited code.
         footer: HTML that follows everything else.
     """
     violation = counterexample.violation
+    all_remarks = [*_remarks(counterexample, with_hint=not folded_hints), *remarks]
     story = markup(
         _STORY_TEMPLATE,
         label=label,
         message=with_code(sentence(violation.message, counterexample.picture["nodes"])),
-        remarks=[with_code(remark) for remark in _remarks(counterexample)],
+        evidence=evidence_html(counterexample),
+        remarks=[with_code(remark) for remark in all_remarks],
+        folded_hints=folded_hints,
+        advice=with_code(f"{_advice(counterexample)} {after_edit}".strip()),
+        guide=guide_html(),
         replay=replay_html(counterexample),
         rule=violation.property,
         statement=violation.statement,
         summary=counterexample.summary,
         steps=list(zip(_moments(counterexample), counterexample.steps, strict=True)),
-        reproduction=reproduction,
         test=counterexample.test,
         footer=footer,
     )
     return str(story)
+
+
+def evidence_html(counterexample: Counterexample) -> str:
+    """Return the list of evidence. Inside `verdict_html`, each item leads to its step."""
+    facts = [(step, with_code(text)) for step, text in _facts(counterexample)]
+    return str(markup(_EVIDENCE_TEMPLATE, facts=facts))
 
 
 def replay_html(counterexample: Counterexample) -> str:
@@ -118,11 +183,51 @@ def replay_html(counterexample: Counterexample) -> str:
     return counterexample.view(layout="compact").fragment()
 
 
-def _remarks(counterexample: Counterexample) -> list[str]:
+def _debugger(counterexample: Counterexample) -> dict[str, Any]:
+    """Return the steps and the evidence as the replay has them. A stored run keeps these too."""
+    document: dict[str, Any] = counterexample.picture.get("debugger") or {}
+    return document
+
+
+def _facts(counterexample: Counterexample) -> list[_Fact]:
+    """Return the most telling evidence, in the order in which it happened."""
+    nodes = counterexample.picture["nodes"]
+    evidence = _debugger(counterexample).get("evidence", [])[:MAX_SHOWN_EVIDENCE]
+    facts = [_Fact(item["step"], sentence(item["text"], nodes)) for item in evidence]
+    return sorted(facts, key=lambda fact: fact.step or 0)
+
+
+def _advice(counterexample: Counterexample) -> str:
+    """Say how to look for the faulty line."""
+    advice = "Go through the steps below, and find the first that does not do what you meant."
+    if not isinstance(counterexample.run, Run):
+        return advice  # `debug` needs the program, and a cluster that runs it.
+    if hasattr(sys.modules["__main__"], "debug"):
+        advice += " In a new cell, "
+    else:
+        advice += " After `from labkit.debugger import debug`, "
+    advice += "`debug()` opens this run as a live cluster"
+    step = _step_to_debug(counterexample)
+    if step is None:
+        return f"{advice}."
+    return f"{advice}, and `debug(step={step})` stops in that step's code."
+
+
+def _step_to_debug(counterexample: Counterexample) -> int | None:
+    """Return the step of the most telling evidence that ran code, or the last such listed step."""
+    debugger = _debugger(counterexample)
+    steps_with_code = {step["number"] for step in debugger.get("steps", []) if "path" in step}
+    candidates = [item["step"] for item in debugger.get("evidence", [])]
+    candidates += [step["number"] for step in reversed(debugger.get("listed", []))]
+    return next((number for number in candidates if number in steps_with_code), None)
+
+
+def _remarks(counterexample: Counterexample, *, with_hint: bool) -> list[str]:
     remarks = []
     if counterexample.nondeterminism:
         remarks.append(counterexample.nondeterminism)
-    if hint := counterexample.violation.hint:
+    hint = counterexample.violation.hint
+    if hint and with_hint:
         remarks.append(f"Hint: {sentence(hint, counterexample.picture['nodes'])}")
     return remarks
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from html import escape
 from typing import TYPE_CHECKING
 
 from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED
-from labkit.display import STYLE, markup
+from labkit.display import markup
 from labkit.explore.causes import CausalPast
-from labkit.explore.counterexample_view import counterexample_html, with_code
+from labkit.explore.counterexample_view import story_html, verdict_html, with_code
 
 if TYPE_CHECKING:
     from labkit.explore.experiment import Run
@@ -16,18 +17,26 @@ if TYPE_CHECKING:
 
 _TEMPLATE = """
 <div class="labkit-report">
-  <style>{{ style|safe }}</style>
   <div class="said {{ outcome }}">{{ sign }} <strong>{{ headline }}</strong></div>
   {{ body|safe }}
   {% for paragraph in details %}<div class="more">{{ paragraph|safe }}</div>{% endfor %}
 </div>
 """
+_SEARCH_TEMPLATE = """
+<details>
+  <summary>What was searched</summary>
+  {% for paragraph in details %}<div class="why">{{ paragraph|safe }}</div>{% endfor %}
+</details>
+"""
 
 
 def report_html(report: Report) -> str:
     """Return the verdict of a search, its counterexample, and what was searched."""
-    body = "" if report.counterexample is None else counterexample_html(report.counterexample)
-    return _verdict_html(report.outcome, report.headline(), body, report.details())
+    if report.counterexample is None:
+        return _outcome_html(report.outcome, report.headline(), "", report.details())
+    search = markup(_SEARCH_TEMPLATE, details=[with_code(text) for text in report.details()])
+    story = story_html(report.counterexample, footer=search)
+    return verdict_html(f"<h4>{SIGNS[VIOLATED]} {escape(report.headline())}</h4>{story}")
 
 
 def run_html(run: Run) -> str:
@@ -36,21 +45,20 @@ def run_html(run: Run) -> str:
 
     if run.violation is not None:
         picture = CausalPast(run.trace, run.violation).picture()
-        return _verdict_html(VIOLATED, run.violation.property, Replay(picture).fragment())
+        return _outcome_html(VIOLATED, run.violation.property, Replay(picture).fragment())
     replay = Replay(run.trace).fragment()
     if run.undecided:
-        return _verdict_html(UNKNOWN, f"Undecided: {run.undecided}", replay)
-    return _verdict_html(HOLDS, f"No violation in {run.seconds:g} s", replay)
+        return _outcome_html(UNKNOWN, f"Undecided: {run.undecided}", replay)
+    return _outcome_html(HOLDS, f"No violation in {run.seconds:g} s", replay)
 
 
-def _verdict_html(outcome: str, headline: str, body: str, details: Sequence[str] = ()) -> str:
+def _outcome_html(outcome: str, headline: str, body: str, details: Sequence[str] = ()) -> str:
     html = markup(
         _TEMPLATE,
-        style=STYLE,
         outcome=outcome,
         sign=SIGNS[outcome],
         headline=headline,
         body=body,
         details=[with_code(paragraph) for paragraph in details],
     )
-    return str(html)
+    return verdict_html(html)

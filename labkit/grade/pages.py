@@ -17,7 +17,14 @@ from markupsafe import Markup
 
 from labkit.catalog import Course
 from labkit.explore.counterexample import Counterexample
-from labkit.explore.counterexample_view import replay_html, sentence, with_code
+from labkit.explore.counterexample_view import (
+    evidence_html,
+    replay_html,
+    sentence,
+    verdict_html,
+    with_code,
+)
+from labkit.explore.guide import folded_guide_html
 from labkit.grade.gradebook import Gradebook
 from labkit.grade.grader import labkit_version
 from labkit.grade.grades import STATUSES, Evidence, PartGrade
@@ -98,7 +105,7 @@ def version() -> str:
 
 def _render_replay(example: Counterexample) -> Markup:
     try:
-        return Markup(replay_html(example))
+        return Markup(verdict_html(evidence_html(example) + replay_html(example)))
     except Exception:  # One student's malformed data must not stop the other pages.
         return Markup("<p>This run cannot be shown here.</p>")
 
@@ -119,6 +126,7 @@ def feedback_page(mark: Mark, evidence: Evidence) -> str:
         verdict=verdict,
         evidence=evidence,
         counterexamples=counterexamples,
+        guide=Markup(folded_guide_html()),
         headline=headline,
         explanation=explanation,
     )

@@ -12,6 +12,11 @@ def script(name: str) -> str:
     return _read_bundle(name)
 
 
+def script_element(name: str) -> str:
+    """Return a bundle as an HTML element that runs it at once, in a scope of its own."""
+    return f"<script>(()=>{{{_read_bundle(name)}}})()</script>"
+
+
 def style() -> str:
     """Return the style sheet of the live view and of replays."""
     return _read_bundle("index.css")

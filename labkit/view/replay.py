@@ -22,12 +22,13 @@ from labkit.view.views import COMPACT, chosen, chosen_layout, height
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
-# In a narrow container the player's controls wrap, and need `--more` height.
+# The script host.js sets the `--measured` height. Until then, and where the host runs no scripts,
+# the estimate `--high` applies, plus `--more` in a narrow container, where the controls wrap.
 _FRAME_STYLE = """
 .labkit-replay{position:relative;container-type:inline-size;min-height:120px}
 .labkit-replay[hidden]{display:none}
 .labkit-replay .labkit-hold{--more:0px;position:relative;overflow:auto;
-  height:calc(var(--high) + var(--more) + var(--theme,8px))}
+  height:calc(var(--measured,calc(var(--high) + var(--more))) + var(--theme,8px))}
 .labkit-replay .labkit-hold:has(iframe){overflow:hidden}
 .labkit-replay iframe{position:absolute;inset:0;width:100%;height:100%;border:0;
   background:transparent;color-scheme:light}
@@ -46,6 +47,7 @@ body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--t
 _FRAGMENT = """
 <div class="labkit-replay"{% if live %} data-live="{{ live }}"{% endif %}>
   <style>{{ style|safe }}</style>
+  {{ script|safe }}
   {% if live %}{{ notice|safe }}{% endif %}
   <div class="labkit-hold{% if small %} labkit-small{% endif %}" style="--high:{{ height }}px">
     {{ poster|safe }}
@@ -184,6 +186,7 @@ class Replay:
             _FRAGMENT,
             live=self.live,
             style=STYLE + " ".join(_FRAME_STYLE.split()),
+            script=assets.script_element("host.js"),
             notice=NOTICE,
             small=self.layout != "full",
             height=self._height(),
@@ -230,7 +233,7 @@ class Replay:
         return self.document.get("marks") or []
 
     def _height(self) -> int:
-        """Return the height that the player needs, in pixels."""
+        """Estimate the height that the player needs, in pixels."""
         if self.layout != "full":
             return COMPACT[self.layout]
         pixels = height(self.views, self.document)

@@ -3,6 +3,7 @@
  * iframe of a saved notebook output. Its Python side is labkit/view/replay.py.
  */
 import { html } from "./dom.js";
+import { watchSize } from "./page.js";
 import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
 import { unpackElement } from "./unpack.js";
@@ -25,19 +26,37 @@ function hostColorScheme() {
 }
 
 /**
- * Make the player fill its iframe and follow the host's theme.
+ * Make the player cover its iframe, and follow the host's theme.
  * @param {HTMLElement} root
  */
-function fitIntoHost(root) {
-  // The host has a still picture behind the iframe, which must be covered completely.
-  Object.assign(root.style, { minHeight: "100vh", boxSizing: "border-box" });
-
+function followHostTheme(root) {
   const applyTheme = () => {
-    root.style.colorScheme = hostColorScheme();
-    root.dispatchEvent(new Event("themechange"));
+    const scheme = hostColorScheme();
+    if (root.style.colorScheme !== scheme) {
+      root.style.colorScheme = scheme;
+      root.dispatchEvent(new Event("themechange"));
+    }
+    // The host has a still picture behind the iframe, which must be covered completely.
+    document.body.style.background = getComputedStyle(root).backgroundColor;
   };
   window.addEventListener("resize", applyTheme);
+  matchMedia("(prefers-color-scheme: dark)").addEventListener("change", applyTheme);
   applyTheme();
+}
+
+/**
+ * Tell the host the player's height whenever it changes, so that it can fit the iframe (host.js).
+ * @param {HTMLElement} root
+ */
+function reportHeight(root) {
+  const report = () => {
+    window.parent.postMessage({ labkit: "height", pixels: root.scrollHeight }, "*");
+  };
+  watchSize(root, report);
+  // A menu that opens or closes may overhang the player, without changing its size.
+  for (const type of ["click", "keyup"]) {
+    window.addEventListener(type, () => requestAnimationFrame(report), { capture: true });
+  }
 }
 
 /**
@@ -107,7 +126,10 @@ async function main() {
   document.body.classList.add("labkit-page");
   document.getElementById("labkit-poster")?.remove();
   (document.querySelector("main") ?? document.body).append(root);
-  if (isInIframe) fitIntoHost(root);
+  if (isInIframe) {
+    followHostTheme(root);
+    reportHeight(root);
+  }
 
   const tree = new RecordedTree(root, recording);
   tree.goToOpeningMoment();

@@ -1,0 +1,2 @@
+/* Generated from labkit/view/frontend by "make frontend". Do not edit. */
+var l="labkitFitsReplays";function o({data:e,source:i}){if(!(e?.labkit!=="height"||!(e.pixels>0)))for(let t of document.querySelectorAll("iframe")){if(t.contentWindow!==i)continue;let s=Math.ceil(Math.min(e.pixels,4e3)/10)*10;t.closest(".labkit-hold")?.style.setProperty("--measured","".concat(s,"px"))}}Reflect.has(globalThis,l)||(Reflect.set(globalThis,l,!0),globalThis.addEventListener("message",o));
