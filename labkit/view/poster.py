@@ -16,6 +16,7 @@ from markupsafe import Markup
 
 from labkit.display import SVG_STYLE, ink, markup
 from labkit.engine.descriptions import brief
+from labkit.view.cited import drawn_values, lines_at
 from labkit.view.layout import Place, positions
 from labkit.view.scene import DrawnFlight, Scene, SceneNode
 
@@ -27,6 +28,7 @@ MAX_RADIUS = 28.0
 MIN_RADIUS_FOR_DETAILS = 19  # a smaller node has no room for its term and its status
 GROUP_MARGIN = 14  # between a node and the outline of its side of a partition
 GRID_MARGIN = 15
+LINE_HEIGHT = 13  # of the text below a node
 
 # Beyond these numbers the picture would be too crowded to read.
 MAX_NAMED_NODES = 150  # with more, each node is a dot in a grid
@@ -144,13 +146,16 @@ def poster_svg(document: dict[str, Any], scene: Scene) -> str:
     """Draw the cluster at a moment, with its description as the picture's text."""
     places = _pixel_places(document)
     radius = _node_radius(list(places.values()))
+    values = drawn_values(document)
 
     nodes = [
         {
             "id": node.id,
             "place": places[node.id],
             "shapes": _node_shapes(node, radius),
-            "labels": _node_labels(node, radius) if len(places) <= MAX_NAMED_NODES else [],
+            "labels": _node_labels(node, radius, lines_at(values, node.id, scene.count))
+            if len(places) <= MAX_NAMED_NODES
+            else [],
         }
         for node in scene.nodes
     ]
@@ -217,8 +222,11 @@ def _pixel_places(document: dict[str, Any]) -> dict[str, Place]:
     half_height = HEIGHT / 2 - 58
     max_aspect_ratio = 1.45 if len(nodes) <= 8 else 2
     half_width = min(WIDTH / 2 - 60, half_height * max_aspect_ratio)
+    centre_y = HEIGHT / 2
+    if "debugger" in document:
+        centre_y -= LINE_HEIGHT  # to make room for the values below the lowest nodes
     return {
-        node: (WIDTH / 2 + x * half_width, HEIGHT / 2 + y * half_height)
+        node: (WIDTH / 2 + x * half_width, centre_y + y * half_height)
         for node, (x, y) in zip(nodes, unit_places, strict=True)
     }
 
@@ -348,8 +356,8 @@ def _node_shapes(node: SceneNode, radius: float) -> str:
     return shapes
 
 
-def _node_labels(node: SceneNode, radius: float) -> list[_Label]:
-    """Return a node's id and term, inside it as far as they fit, and its status below it."""
+def _node_labels(node: SceneNode, radius: float, value_lines: list[str]) -> list[_Label]:
+    """Return a node's id and term, inside it if they fit, and its status and values below it."""
     is_small = radius < MIN_RADIUS_FOR_DETAILS
     character_width = 6 if is_small else 8.4
     id_fits = len(node.id) * character_width < 2 * radius
@@ -367,10 +375,14 @@ def _node_labels(node: SceneNode, radius: float) -> list[_Label]:
     texts_below = [] if id_fits else [brief(node.id, 18)]
     if not is_small and (node.role or node.paused or node.look == "down"):
         texts_below.append(node.status)
-    if texts_below:
-        # A halo keeps the text legible where it crosses the outline of a group.
-        halo = f'paint-order="stroke" stroke-width="4" {ink(fill="muted", stroke="page")}'
-        labels.append(_Label(" · ".join(texts_below), f"{_font(y=radius + 17, size=11)} {halo}"))
+    lines = [" · ".join(texts_below)] if texts_below else []
+    if not is_small:
+        lines += value_lines
+    # A halo keeps the text legible where it crosses the outline of a group.
+    halo = f'paint-order="stroke" stroke-width="4" {ink(fill="muted", stroke="page")}'
+    for index, line in enumerate(lines):
+        y = radius + 17 + LINE_HEIGHT * index
+        labels.append(_Label(line, f"{_font(y=y, size=11)} {halo}"))
     return labels
 
 

@@ -12,13 +12,14 @@ from typing import Any
 from labkit.display import STYLE, markup
 from labkit.engine.trace import Trace
 from labkit.view import assets
+from labkit.view.cited import drawn_values
 from labkit.view.director import Focus, say, story
 from labkit.view.fallback import NOTICE
 from labkit.view.layout import positions
 from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
 from labkit.view.verdicts import verdict_document, violation
-from labkit.view.views import COMPACT, chosen, chosen_layout, height
+from labkit.view.views import COMPACT, DEBUGGER_HEIGHT, chosen, chosen_layout, height
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
@@ -100,8 +101,8 @@ class Replay:
             is those that a document names under "views", or else "cluster".
         verdict: A checker's verdict on this trace's history. From it, the view "history" shows
             the linearization points, or the operation that cannot be linearized.
-        layout: "full", "compact" (a small picture of the cluster alone) or "minimal" (no controls
-            but Play).
+        layout: "full", "compact" (a small picture, for a report that states the verdict itself) or
+            "minimal" (no controls but Play).
         **focus: `title`, `watch`, `says`, `start`, `end` and `outcome`, as described for
             `labkit.view.director.Focus`.
 
@@ -182,6 +183,9 @@ class Replay:
         """
         outcome_phrases = self._focus.outcome_of(None) or []
         note = markup(_POSTER_NOTE, outcome=" ".join(say(phrase) for phrase in outcome_phrases))
+        scene = self.moment
+        if self.layout == "compact":
+            scene = replace(scene, mark=None)  # a report has the verdict above the replay
         html = markup(
             _FRAGMENT,
             live=self.live,
@@ -190,7 +194,7 @@ class Replay:
             notice=NOTICE,
             small=self.layout != "full",
             height=self._height(),
-            poster=poster(self.document, self.moment, note),
+            poster=poster(self.document, scene, note),
             title=self._title(),
             page=self.html(still=False),
         )
@@ -234,9 +238,10 @@ class Replay:
 
     def _height(self) -> int:
         """Estimate the height that the player needs, in pixels."""
+        debugger_height = DEBUGGER_HEIGHT[self.layout] if "debugger" in self.document else 0
         if self.layout != "full":
-            return COMPACT[self.layout]
-        pixels = height(self.views, self.document)
+            return COMPACT[self.layout] + debugger_height
+        pixels = height(self.views, self.document) + debugger_height
         if self._marks():
             # The banner of a mark takes one more line for about every 80 characters.
             longest_label = max(len(str(mark.get("label", ""))) for mark in self._marks())
@@ -264,6 +269,7 @@ class Replay:
         if not document.get("positions"):
             edges = document.get("edges")
             document["positions"] = positions(document["nodes"], edges, document["events"])
+        document["drawn_values"] = drawn_values(document)
 
         if isinstance(self.at, int):
             opens_at: dict[str, Any] = {"seq": self.at, "time": 0}

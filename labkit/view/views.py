@@ -54,6 +54,8 @@ LEGEND_HEIGHT = 26  # the legend of message symbols, which is hidden if only the
 
 # The height of the whole page, in pixels, for each of the small layouts.
 COMPACT = {"compact": 400, "minimal": 320}
+# What the debugger adds to the height of each layout, in pixels.
+DEBUGGER_HEIGHT = {"full": 100, "compact": 200, "minimal": 0}
 
 
 def chosen_layout(layout: str) -> str:

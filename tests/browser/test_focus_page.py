@@ -74,8 +74,9 @@ def test_a_compact_replay_states_the_violation_once(page: Page):
     }
     page.set_content(Replay(cluster, marks=[mark], layout="compact").fragment())
     player = page.frame_locator("iframe")
-    expect(player.locator(".lk-words")).to_have_text(label)
-    expect(player.locator(".lk-banner")).to_contain_text("Violated here")
+    # A report has the verdict above the replay.
+    expect(player.locator(".lk-words")).to_have_text("Violated here")
+    expect(player.locator(".labkit-view")).not_to_contain_text(label)
     expect(player.locator(".lk-marked")).to_contain_text(["n1", "n2", "joe"])
     expect(player.locator(".lk-marked")).to_have_count(3)
     assert page.locator("iframe").bounding_box()["height"] <= 420 and page.frames[1].evaluate(FITS)

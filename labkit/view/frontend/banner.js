@@ -77,8 +77,9 @@ export class Banner {
    */
   draw(scene) {
     const violation = [scene.mark, ...this.trace.marks].find((mark) => mark?.kind === "violation");
-    this.element.hidden = !violation;
-    if (!violation) return;
+    // A small layout has no room for it. The text around the player or the caption has the verdict.
+    this.element.hidden = !violation || this.trace.layout !== "full";
+    if (this.element.hidden) return;
 
     const isAtCursor = violation === scene.mark;
     const key = `${violation.seq} ${isAtCursor}`;

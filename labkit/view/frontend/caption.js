@@ -3,7 +3,7 @@ import { lightConeOf, relation } from "./causality.js";
 import { causesOf, eventOfCaption, SAME_INSTANT_SECONDS } from "./causes.js";
 import { button, html, setChildren, setText } from "./dom.js";
 import { eventTime, isGap } from "./film.js";
-import { formatPhrase, formatSeconds } from "./words.js";
+import { describeStep, formatPhrase, formatSeconds } from "./words.js";
 
 /** @import { Player } from "./player.js" */
 /** @import { Caption, Cause } from "./types.d.ts" */
@@ -67,8 +67,14 @@ export class CaptionPanel {
 
     this.element.classList.toggle("lk-violated", isViolation);
     this.element.classList.toggle("lk-outcome", Boolean(outcome));
-    if (outcome) this._drawText("Outcome", outcome.phrases.map(formatPhrase));
-    else this._drawText(this._overlineText(caption), this._sentences(caption));
+    if (outcome) {
+      this._drawText("Outcome", outcome.phrases.map(formatPhrase));
+    } else if (isViolation && trace.layout === "compact") {
+      // This layout is for reports, which have the verdict above the player.
+      this._drawText("", ["Violated here", describeStep(trace, trace.stepAt(this.player.count))]);
+    } else {
+      this._drawText(this._overlineText(caption), this._sentences(caption));
+    }
 
     this.whyButton.hidden = !caption || Boolean(outcome) || eventOfCaption(trace, caption) < 0;
     this.whatIfButton.hidden = keyMessage < 0;

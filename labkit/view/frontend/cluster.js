@@ -9,7 +9,7 @@ import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
 import { cross, formatPoint, hullPath, isWithinHull, lane, placeNodes } from "./layout.js";
 import { NodeShape } from "./nodes.js";
-import { clamp } from "./numbers.js";
+import { clamp, upperBound } from "./numbers.js";
 import { shortName } from "./words.js";
 import { linkSettings } from "./world.js";
 
@@ -173,7 +173,9 @@ export class Picture {
     this._placedPositions = trace.positions;
     this._placedClientCount = trace.clients.length;
 
-    const placement = placeNodes(trace.positions, this.size, trace.clients.length);
+    const placement = placeNodes(trace.positions, this.size, trace.clients.length, {
+      hasValues: Boolean(trace.debugger),
+    });
     this.radius = placement.radius;
     this.spacing = placement.spacing;
     this.centres = new Map([
@@ -184,7 +186,13 @@ export class Picture {
     for (const [id, shape] of this.shapes) {
       const width = this._availableWidth(id);
       const depth = this._availableDepth(id, width);
-      shape.place({ centre: this.centres.get(id), radius: this.radius, width, depth });
+      shape.place({
+        centre: this.centres.get(id),
+        radius: this.radius,
+        width,
+        depth,
+        pictureWidth: this.size.width,
+      });
     }
     this.layers.clients.replaceChildren(...trace.clients.map((id) => this._createClient(id)));
     this._createLinks();
@@ -329,6 +337,7 @@ export class Picture {
         votedFor: votedFor.get(id),
         voterCount: scene.counts.nodes,
         carry: film.carries[id],
+        values: this._valuesOf(id, scene.count),
         appearance: node.up && !isViolation ? appearanceOf(film, id, scene.time, node) : {},
         isCause: causeNodes.has(id),
         isSelected: selected?.type === "node" && selected.id === id,
@@ -339,6 +348,16 @@ export class Picture {
       });
       shape.bubble.draw(node.note, id, this);
     }
+  }
+
+  /**
+   * Return the lines below a node in the picture of a failing run.
+   * @param {string} id
+   * @param {number} count
+   */
+  _valuesOf(id, count) {
+    const changes = this.trace.drawnValues[id] ?? [];
+    return changes[upperBound(changes, count, ([since]) => since) - 1]?.[1] ?? [];
   }
 
   /**
@@ -420,23 +439,25 @@ export class Picture {
    * @param {Cause[]} causes The latest first.
    */
   _drawCauses(causes) {
-    const key = `${causes.map((cause) => cause.seq)} ${this.size.width} ${this.size.height}`;
+    const key = `${
+      causes.map(({ seq, label }) => [seq, label])
+    } ${this.size.width} ${this.size.height}`;
     if (key === this._causesKey) return;
     this._causesKey = key;
 
     const causesEarliestFirst = [...causes].reverse();
-    const arrows = causesEarliestFirst.flatMap(({ send }, i) =>
-      this._createCauseArrow(send, i + 1)
+    const arrows = causesEarliestFirst.flatMap(({ send, label }, i) =>
+      this._createCauseArrow(send, label ?? String(i + 1))
     );
     this.layers.causes.replaceChildren(...arrows);
   }
 
   /**
    * @param {number} send -1 for a cause that is not a message, which gets no arrow.
-   * @param {number} stepNumber
+   * @param {string} label
    * @returns {SVGElement[]}
    */
-  _createCauseArrow(send, stepNumber) {
+  _createCauseArrow(send, label) {
     const from = this.centres.get(this.trace.node[send]);
     const to = this.centres.get(this.trace.peer[send]);
     if (!from || !to) return [];
@@ -457,13 +478,15 @@ export class Picture {
     const rightBarb = pointAt(1, { back: 11, side: 6 });
     const leftBarb = pointAt(1, { back: 11, side: -6 });
     const head = `M${rightBarb}L${tip}L${leftBarb}`;
+    const arrow = svg("path", { class: "lk-cause", d: shaft + head });
+    if (!label) return [arrow];
     return [
-      svg("path", { class: "lk-cause", d: shaft + head }),
+      arrow,
       svg(
         "g",
         { class: "lk-cause-number", transform: `translate(${pointAt(0.36)})` },
-        svg("circle", { r: 10 }),
-        svg("text", { dy: "0.35em" }, String(stepNumber)),
+        svg("circle", { r: Math.max(10, 4 * label.length) }),
+        svg("text", { dy: "0.35em" }, label),
       ),
     ];
   }

@@ -66,7 +66,7 @@ export class Controls {
         text: "?",
         title: "Keys (?)",
         label: "Keys",
-        onclick: () => showKeyHelp(player.root),
+        onclick: () => showKeyHelp(player),
       }),
     );
     this.stepToggle = button({

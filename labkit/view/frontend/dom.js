@@ -166,6 +166,19 @@ export function button({ icon: iconName, text, title, label, kind = "", onclick 
 }
 
 /**
+ * Create a link that wraps like the text around it, which a <button> cannot.
+ * @param {Child} content
+ * @param {string} title
+ * @param {() => void} onclick
+ */
+export function jumpLink(content, title, onclick) {
+  /** @param {KeyboardEvent} event */
+  const onkeydown = (event) => event.key === "Enter" && onclick();
+  const attributes = { class: "lk-jump", role: "link", tabindex: 0, title, onclick, onkeydown };
+  return html("span", attributes, content);
+}
+
+/**
  * Join the CSS classes that apply: `classes("lk-link", isCut && "lk-severed")`.
  * @param {...unknown} names Falsy values are skipped.
  */

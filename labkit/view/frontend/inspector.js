@@ -2,7 +2,15 @@
  * The panel beside the picture. It shows the selected node, message or link, with its fault
  * controls. While the reader steps and nothing is selected, it shows the latest step.
  */
-import { button, focusedElement, html, setAttribute, setChildren, setText } from "./dom.js";
+import {
+  button,
+  focusedElement,
+  html,
+  jumpLink,
+  setAttribute,
+  setChildren,
+  setText,
+} from "./dom.js";
 import { linkFaultControls, messageFaultControls, nodeFaultControls } from "./faults.js";
 import { closeButton } from "./popover.js";
 import {
@@ -21,6 +29,7 @@ import { linkSettings } from "./world.js";
 /** @import { Trace } from "./trace.js" */
 /** @import { Child, Scene, SceneNode, Selection, Values } from "./types.d.ts" */
 
+const DISK_ROW = "on disk";
 const MAX_TIMERS = 4;
 /** A step has buttons for at most this many of the messages that it sent. */
 const MAX_SENT_MESSAGES = 6;
@@ -166,7 +175,7 @@ export class Inspector {
     const rowsKey = rows.map(({ name }) => name).join("\n") + (node.record.error?.seq ?? "");
     if (rowsKey !== this._nodeRowsKey) {
       this._nodeRowsKey = rowsKey;
-      this._nodeCells = new Map(rows.map(({ name }) => [name, html("dd")]));
+      this._nodeCells = new Map(rows.map((row) => [row.name, this._valueCell(row, node.id)]));
       const entries = rows.map(({ name, isAttribute }) => [
         html("dt", {}, isAttribute ? this._attributeButton(name, node.id) : name),
         this._nodeCells.get(name),
@@ -176,9 +185,22 @@ export class Inspector {
 
     for (const { name, text, hasChanged } of rows) {
       const cell = this._nodeCells.get(name);
-      setText(cell, clip(text, MAX_ATTRIBUTE_LENGTH));
+      setText(cell.firstElementChild ?? cell, clip(text, MAX_ATTRIBUTE_LENGTH));
       setAttribute(cell, "class", hasChanged ? "lk-changed" : "");
     }
+  }
+
+  /**
+   * Create the cell for a row's value. In the debugger, the value leads to its last change.
+   * @param {NodeRow} row
+   * @param {string} node
+   */
+  _valueCell({ name, isAttribute }, node) {
+    const { player } = this;
+    if (!player.debugger || !(isAttribute || name === DISK_ROW)) return html("dd");
+    const attribute = isAttribute ? name : "disk";
+    const goToChange = () => player.debugger.jumpToChange({ node, attribute });
+    return html("dd", {}, jumpLink("", "Go to the step that last changed it", goToChange));
   }
 
   /**
@@ -437,7 +459,7 @@ function nodeRows(node, scene) {
     .map(([key, value]) => `${key}=${repr(value)}`);
   const facts = [
     { name: "timers", text: describeTimers(node, scene) },
-    { name: "on disk", text: diskEntries.join("  ") },
+    { name: DISK_ROW, text: diskEntries.join("  ") },
     { name: "clock", text: clock ? repr(clock) : "" },
     { name: "slow", text: slow ? `${repr(slow)} s per event` : "" },
     { name: "disk settings", text: faulty ? repr(faulty) : "" },

@@ -13,6 +13,7 @@ export const KEY_SUMMARY =
  * @property {string[]} keys Values of `KeyboardEvent.key`, with letters in lower case.
  * @property {string} label How the help writes the keys.
  * @property {string} description
+ * @property {boolean} [withDebugger] Whether it exists only with the debugger, or only without it.
  * @property {(player: Player, event: KeyboardEvent) => void} run
  */
 
@@ -32,13 +33,44 @@ const SHORTCUTS = [
     run: (player, event) => (event.shiftKey ? player.jump(-1) : player.step(-1)),
   },
   {
+    keys: ["ArrowUp", "ArrowDown"],
+    withDebugger: true,
+    label: "↑, ↓",
+    description: "previous and next step in the list",
+    run: (player, { key }) =>
+      player.debugger.move(key === "ArrowUp" ? -1 : 1, player.debugger.list.steps),
+  },
+  {
+    keys: ["w"],
+    withDebugger: true,
+    label: "W",
+    description: "why now? List the steps that this one depends on",
+    run: (player) => player.debugger.list.toggleDependences(),
+  },
+  {
+    keys: ["/"],
+    withDebugger: true,
+    label: "/",
+    description: "search. Enter goes to the previous match (with Shift: the next one)",
+    run: (player) => player.debugger.list.searchBox.focus(),
+  },
+  {
+    keys: ["Backspace"],
+    withDebugger: true,
+    label: "Backspace",
+    description: "back to where you were before a jump",
+    run: (player) => player.debugger.goBack(),
+  },
+  {
     keys: ["e"],
+    withDebugger: false,
     label: "E",
     description: "step by events",
     run: (player) => player.stepBy({ kind: "event" }),
   },
   {
     keys: ["m"],
+    withDebugger: false,
     label: "M",
     description: "step by messages",
     run: (player) => player.stepBy({ kind: "message" }),
@@ -126,7 +158,7 @@ const SHORTCUTS = [
     description: "go to the fault buttons of the selection",
     run: (player) => player.controls.focusFaultButtons(),
   },
-  { keys: ["?"], label: "?", description: "these keys", run: (player) => showKeyHelp(player.root) },
+  { keys: ["?"], label: "?", description: "these keys", run: showKeyHelp },
   {
     keys: ["Escape"],
     label: "Esc",
@@ -137,14 +169,20 @@ const SHORTCUTS = [
   },
 ];
 
-/** @param {HTMLElement} root The player's root element. */
-export function showKeyHelp(root) {
-  const rows = SHORTCUTS.map(({ label, description }) => [
+/** @param {Player} player */
+function shortcutsOf(player) {
+  const hasDebugger = Boolean(player.debugger);
+  return SHORTCUTS.filter(({ withDebugger = hasDebugger }) => withDebugger === hasDebugger);
+}
+
+/** @param {Player} player */
+export function showKeyHelp(player) {
+  const rows = shortcutsOf(player).map(({ label, description }) => [
     html("dt", {}, html("kbd", {}, label)),
     html("dd", {}, description),
   ]);
   const content = html("dl", { class: "lk-keys" }, rows);
-  togglePopover(root, { name: "keys", title: "Keys", content });
+  togglePopover(player.root, { name: "keys", title: "Keys", content });
 }
 
 /**
@@ -157,12 +195,13 @@ export function handleKey(player, event) {
   event.stopPropagation();
 
   // Form controls keep the keys that they need.
-  const { tagName } = /** @type {HTMLElement} */ (event.target);
+  const { tagName, classList } = /** @type {HTMLElement} */ (event.target);
   if ((tagName === "SELECT" || tagName === "INPUT") && event.key !== "Escape") return;
   if (tagName === "BUTTON" && event.key === " ") return;
+  if (classList.contains("lk-scrolls") && /^Arrow(Up|Down)$/.test(event.key)) return;
 
   const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
-  const shortcut = SHORTCUTS.find(({ keys }) => keys.includes(key));
+  const shortcut = shortcutsOf(player).find(({ keys }) => keys.includes(key));
   if (!shortcut) return;
   event.preventDefault();
   shortcut.run(player, event);

@@ -11,6 +11,8 @@ export const LARGE_RADIUS = 26;
 const WIDE_PICTURE_WIDTH = 560;
 /** The nodes' arrangement is stretched to at most this many times its height. */
 const MAX_ASPECT_RATIO = 1.9;
+/** Lines of values are wider than a node, so nodes that have them stand further apart. */
+const MAX_ASPECT_RATIO_WITH_VALUES = 2.6;
 /** However small the picture, one unit of a position is at least this many pixels. */
 const MIN_SCALE = 20;
 /** Clients stand in a column at this x. */
@@ -35,16 +37,17 @@ const CLIENT_X = 34;
  * @param {Position[]} positions
  * @param {{width: number, height: number}} size
  * @param {number} clientCount
+ * @param {{hasValues?: boolean}} [options] Whether lines of values are drawn below the nodes.
  * @returns {{nodes: Point[], clients: Point[], radius: number, spacing: number}} `spacing` is the
  *   smallest distance between the centres of two nodes.
  */
-export function placeNodes(positions, size, clientCount) {
-  const hasClients = clientCount > 0;
+export function placeNodes(positions, size, clientCount, { hasValues = false } = {}) {
+  const contents = { hasClients: clientCount > 0, hasValues };
   let radius = Math.min(MAX_RADIUS, Math.max(LARGE_RADIUS, size.height / 9));
-  let transform = fitTransform(size, radius, hasClients);
+  let transform = fitTransform(size, radius, contents);
   while (radius > MIN_RADIUS && smallestDistance(positions, transform) < requiredSpacing(radius)) {
     radius -= 1;
-    transform = fitTransform(size, radius, hasClients);
+    transform = fitTransform(size, radius, contents);
   }
 
   const { centreX, centreY, scaleX, scaleY } = transform;
@@ -69,25 +72,27 @@ function requiredSpacing(radius) {
  * blocks below it, and for the clients on the left.
  * @param {{width: number, height: number}} size
  * @param {number} radius
- * @param {boolean} hasClients
+ * @param {{hasClients: boolean, hasValues: boolean}} contents
  * @returns {Transform}
  */
-function fitTransform({ width, height }, radius, hasClients) {
+function fitTransform({ width, height }, radius, { hasClients, hasValues }) {
   const isWide = width > WIDE_PICTURE_WIDTH;
   const clientColumnWidth = isWide ? 118 : 70;
   const left = hasClients ? clientColumnWidth : 0;
   let margin = { top: 10, bottom: 18, side: 12 };
   if (radius > LARGE_RADIUS) margin = { top: 29, bottom: 38, side: isWide ? 48 : 22 };
+  if (hasValues) margin = { top: 18, bottom: 40, side: 26 };
 
   const top = radius + margin.top;
   const bottom = radius + margin.bottom;
   const halfWidth = (width - left) / 2;
   const scaleY = Math.max(MIN_SCALE, (height - top - bottom) / 2);
   const widestScaleX = Math.max(MIN_SCALE, halfWidth - (radius + margin.side));
+  const maxAspectRatio = hasValues ? MAX_ASPECT_RATIO_WITH_VALUES : MAX_ASPECT_RATIO;
   return {
     centreX: left + halfWidth,
     centreY: top + scaleY,
-    scaleX: Math.min(widestScaleX, scaleY * MAX_ASPECT_RATIO),
+    scaleX: Math.min(widestScaleX, scaleY * maxAspectRatio),
     scaleY,
   };
 }

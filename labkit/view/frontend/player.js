@@ -4,6 +4,8 @@ import { Bookmarks } from "./bookmarks.js";
 import { CaptionPanel } from "./caption.js";
 import { Comparison } from "./compare.js";
 import { Controls } from "./controls.js";
+import { Debugger } from "./debugger/debugger.js";
+import { StepRecord } from "./debugger/record.js";
 import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { Frame } from "./frame.js";
 import { assignGlyphs } from "./glyphs.js";
@@ -86,7 +88,7 @@ export class Player extends Playback {
     this.captionPanel = new CaptionPanel(this);
     /** @type {Inspector} */
     this.inspector = new Inspector(this);
-    this.timeline = new Timeline(this.film, (time) => this.seek(time));
+    this.timeline = new Timeline(trace, (time) => this.seek(time));
     /** @type {Controls} */
     this.controls = new Controls(this);
     /** @type {Comparison} */
@@ -94,9 +96,15 @@ export class Player extends Playback {
     this.runs = this.session ? new RunStrip(this.session) : null;
     this.legend = new Legend(trace);
     this.liveRegion = html("div", { class: "lk-aloud", "aria-live": "polite" });
+    const record = new StepRecord(trace);
+    const hasDebugger = record.steps.length > 0 && trace.layout !== "minimal";
+    /** @type {Debugger | null} It replaces the caption and the stepping toolbar. */
+    this.debugger = hasDebugger ? new Debugger(this, record) : null;
     this.frame = new Frame(trace, this._viewHandlers(), {
       names: options.views,
-      sidebar: [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
+      sidebar: this.debugger
+        ? [this.debugger.list.element]
+        : [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
       onchange: options.onviews,
     });
     this._assemblePage();
@@ -120,7 +128,10 @@ export class Player extends Playback {
     return {
       seek: (time) => this.seek(time),
       goTo: (seq) => this.goTo(seq),
-      select: (selected) => this.select(selected),
+      select: (selected) => {
+        this.select(selected);
+        if (this.debugger && selected?.type === "message") this.goTo(selected.id);
+      },
       refresh: () => this.refresh(),
       palette: () => this._theme.palette(),
       clickNode: (id) => this._clickNode(id),
@@ -139,12 +150,20 @@ export class Player extends Playback {
       this.banner.element,
       this.comparison.element,
       frame.stage,
-      html("div", { class: "lk-bar" }, controls.playButton, this.timeline.element),
+      html(
+        "div",
+        { class: "lk-bar" },
+        controls.playButton,
+        this.debugger?.buttons,
+        this.timeline.element,
+      ),
+      this.debugger?.panel.element,
+      this.debugger?.notices,
       html(
         "div",
         { class: "lk-doors" },
         frame.menu.element,
-        controls.stepToggle,
+        this.debugger?.keysButton ?? controls.stepToggle,
         controls.paceMenu,
       ),
       controls.stepToolbar,
@@ -156,6 +175,7 @@ export class Player extends Playback {
 
     const label = `${trace.title || "Cluster"}: the run, moment by moment. ${KEY_SUMMARY}`;
     root.dataset.layout = trace.layout;
+    root.classList.toggle("lk-debugging", Boolean(this.debugger));
     root.tabIndex = -1;
     setAttribute(root, "role", "group");
     setAttribute(root, "aria-label", label);
@@ -327,8 +347,31 @@ export class Player extends Playback {
    * @override
    */
   stepBy(unit, direction) {
+    if (this.debugger) {
+      // The debugger's arrow keys always move by steps.
+      if (direction) this.stepOnce(unit, direction);
+      return;
+    }
     this.controls.setStepping(true); // The toolbar shows the new unit.
     super.stepBy(unit, direction);
+  }
+
+  /**
+   * @param {Direction} direction
+   * @override
+   */
+  step(direction) {
+    if (this.debugger) this.debugger.move(direction);
+    else super.step(direction);
+  }
+
+  /**
+   * @param {number} seq
+   * @override
+   */
+  goTo(seq) {
+    if (this.debugger) this.debugger.jumpToEvent(Math.min(seq, this.trace.length - 1));
+    else super.goTo(seq);
   }
 
   /**
@@ -417,7 +460,7 @@ export class Player extends Playback {
    */
   draw(drawAll, timestamp = performance.now()) {
     this.scene = this._sceneAtCursor();
-    this.captionPanel.draw();
+    if (!this.debugger) this.captionPanel.draw();
     this._drawTimeline();
     this.header.drawClock(this.time);
 
@@ -432,6 +475,7 @@ export class Player extends Playback {
     if (!drewAll) return;
 
     this.inspector.draw(this.scene, this.selected, this.controls.isStepping);
+    this.debugger?.draw();
     this.controls.draw();
     this.runs?.draw();
     this.header.drawSummary(this.scene);
@@ -468,7 +512,7 @@ export class Player extends Playback {
       marked: findMarked(this.trace, this.scene),
       caption: film.captions[film.indexAt(this.time)],
       film,
-      causes: this.causes,
+      causes: this.debugger?.causes ?? this.causes,
     };
   }
 

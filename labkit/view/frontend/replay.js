@@ -8,7 +8,7 @@ import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
 import { unpackElement } from "./unpack.js";
 
-/** @import { Recording, RunEntry } from "./types.d.ts" */
+/** @import { Recording, RunEntry, TraceHeader } from "./types.d.ts" */
 
 /** Matches the end of a link to a moment, such as "#t=1.25". */
 const TIME_IN_HASH = /^#t=(\d+(\.\d+)?(e-?\d+)?)$/;
@@ -102,7 +102,9 @@ class RecordedTree extends RunTree {
       return trace;
     }
     const { base, from, events, now, marks, story } = recording.runs[run];
-    const trace = new Trace({ ...recording, now, marks, story, verdict: null, left_out: null });
+    /** @type {TraceHeader} */
+    const mainRunOnly = { verdict: null, left_out: null, debugger: null, drawn_values: null };
+    const trace = new Trace({ ...recording, now, marks, story, ...mainRunOnly });
     trace.append(this.trace(base).columns(from), 0);
     trace.append(events, now);
     return trace;
@@ -134,6 +136,10 @@ async function main() {
   const tree = new RecordedTree(root, recording);
   tree.goToOpeningMoment();
   window.addEventListener("hashchange", () => tree.goToOpeningMoment());
+  window.addEventListener("message", ({ source, data }) => {
+    const isRequest = source === window.parent && data?.labkit === "show-step";
+    if (isRequest) tree.player.debugger?.jumpToStep(data.step);
+  });
 
   // If the live view of this run is on the host page, it hides this recording (see widget.js).
   if (isInIframe) window.parent.postMessage({ labkit: "replay", run: recording.run }, "*");

@@ -7,7 +7,7 @@ import { isGap } from "./film.js";
 import { clamp, TIME_EPSILON } from "./numbers.js";
 import { formatPhrase, formatSeconds } from "./words.js";
 
-/** @import { Film } from "./film.js" */
+/** @import { Trace } from "./trace.js" */
 /** @import { Bookmark, Chapter } from "./types.d.ts" */
 
 /** The pixels that the pointer must move before a click becomes a drag. */
@@ -24,11 +24,13 @@ export class Timeline {
   _flagsKey = "";
 
   /**
-   * @param {Film} film
+   * @param {Trace} trace
    * @param {(time: number) => void} seek
    */
-  constructor(film, seek) {
+  constructor({ film, layout }, seek) {
     this.film = film;
+    /** The compact layout is for reports, which have the verdict above the player. */
+    this._namesViolation = layout !== "compact";
     this.seek = seek;
     this.flags = html("div", { class: "lk-flags", "aria-hidden": "true" });
     this.track = html("div", { class: "lk-chapters" });
@@ -40,6 +42,7 @@ export class Timeline {
         role: "slider",
         "aria-label": "Time",
         "aria-valuemin": 0,
+        onscroll: () => this._hideCutNames(),
       },
       this.flags,
       this.track,
@@ -134,6 +137,17 @@ export class Timeline {
     this.element.scrollTo({ left, behavior: "instant" });
   }
 
+  /** Hide the name of a chapter that has scrolled so far that only the name's end would show. */
+  _hideCutNames() {
+    const { left } = this.element.getBoundingClientRect();
+    for (const block of this.track.children) {
+      block.toggleAttribute(
+        "data-cut",
+        block.firstElementChild.getBoundingClientRect().left < left,
+      );
+    }
+  }
+
   /** @param {boolean} isOpenEnded Whether to add a block for the future. */
   _drawBlocks(isOpenEnded) {
     const { track } = this;
@@ -165,6 +179,7 @@ export class Timeline {
     const name = formatPhrase(chapter.name).replace(/\.$/, "");
     let heading = name;
     let subheading = formatSeconds(chapter.from, 2);
+    if (firstCaption.kind === "violation" && !this._namesViolation) heading = "Violation";
     if (isGap(firstCaption)) {
       // A gap is headed only by the first value of its phrase, which is usually its duration.
       heading = formatPhrase(["{}", chapter.name[1] ?? ""]);

@@ -63,6 +63,10 @@ export interface TraceHeader {
   drawn?: Record<string, Record<string, string>>;
   /** A checker's verdict on the clients' history. */
   verdict?: Verdict | null;
+  /** The recorded steps of a failing run. It is unchecked until debugger/record.js reads it. */
+  debugger?: Value;
+  /** For each node, the lines below it from an event count on. See labkit/view/cited.py. */
+  drawn_values?: Record<string, [count: number, lines: string[]][]>;
   /** The beginning of the run that a recording omits. */
   left_out?: OmittedEvents | null;
   /** How far the run has advanced. */
@@ -479,6 +483,8 @@ export interface Cause {
   send: number;
   /** A description of the step. */
   words: string;
+  /** The text on its arrow, if that is not its place in the chain. */
+  label?: string;
 }
 
 /* --- Views (see docs/views.md) --- */

@@ -1,0 +1,241 @@
+/* The selected step: what triggered it, the code that ran, and what it read, changed and sent. */
+import {
+  button,
+  classes,
+  focusedElement,
+  html,
+  jumpLink,
+  setAttribute,
+  setChildren,
+} from "../dom.js";
+import { describeStep, formatSeconds, repr, whyLost } from "../words.js";
+import { lastChange } from "./record.js";
+
+/** @import { Child } from "../types.d.ts" */
+/** @import { Debugger } from "./debugger.js" */
+/** @import { Excerpt, Fact, Step } from "./record.js" */
+
+/** For each kind of step in which a node's code runs, how it relates to its `cause`. */
+const CAUSE_WORDS = new Map([
+  ["boot", "after"],
+  ["message", "sent in"],
+  ["timer", "set in"],
+  ["wakeup", "waiting since"],
+]);
+
+export class StepPanel {
+  /** Identifies what was last drawn. */
+  _drawnKey = "";
+
+  /** @param {Debugger} owner */
+  constructor(owner) {
+    this.owner = owner;
+    this.record = owner.record;
+    this.title = html("p");
+    this.whyButton = button({
+      text: "Why now?",
+      title: "List the steps that this one depends on (W)",
+      onclick: () => owner.list.toggleDependences(),
+    });
+    /** @param {string} name @param {string} label */
+    const column = (name, label) =>
+      html("div", { class: `${name} lk-scrolls`, role: "group", "aria-label": label, tabindex: 0 });
+    this.code = column("lk-step-code", "The code that ran");
+    this.effects = column("lk-step-effects", "What the step did");
+    this.columns = html("div", { class: "lk-step-columns" }, this.code, this.effects);
+    this.element = html(
+      "section",
+      { class: "lk-step", tabindex: -1, "aria-label": "The selected step" },
+      html("header", {}, this.title, this.whyButton),
+      this.columns,
+    );
+  }
+
+  draw() {
+    const { step, list, player } = this.owner;
+    setAttribute(this.whyButton, "aria-pressed", list.question === step);
+    const key = `${step?.number} ${player.count}`;
+    if (key === this._drawnKey) return;
+    this._drawnKey = key;
+
+    // The link that led here is about to be removed.
+    this.takeFocusFrom(this.title);
+    this.takeFocusFrom(this.effects);
+    this.whyButton.hidden = !step;
+    const excerpts = step ? this.record.excerptsOf(step) : [];
+    this.code.hidden = !excerpts.length;
+    if (!step) {
+      this._drawMissingStep();
+      return;
+    }
+    this._drawTitle(step);
+    this._drawEffects(step);
+    this._drawCode(step, excerpts);
+  }
+
+  /**
+   * Keep the keyboard in the debugger when an element or its content disappears.
+   * @param {Element} element
+   */
+  takeFocusFrom(element) {
+    if (element.contains(focusedElement(element))) this.element.focus({ preventScroll: true });
+  }
+
+  _drawMissingStep() {
+    const { trace, count } = this.owner.player;
+    setChildren(this.title, count ? describeStep(trace, trace.stepAt(count)) : "The run begins.");
+    setChildren(this.effects, count > 0 && note("The details of this step were not kept."));
+  }
+
+  /** @param {Step} step */
+  _drawTitle(step) {
+    const causeWords = CAUSE_WORDS.get(step.kind) ?? "after";
+    const position = ` of ${this.record.total}, at ${formatSeconds(step.time)}`;
+    setChildren(
+      this.title,
+      html("b", {}, `Step ${step.number}`),
+      html("small", {}, position),
+      step === this.owner.violatingStep && html("em", {}, "Violated here"),
+      html("span", {}, html("b", {}, step.node), " ", step.text),
+      this._link(step.cause, `${causeWords} step ${step.cause}`, "Go to that step"),
+    );
+  }
+
+  /** @param {Step} step */
+  _drawEffects(step) {
+    const { changes, sent, printed, reads, error } = step;
+    const didNothing = CAUSE_WORDS.has(step.kind) && !changes.length && !sent.length;
+    const facts = this.record.factsOf(step);
+    const reason = this.record.reasons.get(step.number);
+
+    const diskChanges = changes.filter(({ attribute }) => attribute === "disk");
+    const memoryChanges = changes.filter(({ attribute }) => attribute !== "disk");
+    setChildren(
+      this.effects,
+      error ? html("div", { class: "lk-error" }, error) : null,
+      section("Evidence", facts.map((fact) => this._factRow(fact, step))),
+      reason && !facts.length ? note(reason) : null,
+      didNothing && html("p", { class: "lk-nothing" }, "It changed no value and sent no message."),
+      section("Printed", printed ? [html("pre", {}, printed)] : []),
+      section("Changed in memory", memoryChanges.map((change) => this._changeRow(change))),
+      section("Changed on disk", diskChanges.map((change) => this._changeRow(change))),
+      section("Sent", sent.map((message) => this._sentRow(message))),
+      section("Read", reads.map((read) => this._readRow(read))),
+    );
+    this.effects.scrollTop = 0;
+  }
+
+  /**
+   * @param {Fact} fact
+   * @param {Step} step
+   */
+  _factRow(fact, step) {
+    const { owner, record } = this;
+    const seq = lastChange(record.trace, fact, step.count);
+    if (seq < 0 || record.stepOfEvent(seq) === step) return fact.text;
+    const name = `${fact.node}'s ${fact.attribute}${
+      fact.key === null ? "" : `, ${repr(fact.key)}`
+    }`;
+    const title = "Go to the step that last changed it";
+    return [fact.text, " ", jumpLink(name, title, () => owner.jumpToEvent(seq))];
+  }
+
+  /** @param {Step["changes"][number]} change */
+  _changeRow({ name, before, after, previous }) {
+    const oldValue = html("code", {}, before ?? "(not set)");
+    return [
+      html("code", {}, name, ": "),
+      this._link(previous, oldValue, `Go to step ${previous}, which last changed it`) ?? oldValue,
+      " → ",
+      html("code", { class: "lk-new-value" }, after ?? "(deleted)"),
+    ];
+  }
+
+  /** @param {Step["reads"][number]} read */
+  _readRow({ name, value, writer }) {
+    const text = html("code", {}, `${name} = ${value}`);
+    const content = [text, html("small", {}, ` from step ${writer}`)];
+    const link = this._link(writer, content, "Go to the step that last changed it");
+    return link ?? (writer ? content : text);
+  }
+
+  /** @param {Step["sent"][number]} message */
+  _sentRow({ text, receiver, received, dropped }) {
+    let fate = "has not arrived";
+    if (received) fate = `arrives in step ${received}`;
+    else if (dropped) fate = `lost: ${whyLost(dropped)}`;
+    const content = [
+      html("code", {}, text),
+      ` to ${receiver} `,
+      html("small", { class: classes(!received && dropped && "lk-step-fault") }, fate),
+    ];
+    return this._link(received, content, "Go to the step that receives it") ?? content;
+  }
+
+  /**
+   * Create a link to a step, or return null if that step was not kept.
+   * @param {number | null} number
+   * @param {Child} content
+   * @param {string} title
+   */
+  _link(number, content, title) {
+    if (!this.record.byNumber.has(number)) return null;
+    return jumpLink(content, title, () => this.owner.jumpToStep(number));
+  }
+
+  /**
+   * @param {Step} step
+   * @param {Excerpt[]} excerpts
+   */
+  _drawCode(step, excerpts) {
+    const { code, record } = this;
+    const [lastSource, lastLine] = record.paths[step.path]?.at(-1) ?? [];
+    const functions = excerpts.map((excerpt) => {
+      const hasRaised = step.error && excerpt.source === record.sources[lastSource];
+      return functionListing(excerpt, hasRaised ? lastLine : null);
+    });
+    setChildren(code, functions);
+
+    // Start at the top, unless the most important line would then be out of sight.
+    /** @type {HTMLElement | null} */
+    const line = code.querySelector(".lk-raised") ?? code.querySelector(".lk-ran");
+    const top = line?.offsetTop ?? 0;
+    code.scrollTop = top > code.clientHeight / 2 ? top - code.clientHeight / 3 : 0;
+  }
+}
+
+/**
+ * @param {Excerpt} excerpt
+ * @param {number | null} raisingLine
+ */
+function functionListing({ source, first, last, ran }, raisingLine) {
+  const lines = source.lines.slice(first - 1, last).map((text) => text ?? "");
+  const indentation = lines[0].search(/\S/);
+  const rows = lines.map((text, index) => {
+    const number = first + index;
+    const hasRun = ran.has(number);
+    const code = text.slice(Math.min(indentation, text.search(/\S|$/)));
+    // A line that wraps continues to the right of its own start.
+    const style = `--lk-hang:${code.search(/\S|$/) + 2}ch`;
+    return html(
+      "div",
+      { class: classes("lk-code-line", hasRun && "lk-ran", number === raisingLine && "lk-raised") },
+      html("i", {}, number, hasRun && html("span", { class: "lk-said" }, " ran")),
+      html("code", { style }, code),
+    );
+  });
+  return html("div", {}, html("h4", {}, source.label), rows);
+}
+
+/**
+ * @param {string} heading
+ * @param {Child[]} rows Without any, there is no section.
+ */
+function section(heading, rows) {
+  return rows.length > 0 && [html("h4", {}, heading), rows.map((row) => html("div", {}, row))];
+}
+
+/** @param {string} text */
+function note(text) {
+  return html("p", { class: "lk-note" }, text);
+}
