@@ -5,6 +5,7 @@ docs/write-a-lab.md builds a lab with it step by step.
 
 from labkit.authoring.common_rules import (
     Explanation,
+    cite_traffic,
     disk_limit,
     requests_answered,
     shows_attributes,
@@ -34,6 +35,10 @@ from labkit.check import (
     Undecided,
     Violation,
     cite,
+    cite_stall,
+    describe_call,
+    describe_step,
+    describe_value,
     encoded_size,
     show,
 )
@@ -98,6 +103,11 @@ __all__ = [
     "WrongAnswer",
     "brief",
     "cite",
+    "cite_stall",
+    "cite_traffic",
+    "describe_call",
+    "describe_step",
+    "describe_value",
     "disk_limit",
     "encoded_size",
     "hash_key",

@@ -2,12 +2,24 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Collection, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from labkit.check import Call, Envelope, Past, Rule, Step, Violation
+from labkit.check import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    cite,
+    cite_stall,
+    encoded_size,
+)
 from labkit.check.names import Kind, is_of_kind
 from labkit.engine.descriptions import brief
 from labkit.errors import LabkitError
@@ -16,7 +28,8 @@ Explanation = tuple[str, str] | None  # a diagnosis and a hint, if the trace sho
 NodeFilter = Callable[[str], bool]  # selects nodes by id
 ByteLimit = int | Callable[[Past], int]  # a constant, or a function of the run so far
 
-_NO_REPLY = ("no-reply", "Which message is the node waiting for, and who resends that message?")
+# The classes of message that cost most. With one, the reader would have nothing to compare it with.
+_MAX_CITED_KINDS = 3
 
 
 def _every_node(node: str) -> bool:
@@ -54,7 +67,9 @@ def shows_attributes(
             else:
                 text = f"{step.node} has no {name}"
             hint = f"The checks read {names}. Set them in start"
-            return Violation(text, [step.node], hint, diagnosis=name)
+            return Violation(
+                text, [step.node], hint, diagnosis=name, evidence=[cite(step, text, attribute=name)]
+            )
         return None
 
     return rule
@@ -72,7 +87,7 @@ def requests_answered(
     *,
     kinds: Collection[Kind] = (),
     able: Callable[[Past, Call], Any] = lambda past, call: True,
-    explain: Callable[[Past, Call], Explanation] = lambda past, call: None,
+    explain: Callable[[Past, Call], Cause | None] = lambda past, call: None,
 ) -> Rule:
     """Make the liveness rule that requests are answered once the network is stable.
 
@@ -86,8 +101,8 @@ def requests_answered(
         able: `able(past, call)` says whether the node can be expected to reply, for example because
             it reaches a majority. If it is false at the deadline, the deadline starts again. By
             default a reply is required whichever other nodes are down or partitioned.
-        explain: `explain(past, call)` returns a diagnosis and a hint for an unanswered request, or
-            None for the generic ones.
+        explain: `explain(past, call)` returns the cause of an unanswered request, or None if the
+            trace does not show it. The diagnosis is then "no-reply".
     """
     rule = Rule(
         "Progress",
@@ -99,8 +114,10 @@ def requests_answered(
         return not kinds or any(is_of_kind(call.kind, kind) for kind in kinds)
 
     def no_reply_violation(past: Past, call: Call, text: str) -> Violation:
-        diagnosis, hint = explain(past, call) or _NO_REPLY
-        return Violation(text, [call.client, call.node], hint, diagnosis)
+        cause = Cause(*(explain(past, call) or Cause("no-reply")))
+        # The stall can take up all the room, so what the lab has found comes first.
+        evidence = [*cause.evidence, *cite_stall(past, call)]
+        return cause.violation(text, [call.client, call.node], evidence)
 
     @rule.on_request(*kinds)
     def _start_deadline(past: Past, call: Call) -> None:
@@ -137,6 +154,36 @@ def requests_answered(
     return rule
 
 
+def cite_traffic(messages: Iterable[Envelope], *, by_size: bool = False) -> list[Evidence]:
+    """Return evidence for a cost: an example of each of the most frequent classes of message.
+
+    Args:
+        messages: The messages that count towards the cost.
+        by_size: Whether bytes count instead. The examples are then the largest of their classes.
+    """
+    messages_by_kind: dict[str, list[Envelope]] = defaultdict(list)
+    for message in messages:
+        messages_by_kind[message.kind].append(message)
+    costs = {
+        kind: sum(message.size for message in group) if by_size else len(group)
+        for kind, group in messages_by_kind.items()
+    }
+
+    evidence = []
+    for kind, cost in Counter(costs).most_common(_MAX_CITED_KINDS):
+        group = messages_by_kind[kind]
+        if by_size:
+            example = max(group, key=lambda message: message.size)
+            share = f"of {example.size:,} bytes. All {len(group):,} of them total {cost:,} bytes"
+        else:
+            example = group[-1]
+            share = f"that is the last of {cost:,} in all"
+        evidence.append(
+            cite(example, f"{example.sender} sends {example.receiver} a message {kind} {share}")
+        )
+    return evidence
+
+
 def _require_statement(function: str, limit: ByteLimit, statement: str) -> None:
     if callable(limit) and not statement:
         raise LabkitError(
@@ -156,7 +203,7 @@ def disk_limit(
         limit: The number of bytes, or a function `limit(past)` that returns it.
         of: Selects the nodes by id. By default the rule applies to all.
         statement: The rule as learners read it. It is required if `limit` is a function.
-        hint: The advice that learners get after a violation.
+        hint: Advice for learners. It must be true of every program that exceeds the limit.
 
     Raises:
         LabkitError: `limit` is a function, and there is no `statement`.
@@ -180,7 +227,14 @@ def disk_limit(
             f"{step.node}'s disk holds {size:,} bytes, but only {allowed_bytes:,} are allowed. The "
             f"largest key is {largest_key!r}"
         )
-        return Violation(text, [step.node], hint, diagnosis="too-large")
+        writes = [write for write in past.steps(step.node) if largest_key in write.written]
+        evidence = [cite(step, f"{step.node}'s disk grows to {size:,} bytes")]
+        for write in writes[-1:]:
+            value_size = encoded_size(write.written[largest_key])
+            evidence.append(
+                cite(write, f"{step.node} writes {value_size:,} bytes to {largest_key!r}")
+            )
+        return Violation(text, [step.node], hint, diagnosis="too-large", evidence=evidence)
 
     return rule
 
@@ -196,7 +250,7 @@ def traffic_limit(
         limit: The number of bytes, or a function `limit(past)` that returns it.
         of: Selects the nodes by id. By default the rule applies to all.
         statement: The rule as learners read it. It is required if `limit` is a function.
-        hint: The advice that learners get after a violation.
+        hint: Advice for learners. It must be true of every program that exceeds the limit.
 
     Raises:
         LabkitError: `limit` is a function, and there is no `statement`.
@@ -218,7 +272,9 @@ def traffic_limit(
                     f"the messages to and from {node} total {traffic[node]:,} bytes, but only "
                     f"{allowed_bytes:,} are allowed"
                 )
-                return Violation(text, [node], hint, diagnosis="too-much")
+                messages = [sent for sent in past.sent() if node in (sent.sender, sent.receiver)]
+                evidence = cite_traffic(messages, by_size=True)
+                return Violation(text, [node], hint, diagnosis="too-much", evidence=evidence)
         return None
 
     return rule
@@ -246,7 +302,7 @@ def steady_state_cost(
         clients: The clients' names.
         requests: How many requests each client makes. The cost is computed at the last reply.
         title: The rule's title.
-        hint: The advice that learners get after a violation.
+        hint: Advice for learners. It must be true of every program that exceeds the limit.
     """
     rule = Rule(title, f"Without faults, the nodes need at most {limit:g} {unit}.", kind="cost")
 
@@ -270,6 +326,7 @@ def steady_state_cost(
             f"no fault has occurred since {start:.3f} s, but the nodes need {measured_cost:.3g} "
             f"{unit}. The limit is {limit:g}"
         )
-        return Violation(text, [last_call.node], hint, diagnosis="too-high")
+        evidence = cite_traffic(past.sent(since=start))
+        return Violation(text, [last_call.node], hint, diagnosis="too-high", evidence=evidence)
 
     return rule

@@ -8,12 +8,23 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import count, product
 from string import ascii_lowercase
 from typing import Any, NamedTuple
 
-from labkit.check import Call, KeyValueSpec, Past, Rule, Violation, answers_linearizable
+from labkit.check import (
+    Call,
+    Cause,
+    Evidence,
+    KeyValueSpec,
+    Past,
+    Rule,
+    Violation,
+    answers_linearizable,
+    cite,
+)
 from labkit.client import Operation
 from labkit.explore.scenario import Activity, Scenario, Until
 
@@ -165,26 +176,15 @@ class Anomaly(NamedTuple):
         call: The request that got the reply.
         write: The write concerned, if there is one.
         text: What happened, as a sentence for the learner.
+        others: Further requests that show it: one whose reply had shown `write`, and the write that
+            `write` had overwritten.
     """
 
     kind: str
     call: Call
     write: Call | None
     text: str
-
-
-# The default hint for each kind of anomaly.
-QUESTIONS = {
-    "wrong-reply": "Is this a stale or a future value, or the reply to a different request?",
-    "applied-twice": "How does a server recognize a request that it has already executed?",
-    "never-written": "Is each reply matched to the right request?",
-    "stale": "How does the server that answers a read know that its state is current?",
-    "lost": (
-        "Where was the write stored when it was acknowledged, and did it ever reach the server "
-        "that replied?"
-    ),
-    "reordered": "Is there one order of the requests that explains all the replies?",
-}
+    others: tuple[Call, ...] = ()
 
 
 def _history_fields(request: Any, reply: Any) -> dict[str, Any] | None:
@@ -199,14 +199,13 @@ def _history_fields(request: Any, reply: Any) -> dict[str, Any] | None:
 
 
 def linearizability(
-    explain: Callable[[Past, Anomaly], tuple[str, str] | None] = lambda past, anomaly: None,
+    explain: Callable[[Past, Anomaly], Cause | None] = lambda past, anomaly: None,
 ) -> Rule:
     """Make the rule that the clients' history is linearizable (Herlihy and Wing, TOPLAS 1990).
 
     Args:
-        explain: `explain(past, anomaly)` returns a diagnosis and a hint if the trace shows the
-            cause. If it returns None, the diagnosis is the anomaly's kind and the hint is a
-            question.
+        explain: `explain(past, anomaly)` returns the cause, if the trace shows it. If it returns
+            None, the diagnosis is the anomaly's kind, and there is no hint.
     """
     rule = Rule(
         "Linearizability",
@@ -224,17 +223,31 @@ def linearizability(
             return None  # the rule has not read the trace up to the violating event yet
         if call is None or call.reply is None:
             return Violation(
-                violation.message, violation.nodes, QUESTIONS["reordered"], "reordered"
+                violation.message, violation.nodes, "", "reordered", evidence=violation.evidence
             )
 
         anomaly = find_anomaly(past.calls, call) or Anomaly(
             "reordered", call, None, violation.message
         )
-        diagnosis, hint = explain(past, anomaly) or (anomaly.kind, QUESTIONS[anomaly.kind])
+        cause = Cause(*(explain(past, anomaly) or Cause(anomaly.kind)))
         nodes = (call.client, call.node)
-        return Violation(anomaly.text, nodes, hint, diagnosis, at=call, verdict=violation.verdict)
+        evidence = violation.evidence if anomaly.write is None else _cite_anomaly(anomaly)
+        finding = cause.violation(anomaly.text, nodes, evidence)
+        return replace(finding, at=call, verdict=violation.verdict)
 
     return rule
+
+
+def _cite_anomaly(anomaly: Anomaly) -> list[Evidence]:
+    """Cite the reply, and the requests that it conflicts with."""
+    assert anomaly.write is not None and anomaly.call.end_seq is not None
+    evidence = [cite(anomaly.call, _describe_reply(anomaly.call))]
+    for call in (anomaly.write, *anomaly.others):
+        if _answered_before(call, anomaly.call.end_seq):
+            evidence.append(cite(call, _describe_reply(call)))
+        elif call is not anomaly.call and call.question is not None:
+            evidence.append(cite(call.question, f"{describe(call)} is sent to {call.node}"))
+    return evidence
 
 
 def describe(call: Call) -> str:
@@ -351,19 +364,19 @@ def _find_ignored_write(
         later_calls = [other for other in calls_on_key if other.seq > call.end_seq]
         reappears = any(word in _words_in_reply(other) for other in later_calls)
         kind = "stale" if call.kind == "Get" and reappears else "lost"
-        evidence = "acknowledged" if witness is write else f"returned to {witness.client}"
+        how = "acknowledged" if witness is write else f"returned to {witness.client}"
         text = (
             f"{_describe_reply(call)}, missing the effect of {describe(write)}, which was "
-            f"{evidence} at {witness.ended:.3f} s"
+            f"{how} at {witness.ended:.3f} s"
         )
-        return Anomaly(kind, call, write, text)
+        return Anomaly(kind, call, write, text, others=(witness,))
 
     if write.kind == "Put" and (older_write := _find_overwritten_write(write, writes, words)):
         text = (
             f"{_describe_reply(call)}, although {describe(write)} had overwritten "
             f"{describe(older_write)} by {witness.ended:.3f} s"
         )
-        return Anomaly("stale", call, write, text)
+        return Anomaly("stale", call, write, text, others=(witness, older_write))
     return None
 
 

@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.consistency import ConsistencyTable, consistency, consistent
-from labkit.check.evidence import Cause, cite
+from labkit.check.evidence import Cause, cite, describe_call, describe_step, describe_value
 from labkit.check.history import History
+from labkit.check.history_evidence import cite_verdict
 from labkit.check.invariants import Violation, no_errors
 from labkit.check.linearizability import linearizable
 from labkit.check.litmus import MODELS, classify
@@ -23,6 +24,7 @@ from labkit.check.past import Past
 from labkit.check.rules import Rule, first_violation
 from labkit.check.semantics import by_name
 from labkit.check.staleness import lost_writes, stale_reads
+from labkit.check.stalls import cite_stall
 from labkit.check.steps import Call, Envelope, Fields, Step, encoded_size
 from labkit.check.timeline import Timeline, timeline
 from labkit.check.verdict import VIOLATED, Verdict
@@ -58,10 +60,15 @@ __all__ = [
     "answers_linearizable",
     "by_name",
     "cite",
+    "cite_stall",
+    "cite_verdict",
     "classify",
     "clients_served",
     "consistency",
     "consistent",
+    "describe_call",
+    "describe_step",
+    "describe_value",
     "encoded_size",
     "first_violation",
     "linearizable",

@@ -7,14 +7,17 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from labkit.check.evidence import cite
 from labkit.check.explain import explain_violation
 from labkit.check.fault_periods import TRACE_KINDS, nemesis_events
 from labkit.check.history import History
+from labkit.check.history_evidence import cite_verdict
 from labkit.check.invariants import Violation
 from labkit.check.linearizability import Linearizability, linearizable
 from labkit.check.runner import MAX_STEPS_PER_RUN
 from labkit.check.semantics import Meaning, by_name, history_event
 from labkit.check.verdict import UNKNOWN, VIOLATED, Verdict
+from labkit.engine.descriptions import describe
 from labkit.engine.trace import Event, Trace
 from labkit.errors import Undecided
 
@@ -165,7 +168,9 @@ def answers_linearizable(
         reply = later_replies[index]
         violation = check_prefix(trace, reply.seq) or violation
         nodes = tuple(dict.fromkeys((*violation.nodes, str(reply.node))))
-        return replace(violation, seq=reply.seq, time=reply.time, nodes=nodes)
+        last_fact = cite(reply, f"{describe(reply)}, after which no explanation is left")
+        evidence = [*violation.evidence, last_fact]
+        return replace(violation, seq=reply.seq, time=reply.time, nodes=nodes, evidence=evidence)
 
     linearizable_answers.of_clients = True  # type: ignore[attr-defined]
     return linearizable_answers
@@ -194,7 +199,12 @@ def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | N
     last_seq = max(len(trace) - 1, 0)
     if culprit is None or culprit.end is None:
         return Violation(
-            property=property, message=message, seq=last_seq, time=trace.now, verdict=verdict
+            property=property,
+            message=message,
+            seq=last_seq,
+            time=trace.now,
+            evidence=cite_verdict(trace, verdict),
+            verdict=verdict,
         )
 
     client = str(culprit.process)
@@ -208,10 +218,12 @@ def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | N
         for op in involved_ops
         if op.key == culprit.key and (op.time or 0.0) < culprit.end
     ]
+    seq = completion_seqs[0] if completion_seqs else last_seq
     return Violation(
         property=property,
         message=message,
-        seq=completion_seqs[0] if completion_seqs else last_seq,
+        evidence=cite_verdict(trace, verdict, until=seq),
+        seq=seq,
         time=culprit.end,
         nodes=tuple(dict.fromkeys([client, *other_clients])),
         verdict=verdict,

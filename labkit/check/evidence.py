@@ -1,14 +1,19 @@
-"""`cite`, with which a rule names the facts that its violation rests on."""
+"""`cite` and `Cause`, with which a rule names the facts that its violation rests on."""
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from labkit.check.steps import Call, Envelope, Step
+from labkit.engine.descriptions import brief
 from labkit.engine.state import Event
-from labkit.engine.violation import Evidence
+from labkit.engine.values import plain
+from labkit.engine.violation import Evidence, Violation
 from labkit.errors import LabkitError
+
+# A fact may quote two values or messages, and should still fit on a line or two.
+_MAX_QUOTED_CHARACTERS = 80
 
 
 def cite(
@@ -59,8 +64,35 @@ def cite(
             )
     is_message = isinstance(subject, Envelope)
     return Evidence(
-        text=text, seq=seq, node=node, attribute=attribute, key=key, is_message=is_message
+        text=text, seq=seq, node=node, attribute=attribute, key=plain(key), is_message=is_message
     )
+
+
+def describe_value(value: Any) -> str:
+    """Return a short text for a value or a message, such as "'leader'" or "Vote(term=2)"."""
+    return brief(repr(value) if isinstance(value, str) else value, _MAX_QUOTED_CHARACTERS)
+
+
+def describe_step(step: Step) -> str:
+    """Say what begins a step, as in "n1 receives Vote(term=2) from n2"."""
+    if step.message is not None:
+        message = describe_value(step.message.message)
+        return f"{step.node} receives {message} from {step.message.sender}"
+    if step.cause == "boot":
+        return f"{step.node} boots"
+    if step.timer:
+        return f"{step.node}'s timer {step.timer} fires"
+    return f"{step.node} wakes up"
+
+
+def describe_call(call: Call) -> str:
+    """Say what a client has asked for, and what has come of it so far."""
+    asking = f"{call.client} sends {describe_value(call.request)} to {call.node}"
+    if call.reply is not None:
+        return f"{asking}, and gets {describe_value(call.reply)}"
+    if call.ended is not None:
+        return f"{asking}, and gives up after {call.ended - call.time:.3g} s"
+    return f"{asking}, and is still waiting"
 
 
 class Cause(NamedTuple):
@@ -80,3 +112,10 @@ class Cause(NamedTuple):
     diagnosis: str
     hint: str = ""
     evidence: Sequence[Evidence] = ()
+
+    def violation(
+        self, message: str, nodes: Sequence[str], evidence: Sequence[Evidence] = ()
+    ) -> Violation:
+        """Return a violation with this cause. The cause's evidence follows the given one."""
+        facts = [*evidence, *self.evidence]
+        return Violation(message, nodes, self.hint, self.diagnosis, evidence=facts)

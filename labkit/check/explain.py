@@ -5,7 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labkit.check.linearizability import Linearizability
-from labkit.check.operation import REGISTER_READS, REGISTER_WRITES, Op, completion_index, show
+from labkit.check.operation import (
+    READS,
+    REGISTER_READS,
+    REGISTER_WRITES,
+    Op,
+    completion_index,
+    show,
+)
+
+# Of the operations before an unexplained one, the last few updates have made its object's state.
+_MAX_CITED_UPDATES = 3
 
 
 def explain_violation(verdict: Linearizability) -> str:
@@ -34,6 +44,36 @@ def explain_violation(verdict: Linearizability) -> str:
     subject = "it" if culprit.key is None else show(culprit.key)
     alternatives = _join_with_or(verdict.states)
     return f"{observation}, although {subject} could only have been {alternatives} at that time"
+
+
+def conflicting_operations(verdict: Linearizability) -> list[Op]:
+    """Return the operation that cannot be explained, and then the few that it conflicts with.
+
+    For a stale read, those are the operation with a newer value, and the write of the stale one.
+    """
+    culprit = verdict.operation
+    if culprit is None:
+        return []
+    same_key_ops = [
+        op
+        for op in verdict.operations
+        if op.key == culprit.key and op is not culprit and op.invoked < completion_index(culprit)
+    ]
+    writes = [op for op in same_key_ops if op.f in REGISTER_WRITES]
+    sources = [write for write in writes if write.value == culprit.result][-1:]
+
+    is_register = all(op.f in REGISTER_READS + REGISTER_WRITES for op in same_key_ops)
+    is_register_read = is_register and culprit.f in REGISTER_READS
+    if is_register_read and (witness := _staleness_witness(culprit, same_key_ops)):
+        if witness.f in REGISTER_WRITES:
+            return [culprit, witness, *sources]
+        newer_writes = [write for write in writes if write.value == witness.result]
+        return [culprit, witness, *newer_writes[-1:], *sources]
+
+    # The last operation of the explained prefix may be a read, which has fixed the order.
+    prefix = verdict.linearization
+    updates = [op for op in prefix if op.f not in READS][-_MAX_CITED_UPDATES:]
+    return list(dict.fromkeys([culprit, *prefix[-1:], *reversed(updates), *sources]))
 
 
 def _why_read_is_wrong(read: Op, operations: Sequence[Op]) -> str:

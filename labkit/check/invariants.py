@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.check.evidence import cite
 from labkit.engine.trace import Trace
 from labkit.engine.violation import Violation
 
@@ -28,5 +29,6 @@ def no_errors(trace: Trace) -> Violation | None:
                 time=event.time,
                 nodes=(str(event.node),),
                 diagnosis=location,
+                evidence=[cite(event, f"{event.node} raises {event.data['error']}")],
             )
     return None

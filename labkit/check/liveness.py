@@ -13,6 +13,7 @@ from labkit.check.invariants import Violation
 from labkit.check.past import Past
 from labkit.check.rules import Rule
 from labkit.check.semantics import refused
+from labkit.check.stalls import cite_stall
 from labkit.check.steps import Call
 
 
@@ -56,6 +57,7 @@ def clients_served(
         return Violation(
             f"{party} has not been served since {waiting_since:.3f} s, although no fault occurred",
             [call.client, call.node],
+            evidence=cite_stall(past, call.client),
         )
 
     @rule.on_reply(*kinds)

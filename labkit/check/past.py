@@ -26,6 +26,7 @@ from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.engine.violation import Evidence
+from labkit.errors import LabkitError
 
 
 class Deadline(NamedTuple):
@@ -104,14 +105,16 @@ class Past:
         self._last_calls: dict[str, Call] = {}  # by client
 
     @classmethod
-    def of(cls, trace: Trace) -> Past:
-        """Return the past at the end of `trace`."""
+    def of(cls, trace: Trace, until: int | None = None) -> Past:
+        """Return the past at the end of `trace`, or after the step with the event `until`."""
         past = PastBuilder(trace)
         for item in read_steps(trace):
             if isinstance(item, Step):
                 past.add_step(item)
             else:
                 past.add_event(item)
+            if until is not None and past.seq >= until:
+                return past
         past.now = trace.now
         return past
 
@@ -185,6 +188,7 @@ class Past:
         *,
         key: Hashable = None,
         element: Hashable = None,
+        at: Step | None = None,
     ) -> Evidence:
         """Return evidence about a present value: the step that last changed it.
 
@@ -196,7 +200,17 @@ class Past:
             text: The fact, as for `cite`.
             key: A key of a dict, or an index of a list. Then only changes of that item count.
             element: An element of a set or a list. Then only its addition and its removal count.
+            at: A step of any node. Then the value is the one just after that step.
+
+        Raises:
+            LabkitError: There is no such node.
         """
+        if node not in self.nodes:
+            raise LabkitError(
+                f"cannot cite an attribute of {node!r}: the nodes are {', '.join(self.nodes)}"
+            )
+        if attribute not in self.state[node]:
+            mention("attribute", attribute)
 
         def value_in(attributes: Fields) -> Any:
             value = attributes.get(attribute)
@@ -204,12 +218,20 @@ class Past:
                 return isinstance(value, list) and plain(element) in value
             return value if key is None else _item(value, key)
 
-        item = key if element is None else element
+        item = plain(key if element is None else element)
+        last_seq = self.seq if at is None else at.seq
         for step in reversed(self.steps(node)):
+            if step.seq > last_seq:
+                continue
             is_change = attribute in step.changed and value_in(step.before) != value_in(step.after)
             if is_change or step.cause == "boot":
                 return cite(step, text, attribute=attribute, key=item)
-        return Evidence(text=text, seq=self.seq, node=node, attribute=attribute, key=item)
+        return Evidence(text=text, seq=last_seq, node=node, attribute=attribute, key=item)
+
+    def cite_restart(self, node: str, after: Step) -> list[Evidence]:
+        """Return evidence of a node's first restart after a step, or [] if it has had none."""
+        boots = [boot for boot in self.boots(node, since=after.time) if boot.seq > after.seq]
+        return [cite(boot, f"{node} restarts after a crash") for boot in boots[:1]]
 
     def disk_size(self, node: str) -> int:
         """Return the number of bytes on a node's disk, keys included."""
@@ -354,6 +376,8 @@ class PastBuilder(Past):
             self._begin_call(node, event)
         elif kind in ("ok", "info") and node in self._last_calls:
             self._end_call(self._last_calls[node], event)
+        elif kind == "send" and node in self._last_calls:
+            self._last_calls[node].question = event.data
         elif kind == "deliver":
             self._last_deliveries[node] = event.data
         elif kind in FAULTS:

@@ -21,6 +21,9 @@ from itertools import count
 from operator import itemgetter
 from typing import Any, Literal, NamedTuple, TypeVar, get_args
 
+import msgspec
+
+from labkit.check.inferred_evidence import ReadWatcher, with_inferred_evidence
 from labkit.check.invariants import Violation
 from labkit.check.names import (
     Kind,
@@ -348,7 +351,8 @@ def first_violation(
     distinct_rules = list(dict.fromkeys(rules))
     current_pass = _Pass(trace, distinct_rules)
     with listening(current_pass.check_name):
-        return current_pass.run(before)
+        violation = current_pass.run(before)
+    return None if violation is None else current_pass.with_evidence(violation)
 
 
 class _ScheduledCheck(NamedTuple):
@@ -360,6 +364,24 @@ class _ScheduledCheck(NamedTuple):
     deadline: Deadline
 
 
+class _Finding(NamedTuple):
+    """A violation, and the call of a handler that returned it.
+
+    Attributes:
+        violation: The violation, with its rule and its moment.
+        at: Its attribute `at`, as the handler gave it.
+        rule_index: The index of the handler's rule.
+        handler: The handler, or the deferred check.
+        arguments: What it was called with.
+    """
+
+    violation: Violation
+    at: Step | Call | None
+    rule_index: int
+    handler: _AnyHandler
+    arguments: tuple[Any, ...]
+
+
 class _Pass:
     """One pass over a trace, which checks several rules."""
 
@@ -369,6 +391,7 @@ class _Pass:
         self._memories = [rule.memory() for rule in rules]
         self._names = NameChecker(trace)
         self._current_rule_index = 0  # the rule whose handler is running or being registered
+        self._findings: list[_Finding] = []
 
         # Maps a trigger and then a key to the handlers that are registered for them.
         self._handlers: dict[str, dict[Any, list[_RuleHandler]]] = defaultdict(dict)
@@ -432,6 +455,28 @@ class _Pass:
         if undecided_errors:
             raise undecided_errors[0]
         return None
+
+    def with_evidence(self, violation: Violation) -> Violation:
+        """Complete the evidence of the violation that `run` has returned."""
+        past = self._past
+        finding = next(finding for finding in self._findings if finding.violation is violation)
+        subject = finding.arguments[1] if len(finding.arguments) > 1 else None
+
+        watcher = ReadWatcher()
+        # A history checker is slow, and reads no attributes.
+        is_of_history = (finding.rule_index, finding.handler) in self._matching_handlers("history")
+        if not (violation.attributes or is_of_history or violation.verdict is not None):
+            arguments = finding.arguments
+            if isinstance(subject, Step):
+                before = watcher.watch(subject.node, subject.before)
+                after = watcher.watch(subject.node, subject.after)
+                arguments = (past, msgspec.structs.replace(subject, before=before, after=after))
+            state = past.state
+            past.state = watcher.watch_all(state)
+            past.memory = self._memories[finding.rule_index]
+            watcher.call(finding.handler, *arguments)
+            past.state = state
+        return with_inferred_evidence(violation, past, finding.at or subject, watcher.reads)
 
     def _read_trace(self, before: float) -> Violation | None:
         """Call the handlers for each step and event, until one reports a violation."""
@@ -539,7 +584,9 @@ class _Pass:
                 f"a handler of the rule {rule.title!r} returned {violation!r}. It must return "
                 'Violation("what happened") if the rule is violated, and otherwise None'
             )
-        return _complete(violation, rule, past)
+        completed = _complete(violation, rule, past)
+        self._findings.append(_Finding(completed, violation.at, rule_index, handler, args))
+        return completed
 
     # --- Deadlines
 
@@ -588,6 +635,8 @@ def _complete(violation: Violation, rule: Rule, past: Past) -> Violation:
     return replace(
         violation,
         nodes=tuple(dict.fromkeys(violation.nodes)),
+        # A report shows the run only up to the violation.
+        evidence=[fact for fact in violation.evidence if fact.seq <= seq],
         at=None,
         property=rule.title,
         seq=seq,

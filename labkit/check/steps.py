@@ -237,6 +237,7 @@ class Call(msgspec.Struct, eq=False):
         end_seq: The sequence number of that event.
         reply: The reply's fields, with its class name under "$". None while the request is
             pending, and after a timeout.
+        question: The envelope that carries the request, once it is sent.
         answer: The envelope that carried the reply.
 
     Example:
@@ -264,6 +265,7 @@ class Call(msgspec.Struct, eq=False):
     ended: float | None = None
     end_seq: int | None = None
     reply: Fields | None = None
+    question: Envelope | None = None
     answer: Envelope | None = None
 
 

@@ -14,7 +14,7 @@ from labkit.message import Message
 if TYPE_CHECKING:
     from labkit.engine.trace import Trace
 
-_DROP_REASONS = {
+DROP_REASONS = {
     "loss": "the network dropped it",
     "partition": "a partition blocked it",
     "cut": "the link is cut",
@@ -97,7 +97,7 @@ def _describe_message_in_transit(event: Event, message: str) -> str:
     subject = f"{message} from {event.peer} to {event.node}"
     reason = event.data
     if event.kind == "drop":
-        return f"{subject} is lost: {_DROP_REASONS.get(reason, reason)}"
+        return f"{subject} is lost: {DROP_REASONS.get(reason, reason)}"
     if event.kind == "wait":
         return f"{subject} waits: {_WAIT_REASONS.get(reason, reason)}"
     if reason == "deliver":

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
-from labkit.check import Rule, Violation, first_violation, no_errors
+from labkit.check import Evidence, Past, Rule, Violation, cite_stall, first_violation, no_errors
 from labkit.cluster import Cluster
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 
 PROPERTY = "Progress"  # the title of the rule that a run violates by missing an expectation
+# A stall takes two to four facts for each node.
+_MAX_STALLED_NODES = 3
 
 
 class UnmetExpectation(Exception):
@@ -50,7 +52,9 @@ def check_purpose(expecting: str | None, may_time_out: str | None) -> None:
         )
 
 
-def timeout_violation(cluster: Cluster, expecting: str, start: float, hint: str) -> Violation:
+def timeout_violation(
+    cluster: Cluster, expecting: str, start: float, hint: str, waiting: Sequence[str]
+) -> Violation:
     """Return the violation for a wait that began at the time `start` and has just timed out."""
     seconds = round(cluster.now - start, 3)
     return Violation(
@@ -60,9 +64,37 @@ def timeout_violation(cluster: Cluster, expecting: str, start: float, hint: str)
         ),
         hint=hint,
         diagnosis="-".join(re.findall(r"\w+", expecting.lower())),
+        evidence=_cite_stalls(Past.of(cluster.trace), start, waiting),
         property=PROPERTY,
         seq=max(0, len(cluster.trace) - 1),
         time=cluster.now,
         kind="liveness",
         statement="What a scenario expects of every correct program happens in time.",
     )
+
+
+def cite_last_call(trace: Trace) -> list[Evidence]:
+    """Cite the request that ended last, which a workload's failed assertion is usually about."""
+    past = Past.of(trace)
+    ended_calls = [call for call in past.calls if call.end_seq is not None]
+    if not ended_calls:
+        return []
+    return cite_stall(past, max(ended_calls, key=lambda call: call.end_seq or 0))
+
+
+def _cite_stalls(past: Past, start: float, waiting: Sequence[str]) -> list[Evidence]:
+    """Cite what the waiting parties last asked for. If none is named, look for them in the run."""
+    if not waiting:
+        last_calls = {call.client: call for call in past.calls}
+        unanswered_calls = [
+            call
+            for call in last_calls.values()
+            if call.reply is None and (call.ended is None or call.ended > start)
+        ]
+        # A request to a node that has crashed since stays pending, through no fault of the program.
+        for call in unanswered_calls:
+            if past.up.get(call.node, past.now) <= call.time < past.now:
+                return cite_stall(past, call)
+        # The nodes that have been idle for longest are the likeliest to be stuck.
+        waiting = sorted(past.up, key=lambda node: past.steps(node)[-1].time)
+    return [fact for party in waiting[:_MAX_STALLED_NODES] for fact in cite_stall(past, party)]

@@ -25,7 +25,7 @@ from labkit.engine.timetable import Timetable
 from labkit.engine.trace import Trace
 from labkit.errors import BudgetExceeded, LabkitError, NodeDown, RemoteError, Undecided
 from labkit.explore import workloads
-from labkit.explore.expectations import UnmetExpectation
+from labkit.explore.expectations import UnmetExpectation, cite_last_call
 from labkit.explore.nemeses import (
     Crashes,
     Delays,
@@ -476,6 +476,7 @@ def _check_result(workload: Any, result: Any) -> None:
 def _failed_assertion(s: Scenario, error: AssertionError) -> Violation:
     return Violation(
         f"an assertion in {s.name} failed: {describe_error(error)}",
+        evidence=cite_last_call(s.cluster.trace),
         property="Assertion",
         seq=max(0, len(s.cluster.trace) - 1),
         time=s.now,

@@ -11,14 +11,19 @@ from dataclasses import replace
 from typing import Any
 
 from labkit.check.client_properties import violation_of
+from labkit.check.evidence import cite
 from labkit.check.history import History
+from labkit.check.inferred_evidence import ReadWatcher, with_inferred_evidence
 from labkit.check.invariants import Violation, no_errors
+from labkit.check.past import Past
 from labkit.check.rules import Rule, first_violation
 from labkit.check.steps import Step, read_steps
 from labkit.check.verdict import Verdict
+from labkit.engine.descriptions import describe
 from labkit.engine.state import STATE_CHANGING_KINDS, ClusterState
 from labkit.engine.trace import Trace
 from labkit.engine.tracebacks import student_frames
+from labkit.engine.violation import Evidence
 from labkit.errors import LabkitError, Undecided
 
 # A `Rule`, an `Invariant`, or a function of a trace or of a parameter called `history` that returns
@@ -62,7 +67,12 @@ class Invariant:
                 moment.state[item.node] = dict(item.after)
 
             if boots_awaited <= 0 and (violation := self.check(moment)):
-                return replace(violation, seq=item.seq, time=item.time)
+                watcher = ReadWatcher()
+                moment.state = watcher.watch_all(moment.state)
+                watcher.call(self.condition, moment)
+                violation = replace(violation, seq=item.seq, time=item.time)
+                past = Past.of(trace, until=item.seq)
+                return with_inferred_evidence(violation, past, item, watcher.reads)
         return None
 
     def check(self, moment: ClusterState) -> Violation | None:
@@ -188,13 +198,22 @@ def judge(check: Property, trace: Trace, *, strict: bool = False) -> Violation |
     if answer is None:
         return None
     if isinstance(answer, Violation):
-        return answer if answer.property else replace(answer, property=name_of(check))
+        evidence = answer.evidence or _cite_moment(trace, answer.seq)
+        return replace(answer, property=answer.property or name_of(check), evidence=evidence)
     if isinstance(answer, Verdict):
         return violation_of(trace, name_of(check), answer)
     raise LabkitError(
         f"the rule {name_of(check)} returned {answer!r}: a function of a trace must return None if "
         f"it holds, and otherwise a Violation or a history checker's Verdict. {_INVARIANT_HINT}"
     )
+
+
+def _cite_moment(trace: Trace, seq: int) -> list[Evidence]:
+    """Cite the event at which a function of a trace has placed its violation, if it has."""
+    if not 0 < seq < len(trace):
+        return []
+    event = trace[seq]
+    return [replace(cite(event, describe(event, trace)), is_inferred=True)]
 
 
 def is_safety(check: Property) -> bool:

@@ -8,9 +8,10 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 
-from labkit.check import Rule, Violation, first_violation
+from labkit.check import Envelope, Past, Rule, Violation, cite, first_violation
 from labkit.cluster import Cluster
-from labkit.engine.trace import Trace
+from labkit.engine.descriptions import describe
+from labkit.engine.trace import Event, Trace
 
 PROPERTY = "Bounded work"  # the title of the rule that a run violates by exceeding its budget
 ENDLESS = "endless"  # the value of `Run.ended` for a run that was aborted
@@ -59,7 +60,12 @@ def _endless_loop(cluster: Cluster) -> Violation | None:
         "`await` something in the loop, or return and continue when a message arrives"
     )
     return Violation(
-        property=PROPERTY, message=message, seq=event.seq, time=event.time, nodes=(str(event.node),)
+        property=PROPERTY,
+        message=message,
+        seq=event.seq,
+        time=event.time,
+        nodes=(str(event.node),),
+        evidence=[cite(event, f"{event.node} never finishes this step")],
     )
 
 
@@ -92,7 +98,8 @@ def _locate_loop(traceback: str) -> str:
 
 def _multiplying_timer(cluster: Cluster) -> Violation | None:
     """Detect a timer that is set again and again while its earlier copies are still pending."""
-    pending_timers: dict[str, dict[int | None, str]] = defaultdict(dict)  # node -> timer id -> name
+    # For each node, the events that set its pending timers, by the timers' ids.
+    pending_timers: dict[str, dict[int | None, Event]] = defaultdict(dict)
     for event in cluster.trace.select("set", "cancel", "timer", "start"):
         node = str(event.node)
         timers = pending_timers[node]
@@ -102,11 +109,11 @@ def _multiplying_timer(cluster: Cluster) -> Violation | None:
             timers.pop(event.id, None)
         else:
             name = str(event.data)
-            timers[event.id] = name
-            copies = list(timers.values()).count(name)
-            if copies >= TIMER_THRESHOLD:
-                timer = _cite_timer(cluster, node, name)
-                message = f"{node} has {copies} timers {timer} running at once"
+            timers[event.id] = event
+            copies = [setting for setting in timers.values() if setting.data == event.data]
+            if len(copies) >= TIMER_THRESHOLD:
+                timer = _describe_timer(cluster, node, name)
+                message = f"{node} has {len(copies)} timers {timer} running at once"
                 hint = (
                     "Each `self.every` or `self.after` sets another timer, and the old ones keep "
                     "running. Set it once, or cancel the old one first"
@@ -118,6 +125,10 @@ def _multiplying_timer(cluster: Cluster) -> Violation | None:
                     time=event.time,
                     nodes=(node,),
                     hint=hint,
+                    evidence=[
+                        cite(event, f"{node} sets the timer {name} once more"),
+                        cite(copies[0], f"{node} sets the timer {name}, which is still running"),
+                    ],
                 )
     return None
 
@@ -141,7 +152,7 @@ def _timer_without_delay(cluster: Cluster) -> Violation | None:
 
     node = str(last_firing.node)
     message = (
-        f"{node} sets the timer {_cite_timer(cluster, node, str(last_firing.data))} repeatedly "
+        f"{node} sets the timer {_describe_timer(cluster, node, str(last_firing.data))} repeatedly "
         "with a delay of 0, so time never advances: use a positive delay"
     )
     return Violation(
@@ -150,10 +161,14 @@ def _timer_without_delay(cluster: Cluster) -> Violation | None:
         seq=last_firing.seq,
         time=last_firing.time,
         nodes=(node,),
+        evidence=[
+            cite(last_firing, f"{node}'s timer {last_firing.data} fires again at the same instant"),
+            cite(repeats[-2], f"{node}'s timer {last_firing.data} fires"),
+        ],
     )
 
 
-def _cite_timer(cluster: Cluster, node: str, name: str) -> str:
+def _describe_timer(cluster: Cluster, node: str, name: str) -> str:
     """Return a timer's name, with the line of its method if that is known."""
     method = getattr(cluster.programs[node], name, None)
     code = getattr(method, "__code__", None)
@@ -167,7 +182,14 @@ def _message_storm(trace: Trace) -> Violation:
     )
     if not send_counts:
         message = "the cluster runs endlessly without sending any messages"
-        return Violation(property=PROPERTY, message=message, seq=len(trace) - 1, time=trace.now)
+        last_event = trace[len(trace) - 1]
+        return Violation(
+            property=PROPERTY,
+            message=message,
+            seq=last_event.seq,
+            time=trace.now,
+            evidence=[cite(last_event, describe(last_event, trace))],
+        )
 
     (node, kind), send_count = send_counts.most_common(1)[0]
     sends = [
@@ -175,10 +197,33 @@ def _message_storm(trace: Trace) -> Violation:
     ]
     event = sends[:STORM_THRESHOLD][-1]
     message = f"{node} sent {send_count:,} {kind} messages within {trace.now:.2f} s"
-    hint = (
-        "Does each reply trigger another message? Does a loop send messages without `await "
-        "self.sleep(...)`?"
-    )
+    shown_sends = sends[:STORM_THRESHOLD]
+    evidence = [
+        cite(send, f"{node} sends its {kind} number {number}, to {send.peer}")
+        for number, send in enumerate(shown_sends, start=1)
+    ]
     return Violation(
-        property=PROPERTY, message=message, seq=event.seq, time=event.time, nodes=(node,), hint=hint
+        property=PROPERTY,
+        message=message,
+        seq=event.seq,
+        time=event.time,
+        nodes=(node,),
+        hint=_storm_hint(Past.of(trace, until=event.seq).sent(node, kind)),
+        evidence=evidence[::-1][:2],
     )
+
+
+def _storm_hint(sends: list[Envelope]) -> str:
+    """Say what made a node send most of these messages, if it was one thing."""
+    # The sender's own earlier message led to the one that it was handling.
+    echoes = [
+        sent
+        for sent in sends
+        if sent.cause and sent.cause.cause and sent.cause.cause.sender == sent.sender
+    ]
+    if 2 * len(echoes) > len(sends):
+        return "Each reply triggers another message, which gets another reply"
+    step_count = len({sent.step for sent in sends})
+    if len(sends) >= STORM_THRESHOLD and step_count == 1:
+        return "One step sends them all. A loop that sends needs `await self.sleep(...)`"
+    return ""

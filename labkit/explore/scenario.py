@@ -6,7 +6,7 @@ import difflib
 import inspect
 import math
 import random
-from collections.abc import Callable, Collection, Generator, Iterable
+from collections.abc import Callable, Collection, Generator, Iterable, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import partial
@@ -355,6 +355,7 @@ class Scenario:
         expecting: str | None = None,
         may_time_out: str | None = None,
         hint: str = "",
+        waiting: Sequence[str] = (),
     ) -> Any:
         """Run until a condition holds. Pass either `expecting` or `may_time_out`.
 
@@ -364,7 +365,9 @@ class Scenario:
             expecting: What every correct program does in time, as a clause such as "the old leader
                 steps down". A timeout then ends the run with a violation of "Progress".
             may_time_out: The reason why a correct program may not meet the condition in time.
-            hint: The hint of that violation.
+            hint: The hint of that violation. It must be true whenever the expectation is unmet.
+            waiting: The nodes or clients whose last requests are its evidence (see `cite_stall`).
+                By default, a client without a reply, or else the nodes that have been idle longest.
 
         Returns:
             The condition's value, or None after a timeout that `may_time_out` allows.
@@ -383,7 +386,7 @@ class Scenario:
         may_have_faults_left = self.cluster.scripted and not self._has_replayed_all_faults
         if may_have_faults_left or self.cluster.ignored_faults or self.cluster.schedule is not None:
             raise UnmetExpectation(None)
-        raise UnmetExpectation(timeout_violation(self.cluster, expecting, start, hint))
+        raise UnmetExpectation(timeout_violation(self.cluster, expecting, start, hint, waiting))
 
     @property
     def activities(self) -> list[Activity]:

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Past, Scenario, key_value
+from labkit.authoring import Cause, Past, Scenario, key_value
 
 
 class Get(Message):
@@ -91,18 +91,20 @@ def test_a_sequential_history_is_linearizable() -> None:
         ("reordered", [(A, "a "), (B, "a b "), (GET, "b a ")]),
     ],
 )
-def test_each_anomaly_gets_its_diagnosis_and_a_question_as_hint(
+def test_each_anomaly_gets_its_diagnosis_and_evidence_but_no_guess(
     diagnosis: str, history: list[Any]
 ) -> None:
     violation = verdict(*history)
-    assert violation.cause == ("Linearizability", diagnosis) and violation.hint.endswith("?")
+    assert violation.cause == ("Linearizability", diagnosis) and not violation.hint
+    assert violation.evidence[0].seq == violation.seq
+    assert not any(fact.is_inferred for fact in violation.evidence)
 
 
 def test_a_lab_can_explain_an_anomaly() -> None:
     violation = verdict(
         (A, "a "),
         (GET, ""),
-        explain=lambda past, anomaly: ("mine", key_value.describe(anomaly.write)),
+        explain=lambda past, anomaly: Cause("mine", key_value.describe(anomaly.write)),
     )
     assert (violation.diagnosis, violation.hint) == ("mine", "ann's Append(x, 'a ')")
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labkit.check import Past, Rule, Step, Violation
+from labkit.check import Cause, Past, Rule, Step, Violation, cite_stall
 
 
 def rank(id: str) -> tuple[int, str]:
@@ -17,14 +17,14 @@ def rank(id: str) -> tuple[int, str]:
 
 def highest_leads(
     within: float,
-    explain: Callable[[Past, str, str], tuple[str, str]] = lambda past, node, highest: ("", ""),
+    explain: Callable[[Past, str, str], Cause | None] = lambda past, node, highest: None,
 ) -> Rule:
     """Return the rule that every running node eventually follows the highest one.
 
     Args:
         within: The virtual seconds after the last fault by which all nodes must follow it.
-        explain: `explain(past, node, highest)` returns a diagnosis and a hint for a node that does
-            not follow the highest one.
+        explain: `explain(past, node, highest)` returns why a node does not follow the highest one,
+            if the trace shows it.
     """
     statement = (
         f"From {within:g} s after the last crash or restart, every node follows the highest "
@@ -47,8 +47,13 @@ def highest_leads(
                 f"{past.stable_for:.1f} s after the last fault, {highest} is the highest "
                 f"running node, but {node} {belief}"
             )
-            diagnosis, hint = explain(past, node, highest)
-            return Violation(text, [node, highest], hint, diagnosis)
+            cause = Cause(*(explain(past, node, highest) or Cause("")))
+            evidence = [
+                past.cite(node, "leader", f"{node} {belief}"),
+                *cause.evidence,
+                *cite_stall(past, highest, to=None if node == highest else node),
+            ]
+            return cause.violation(text, [node, highest], evidence)
         return None
 
     @rule.on_change("leader")

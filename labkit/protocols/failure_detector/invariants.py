@@ -9,11 +9,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.check import Fields, Past, Rule, Step, Violation
+from labkit.check import Cause, Evidence, Fields, Past, Rule, Step, Violation, cite, describe_step
 from labkit.engine.trace import Trace
 
-# `explain(past, node, other)` returns a diagnosis and a hint when `node` is wrong about `other`.
-Explain = Callable[[Past, str, str], tuple[str, str]]
+# `explain(past, node, other)` returns why `node` is wrong about `other`, if the trace shows it.
+Explain = Callable[[Past, str, str], Cause | None]
 # `mistake(past, node, other)` says how the node is wrong about the other one, or returns None.
 Mistake = Callable[[Past, str, str], str | None]
 
@@ -82,7 +82,7 @@ def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
 
     Args:
         within: The virtual seconds after the last fault from which the rule must hold.
-        explain: `explain(past, node, other)` returns a diagnosis and a hint.
+        explain: `explain(past, node, other)` returns the cause, if the trace shows it.
     """
     statement = (
         f"From {within:g} s after the last fault, every running node suspects every crashed node."
@@ -97,7 +97,7 @@ def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Ru
 
     Args:
         within: The virtual seconds after the last fault from which the rule must hold.
-        explain: `explain(past, node, other)` returns a diagnosis and a hint.
+        explain: `explain(past, node, other)` returns the cause, if the trace shows it.
     """
     statement = f"From {within:g} s after the last fault, no running node is suspected."
     rule = Rule("Eventual accuracy", statement, "liveness")
@@ -116,6 +116,20 @@ def _false_suspicion(past: Past, node: str, other: str) -> str | None:
     return None
 
 
+def _cite_opinion(past: Past, node: str, other: str) -> list[Evidence]:
+    """Cite what a node thinks of another, the last message from it, and its crash if it is down."""
+    verb = "suspects" if other in suspects(past.state[node]) else "does not suspect"
+    evidence = [past.cite(node, "suspects", f"{node} {verb} {other} from here on", element=other)]
+    arrivals = [step for step in past.steps(node) if step.message and step.message.sender == other]
+    evidence += [
+        cite(step, f"{describe_step(step)}, the last message from it") for step in arrivals[-1:]
+    ]
+    if other not in past.up:
+        crashes = [fault for fault in past.faults if fault.kind == "crash" and fault.node == other]
+        evidence += [cite(crash, f"{other} crashes") for crash in crashes[-1:]]
+    return evidence
+
+
 def _report_lasting_mistakes(
     rule: Rule, within: float, mistake: Mistake, explain: Explain | None
 ) -> Rule:
@@ -126,9 +140,9 @@ def _report_lasting_mistakes(
         for node in past.up:
             for other in past.nodes:
                 if description := mistake(past, node, other):
-                    diagnosis, hint = explain(past, node, other) if explain else ("", "")
+                    cause = Cause(*((explain and explain(past, node, other)) or Cause("")))
                     text = f"{node} {description}, {past.stable_for:.1f} s after the last fault"
-                    return Violation(text, [node, other], hint, diagnosis)
+                    return cause.violation(text, [node, other], _cite_opinion(past, node, other))
         return None
 
     @rule.on_change("suspects")

@@ -10,19 +10,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from labkit.check import Envelope, Past, Rule, Step, Violation
+from labkit.check import Cause, Envelope, Past, Rule, Step, Violation, cite
 
 
 def one_holder(
     excused: Callable[[Past, str], bool] = lambda past, node: False,
-    explain: Callable[[Past, str, str], tuple[str, str]] = lambda past, old, new: ("", ""),
+    explain: Callable[[Past, str, str], Cause | None] = lambda past, old, new: None,
 ) -> Rule:
     """Return the rule that at most one running node holds the lock (Dijkstra 1965).
 
     Args:
         excused: `excused(past, node)` says whether a node cannot know that its lease has expired,
             for example because it was paused.
-        explain: `explain(past, old, new)` returns a diagnosis and a hint for two holders.
+        explain: `explain(past, old, new)` returns why there are two holders, if the trace shows it.
     """
     rule = Rule("Mutual exclusion", "At most one worker holds the lock at a time.")
 
@@ -34,13 +34,13 @@ def one_holder(
         for old_holder in past.up:
             also_holds = old_holder != new_holder and past.state[old_holder]["holding"] is True
             if also_holds and not (excused(past, old_holder) or excused(past, new_holder)):
-                diagnosis, hint = explain(past, old_holder, new_holder)
-                return Violation(
-                    f"{old_holder} and {new_holder} both hold the lock",
-                    [old_holder, new_holder],
-                    hint,
-                    diagnosis,
-                )
+                cause = Cause(*(explain(past, old_holder, new_holder) or Cause("")))
+                evidence = [
+                    cite(step, f"{new_holder} takes the lock", attribute="holding"),
+                    past.cite(old_holder, "holding", f"{old_holder} takes the lock, and keeps it"),
+                ]
+                text = f"{old_holder} and {new_holder} both hold the lock"
+                return cause.violation(text, [old_holder, new_holder], evidence)
         return None
 
     return rule
@@ -59,13 +59,21 @@ tokens_only_grow = Rule(
 def _stale_token(past: Past, step: Step) -> Violation | None:
     node = step.node
     token = step.after["accepted"]
-    if isinstance(token, int):
-        if token < past.memory.get(node, token):
-            return Violation(
-                f"{node} accepted token {token} after token {past.memory[node]}", [node]
-            )
-        past.memory[node] = token
-    return None
+    if not isinstance(token, int):
+        return None
+    # The memory holds the step in which each node accepted its highest token.
+    earlier_step = past.memory.get(node, step)
+    highest_token = earlier_step.after["accepted"]
+    if token >= highest_token:
+        past.memory[node] = step
+        return None
+    evidence = [
+        cite(step, f"{node}'s last accepted token becomes {token}", attribute="accepted"),
+        cite(earlier_step, f"{node}'s last accepted token becomes {highest_token}"),
+        *past.cite_restart(node, after=earlier_step),
+    ]
+    text = f"{node} accepted token {token} after token {highest_token}"
+    return Violation(text, [node], evidence=evidence)
 
 
 class _Grant(NamedTuple):
@@ -73,6 +81,7 @@ class _Grant(NamedTuple):
     worker: str
     request: Any
     time: float
+    message: Envelope
 
 
 tokens_are_unique = Rule(
@@ -89,14 +98,15 @@ def _token_reused(past: Past, message: Envelope) -> Violation | None:
     token = message["token"]
     if type(token) is not int:
         text = f"{server} grants the token {token!r}"
-        return Violation(text, [server], "A token must be an integer", "not-an-integer")
+        hint = "A token must be an integer"
+        return Violation(text, [server], hint, "not-an-integer", evidence=[cite(message, text)])
 
     grants: list[_Grant] = past.memory
     grants_at_or_above = [grant for grant in grants if grant.token >= token]
     for grant in grants_at_or_above:
         if (grant.token, grant.worker, grant.request) == (token, worker, message["request"]):
             return None  # a retransmission of the same grant
-    grants.append(_Grant(token, worker, message["request"], past.now))
+    grants.append(_Grant(token, worker, message["request"], time=past.now, message=message))
 
     rivals = [grant for grant in grants_at_or_above if grant.worker != worker]
     if not rivals:
@@ -107,9 +117,13 @@ def _token_reused(past: Past, message: Envelope) -> Violation | None:
         f"{server} grants {worker} token {token}, after it granted {rival.worker} "
         f"token {rival.token}"
     )
+    assert rival.message.step is not None
+    evidence = [
+        cite(message, f"{server} grants {worker} token {token}"),
+        cite(rival.message, f"{rival.message.sender} grants {rival.worker} token {rival.token}"),
+        *past.cite_restart(server, after=rival.message.step),
+    ]
     if past.up.get(server, 0.0) > rival.time or past.crashed.get(server, -1.0) >= rival.time:
         hint = f"{server} restarted in between. Is each token on disk before its grant is sent?"
-        return Violation(text, nodes, hint, "after-restart")
-    return Violation(
-        text, nodes, "Each grant must have a higher token than the previous one", "reused"
-    )
+        return Violation(text, nodes, hint, "after-restart", evidence=evidence)
+    return Violation(text, nodes, diagnosis="reused", evidence=evidence)

@@ -11,7 +11,17 @@ from collections.abc import Callable
 from string import digits
 from typing import Any
 
-from labkit.check import VIOLATED, Past, Rule, Step, Undecided, Violation, session_history
+from labkit.check import (
+    VIOLATED,
+    Evidence,
+    Past,
+    Rule,
+    Step,
+    Undecided,
+    Violation,
+    cite_verdict,
+    session_history,
+)
 
 # The limit of the search for a serial order. A run that needs more steps is undecided.
 MAX_CHECKER_STEPS = 5_000_000
@@ -45,13 +55,15 @@ def strict_serializability(meaning: Callable[[Any, Any], dict[str, Any] | None])
             return None
         if verdict.outcome != VIOLATED:
             raise Undecided(f"Strict serializability: {verdict.why}")
-        return _anomaly_finding(past, verdict.anomalies[0], verdict.transactions)
+        return _anomaly_finding(past, verdict)
 
     return rule
 
 
-def _anomaly_finding(past: Past, anomaly: Any, transactions: Any) -> Violation:
-    """Describe an anomaly in terms of the clients, at the reply that completed it."""
+def _anomaly_finding(past: Past, verdict: Any) -> Violation:
+    """Describe the first anomaly in terms of the clients, at the reply that completed it."""
+    anomaly = verdict.anomalies[0]
+    transactions = verdict.transactions
     dependencies = [step.words for step in anomaly.steps if step.kind in ("ww", "wr", "rw")]
     text = "; ".join(dependencies) or anomaly.words
     # The checker calls transactions T1, T2, ..., but a learner knows only their clients.
@@ -60,9 +72,11 @@ def _anomaly_finding(past: Past, anomaly: Any, transactions: Any) -> Violation:
     completed_at = max(transactions[name].end or 0.0 for name in anomaly.transactions)
     answered_calls = [call for call in past.calls if call.reply]
     last_call = min(answered_calls, key=lambda call: abs((call.ended or 0.0) - completed_at))
-    hint = "Is there one order of the transactions that explains all of these replies?"
+    evidence = cite_verdict(past.trace, verdict, until=last_call.end_seq)
     nodes = [last_call.client, last_call.node]
-    return Violation(text.removesuffix("."), nodes, hint, "no-serial-order", at=last_call)
+    return Violation(
+        text.removesuffix("."), nodes, diagnosis="no-serial-order", evidence=evidence, at=last_call
+    )
 
 
 def owned(past: Past) -> dict[str, list[Any]]:
@@ -73,15 +87,23 @@ def owned(past: Past) -> dict[str, list[Any]]:
     return {group: shards for group, (_, shards) in ownership.items()}
 
 
-def _update_ownership(ownership: _Ownership, step: Step) -> None:
+def _applied_index(step: Step) -> int | None:
+    """Return how many entries a server has applied, or None unless it shows that and its shards."""
     shards = step.after["owns"]
     applied_index = step.after.get("index", step.after["raft.last_applied"])
-    if not isinstance(applied_index, int) or not isinstance(shards, list):
+    if isinstance(applied_index, int) and isinstance(shards, list):
+        return applied_index
+    return None
+
+
+def _update_ownership(ownership: _Ownership, step: Step) -> None:
+    applied_index = _applied_index(step)
+    if applied_index is None:
         return
     group = step.node.rstrip(digits)
     highest_applied, _ = ownership.get(group, (0, []))
     if applied_index >= highest_applied:
-        ownership[group] = (applied_index, shards)
+        ownership[group] = (applied_index, step.after["owns"])
 
 
 one_owner = Rule(
@@ -104,9 +126,15 @@ def _two_owners(past: Past, step: Step) -> Violation | None:
         shared_shards = [shard for shard in shards if shard in own_shards]
         if other != group and shared_shards:
             text = f"groups {group} and {other} both serve shard {shared_shards[0]}"
-            hint = (
-                "Does the old owner stop before it sends a shard, and does the new one wait for "
-                "exactly that copy?"
-            )
-            return Violation(text, [step.node], hint)
+            evidence = [_cite_owner(past, owner, shared_shards[0]) for owner in (group, other)]
+            return Violation(text, [step.node], evidence=evidence)
     return None
+
+
+def _cite_owner(past: Past, group: str, shard: Any) -> Evidence:
+    """Cite the step from which the most advanced server of a group has served a shard."""
+    steps = [step for step in past.steps() if step.node.rstrip(digits) == group]
+    steps = [step for step in steps if _applied_index(step) is not None]
+    latest = max(reversed(steps), key=lambda step: _applied_index(step) or 0)
+    text = f"{latest.node} of group {group} serves shard {shard} from here on"
+    return past.cite(latest.node, "owns", text, element=shard, at=latest)

@@ -15,5 +15,10 @@ def _ends_differently(past: Past, step: Step) -> Violation | None:
     if "committed" in node_in_state and "aborted" in node_in_state:
         committed = node_in_state["committed"]
         aborted = node_in_state["aborted"]
-        return Violation(f"{committed} commits, but {aborted} aborts", [committed, aborted])
+        evidence = [
+            past.cite(committed, "state", f"{committed} commits"),
+            past.cite(aborted, "state", f"{aborted} aborts"),
+        ]
+        text = f"{committed} commits, but {aborted} aborts"
+        return Violation(text, [committed, aborted], evidence=evidence)
     return None

@@ -1,0 +1,228 @@
+"""Evidence for a stall: what the waiting party asked for, and what became of it.
+
+A trace does not say which message answers which. So the texts here state only what was sent and
+received, and leave the conclusion to the reader.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from labkit.check.evidence import cite, describe_call, describe_value
+from labkit.check.names import Kind
+from labkit.check.past import Past
+from labkit.check.steps import Call, Envelope, Step
+from labkit.engine.descriptions import DROP_REASONS
+from labkit.engine.violation import Evidence
+
+# A client waits for its node, which waits for a server, which waits for its peers.
+_MAX_HOPS = 3
+
+
+class _Fate(NamedTuple):
+    """What became of a request.
+
+    Attributes:
+        facts: The evidence.
+        is_answered: Whether a message came back.
+        silent_arrival: The step in which it arrived, if the receiver has sent nothing back since.
+    """
+
+    facts: list[Evidence]
+    is_answered: bool = False
+    silent_arrival: Step | None = None
+
+
+def cite_stall(
+    past: Past,
+    waiting: str | Call | Envelope,
+    *,
+    kind: Kind | None = None,
+    to: str | None = None,
+    since: float = 0.0,
+) -> list[Evidence]:
+    """Return evidence of what a node or a client last asked for, and of what became of it.
+
+    The request was lost, or it arrived and nothing came back, or what came back was lost, or it
+    arrived too. If the receiver is silent, the evidence goes on with what that node asked for.
+
+    Args:
+        past: The run.
+        waiting: The id of a node or of a client, or else the very call or message to follow.
+        kind: For a node, consider only messages of this class.
+        to: For a node, consider only messages to this receiver.
+        since: For a node, consider only messages that were sent at this time or later.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node, on
+        >>> from labkit.check import Past, cite_stall
+        >>> class Ping(Message):
+        ...     pass
+        >>> class Rude(Node):
+        ...     def start(self):
+        ...         self.broadcast(Ping())
+        ...     @on(Ping)
+        ...     def ping(self, msg, sender):
+        ...         pass
+        >>> cluster = Cluster(Rude, size=2)
+        >>> _ = cluster.run(1.0)
+        >>> cite_stall(Past.of(cluster.trace), "n1")[0].text
+        'n2 receives Ping() from n1, and sends n1 nothing from then on'
+    """
+    if isinstance(waiting, str) and waiting not in past.nodes:
+        calls = [call for call in past.calls if call.client == waiting]
+        if not calls:
+            return []
+        waiting = _last_ended(calls)
+
+    if isinstance(waiting, Call):
+        facts = [cite(waiting, describe_call(waiting))]
+        requests = [] if waiting.question is None else [waiting.question]
+        return facts + _follow(past, requests)
+    if isinstance(waiting, Envelope):
+        return _follow(past, [waiting])
+
+    requests = _last_requests(past, past.sent(waiting, kind, to, since))
+    if requests:
+        return _follow(past, requests)
+    return _cite_silence(past, waiting, kind, to, since)
+
+
+def _last_ended(calls: Sequence[Call]) -> Call:
+    """Return a client's last call, or the one before if it has only just tried again."""
+    last_call = calls[-1]
+    is_on_its_way = last_call.question is None or not _has_settled(last_call.question)
+    if is_on_its_way and len(calls) > 1:
+        return calls[-2]
+    return last_call
+
+
+def _has_settled(envelope: Envelope) -> bool:
+    return envelope.delivered is not None or bool(envelope.dropped)
+
+
+def _is_reply(envelope: Envelope) -> bool:
+    """Return whether a message is the second, the fourth, ... in an exchange between two nodes."""
+    is_reply = False
+    while envelope.cause is not None and envelope.cause.sender == envelope.receiver:
+        is_reply = not is_reply
+        envelope = envelope.cause
+    return is_reply
+
+
+def _last_requests(past: Past, sent: Sequence[Envelope]) -> list[Envelope]:
+    """Return the messages of the last step in which a node asked other nodes for something."""
+    to_peers = [
+        envelope
+        for envelope in sent
+        if envelope.receiver in past.nodes and envelope.receiver != envelope.sender
+    ]
+    # A node that retries nearly always has a message on its way, which says nothing yet.
+    candidates = [envelope for envelope in to_peers if _has_settled(envelope)] or to_peers
+    last_request = next((each for each in reversed(candidates) if not _is_reply(each)), None)
+    if last_request is None:
+        return candidates[-1:]
+    return [
+        envelope
+        for envelope in candidates
+        if envelope.step is last_request.step and envelope.kind == last_request.kind
+    ]
+
+
+def _cite_silence(
+    past: Past, node: str, kind: Kind | None, to: str | None, since: float
+) -> list[Evidence]:
+    """Cite the last step of a node that has not sent what it should."""
+    steps = past.steps(node)
+    if not steps:
+        return []
+    what = "message" if kind is None else getattr(kind, "__name__", kind)
+    text = f"{node} has sent no {what} to {to or 'another node'}"
+    if since > 0:
+        text += f" since {since:.3f} s"
+    if past.sent(node, kind, to, since) and to is not None:
+        text = f"{node} takes its last step"  # The receiver is a client, or the node itself.
+    return [cite(steps[-1], text)]
+
+
+def _follow(past: Past, requests: Sequence[Envelope]) -> list[Evidence]:
+    """Cite the fate of one of these requests, and then those of the requests that it waits for."""
+    facts: list[Evidence] = []
+    senders: set[str] = set()
+    while requests and len(senders) < _MAX_HOPS and requests[0].sender not in senders:
+        senders.add(requests[0].sender)
+        # Of a broadcast, a request to a running node that got no answer tells most.
+        fates = [
+            _fate_of(past, request)
+            for request in sorted(requests, key=lambda request: request.receiver not in past.up)
+        ]
+        fate = min(fates, key=lambda fate: fate.is_answered)
+        facts += fate.facts
+        answered_fates = [other for other in fates if other.is_answered and other is not fate]
+        if answered_fates:
+            facts += answered_fates[0].facts[-1:]
+
+        arrival = fate.silent_arrival
+        if arrival is None:
+            break
+        requests = _last_requests(past, past.sent(arrival.node, since=arrival.time))
+    return facts
+
+
+def _arrival_of(past: Past, envelope: Envelope) -> Step | None:
+    """Return the step in which a message, or a duplicate of it, first arrived."""
+    for step in past.steps(envelope.receiver, since=envelope.time):
+        if step.message is not None and envelope in (step.message, step.message.original):
+            return step
+    return None
+
+
+def _fate_of(past: Past, request: Envelope) -> _Fate:
+    asker = request.sender
+    receiver = request.receiver
+    arrival = _arrival_of(past, request)
+    if arrival is None:
+        return _Fate([_cite_transit(past, request)])
+
+    receiving = f"{receiver} receives {describe_value(request.message)} from {asker}"
+    sent_back = [
+        envelope
+        for envelope in past.sent(receiver, to=asker, since=arrival.time)
+        if envelope.seq > arrival.first
+    ]
+    if not sent_back:
+        facts = [cite(arrival, f"{receiving}, and sends {asker} nothing from then on")]
+        crashes = [
+            fault
+            for fault in past.faults
+            if fault.kind == "crash" and fault.node == receiver and fault.seq > arrival.first
+        ]
+        if crashes:
+            facts.append(cite(crashes[0], f"{receiver} crashes"))
+        return _Fate(facts, silent_arrival=arrival)
+
+    answer = sent_back[0]
+    if answer.step is not arrival:
+        receiving += f", and sends {asker} nothing in that step"
+    answer_arrival = _arrival_of(past, answer)
+    if answer_arrival is None:
+        facts = [cite(arrival, receiving), _cite_transit(past, answer)]
+        return _Fate(facts, is_answered=answer.delivered is not None)
+
+    text = f"{asker} receives {describe_value(answer.message)} from {receiver}"
+    if not (answer_arrival.changed or answer_arrival.sent or answer_arrival.written):
+        text += ", and neither sends anything nor changes a public attribute"
+    return _Fate([cite(arrival, receiving), cite(answer_arrival, text)], is_answered=True)
+
+
+def _cite_transit(past: Past, envelope: Envelope) -> Evidence:
+    """Cite a message that no node has received."""
+    message = describe_value(envelope.message)
+    subject = f"{message} from {envelope.sender} to {envelope.receiver}"
+    if envelope.dropped:
+        reason = DROP_REASONS.get(envelope.dropped, "a fault dropped it")
+        return cite(envelope, f"{subject} is lost: {reason}")
+    if envelope.delivered is not None and envelope.receiver not in past.nodes:
+        return cite(envelope, f"{envelope.sender} sends {message} to {envelope.receiver}")
+    return cite(envelope, f"{subject} has not been handled yet")

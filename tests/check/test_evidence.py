@@ -1,0 +1,243 @@
+"""The evidence of a violation: what a rule cites, and what labkit infers if it cites nothing."""
+
+from __future__ import annotations
+
+import pickle
+
+import pytest
+
+from labkit import Cluster, LabkitError, Message, Node, on
+from labkit.check import (
+    Evidence,
+    Past,
+    Rule,
+    Violation,
+    answers_linearizable,
+    cite,
+    cite_stall,
+    clients_served,
+    no_errors,
+)
+from labkit.engine.violation import MAX_EVIDENCE, MAX_FACT_CHARACTERS
+from labkit.explore import Experiment, Plan, SystemModel, invariant
+
+
+class Write(Message):
+    value: int
+
+
+class Read(Message):
+    pass
+
+
+class Reply(Message):
+    value: int | None = None
+
+
+class Register(Node):
+    """Each node keeps its own value, so reads can be stale."""
+
+    def start(self):
+        self.value = None
+        self.seen = set()
+        self.counts = {}
+
+    @on(Write)
+    def write(self, msg, sender):
+        self.value = msg.value
+        self.seen.add(msg.value)
+        self.counts[msg.value] = self.counts.get(msg.value, 0) + 1
+        return Reply()
+
+    @on(Read)
+    def read(self, msg, sender):
+        return Reply(self.value)
+
+
+class Proxy(Node):
+    """n1 passes a read on to n2, which answers it. Neither reacts to anything else."""
+
+    @on(Read)
+    def read(self, msg, sender):
+        if self.id == "n2":
+            return Reply(7)
+        self.send("n2", msg)
+        return None
+
+    @on(Write)
+    def ignore_write(self, msg, sender):
+        pass
+
+    @on(Reply)
+    def ignore_reply(self, msg, sender):
+        pass
+
+
+def written(*writes: tuple[str, int]) -> Cluster:
+    cluster = Cluster(Register, size=2)
+    for node, value in writes:
+        cluster.client("c1").call(node, Write(value))
+    return cluster
+
+
+def texts(evidence) -> list[str]:
+    return [fact.text for fact in evidence]
+
+
+def test_a_value_is_cited_at_the_step_that_last_changed_it():
+    past = Past.of(written(("n1", 1), ("n1", 2), ("n1", 2)).trace)
+    boot, first, second, third = past.steps("n1")
+
+    assert past.cite("n1", "value", "fact").seq == second.seq
+    assert past.cite("n1", "value", "fact", at=first).seq == first.seq
+    assert past.cite("n1", "seen", "fact", element=1).seq == first.seq
+    assert past.cite("n1", "seen", "fact", element=3).seq == boot.seq
+    assert past.cite("n1", "counts", "fact", key=1).seq == first.seq
+    assert past.cite("n1", "counts", "fact", key=2).seq == third.seq
+    with pytest.raises(LabkitError, match="the nodes are n1, n2"):
+        past.cite("c1", "value", "fact")
+
+
+def test_a_restart_is_cited_only_after_the_given_step():
+    cluster = written(("n1", 1))
+    cluster.crash("n1")
+    cluster.restart("n1")
+    cluster.run(0.1)
+    past = Past.of(cluster.trace)
+    _, write, restart = past.steps("n1")
+
+    assert [fact.seq for fact in past.cite_restart("n1", after=write)] == [restart.seq]
+    assert past.cite_restart("n1", after=restart) == []
+
+
+def disagree(state) -> bool:
+    return {state["n1"]["value"], state["n2"]["value"]} == {1, 2}
+
+
+def test_a_rule_that_cites_nothing_gets_its_step_and_the_values_that_it_read():
+    rule = Rule("Agreement", "The nodes agree.")
+    rule.on_step(lambda past, step: Violation("no") if disagree(past.state) else None)
+
+    @invariant
+    def agreement(moment):
+        return not disagree(moment.state)
+
+    trace = written(("n1", 1), ("n2", 2), ("n1", 3)).trace
+    for violation in (rule(trace), agreement(trace)):
+        assert texts(violation.evidence) == [
+            "n2 receives Write(value=2) from c1",
+            "n2's value is 2",
+            "n1's value is 1",
+        ]
+        assert violation.evidence[2].seq == Past.of(trace).steps("n1")[1].seq
+        assert violation.attributes == ("value",)
+        assert all(fact.is_inferred for fact in violation.evidence)
+
+
+def test_a_rule_that_cites_only_steps_still_names_the_attributes_to_draw():
+    rule = Rule("Small", "Values are small.")
+
+    @rule.on_step
+    def too_large(past, step):
+        if step.after["value"] == 9:
+            return Violation("too large", evidence=[cite(step, "n1 stores 9")])
+
+    violation = rule(written(("n1", 9)).trace)
+    assert texts(violation.evidence) == ["n1 stores 9"]
+    assert violation.attributes == ("value",)
+
+
+def test_a_passing_run_calls_a_handler_once_for_each_step():
+    steps = []
+    rule = Rule("Anything", "Anything goes.")
+    rule.on_step(lambda past, step: steps.append(step))
+
+    assert rule(written(("n1", 1)).trace) is None
+    assert len(steps) == 3
+
+
+def test_a_handler_that_fails_when_called_again_keeps_its_violation():
+    rule = Rule("Once", "Nothing happens.", memory=lambda: ["the only message"])
+    rule.on_step(lambda past, step: Violation(past.memory.pop()))
+
+    assert texts(rule(written(("n1", 1)).trace).evidence) == ["n1 boots"]
+
+
+def test_evidence_is_bounded_and_survives_pickling():
+    facts = [Evidence(text="x" * 1000, seq=seq, key=lambda: None) for seq in range(100)]
+    copy = pickle.loads(pickle.dumps(Violation("wrong", evidence=facts)))
+
+    assert [len(fact.text) for fact in copy.evidence] == [MAX_FACT_CHARACTERS] * MAX_EVIDENCE
+
+
+@pytest.mark.parametrize("evidence", ["n1 votes", ["n1 votes"], [[]], Evidence(text="a", seq=0)])
+def test_evidence_must_be_a_list_of_citations(evidence):
+    with pytest.raises(LabkitError, match="Pass a flat list of citations"):
+        Violation("wrong", evidence=evidence)
+
+
+def stall(request: Message, cut: tuple[str, str] | None = None) -> list[str]:
+    cluster = Cluster(Proxy, size=2)
+    if cut:
+        cluster.link(*cut, cut=True)
+    cluster.client("c1").invoke("n1", request, timeout=None)
+    cluster.run(1.0)
+    return texts(cite_stall(Past.of(cluster.trace), "c1"))
+
+
+def test_a_stall_cites_a_request_that_is_not_answered():
+    assert stall(Write(1)) == [
+        "c1 sends Write(value=1) to n1, and is still waiting",
+        "n1 receives Write(value=1) from c1, and sends c1 nothing from then on",
+    ]
+
+
+def test_a_stall_is_followed_to_the_message_that_is_lost_or_ignored():
+    assert stall(Read(), cut=("n1", "n2"))[-1] == "Read() from n1 to n2 is lost: the link is cut"
+    assert stall(Read(), cut=("n2", "n1"))[-2:] == [
+        "n2 receives Read() from n1",
+        "Reply(value=7) from n2 to n1 is lost: the link is cut",
+    ]
+    assert stall(Read())[-1] == (
+        "n1 receives Reply(value=7) from n2, and neither sends anything nor changes a public "
+        "attribute"
+    )
+
+
+def test_an_unserved_client_and_an_unmet_expectation_cite_the_stall():
+    def keep_asking(s):
+        for _ in range(4):
+            s.invoke("c1", "n1", "Write", timeout=0.4, value=1)
+            s.wait(0.5)
+
+    def expect_reply(s):
+        operation = s.invoke("c1", "n1", "Write", timeout=9.0, value=1)
+        s.wait_until(lambda: operation.outcome == "ok", 1.0, expecting="c1 gets a reply")
+
+    for workload in (keep_asking, expect_reply):
+        experiment = Experiment(Proxy, workload, [clients_served()], SystemModel(), as_written=True)
+        evidence = experiment.run(Plan(seed=0)).violation.evidence
+        assert "n1 receives Write(value=1) from c1, and sends c1 nothing" in evidence[1].text
+
+
+def test_a_stale_read_cites_the_later_write_and_the_write_of_its_value():
+    cluster = written(("n1", 5), ("n1", 1), ("n2", 2))
+    cluster.client("c2").call("n1", Read())
+    violation = answers_linearizable("register")(cluster.trace)
+
+    assert texts(violation.evidence) == [
+        "c2 completes read() -> 1",
+        "c1 completes write(2)",
+        "c1 completes write(1)",
+    ]
+    assert {cluster.trace[fact.seq].kind for fact in violation.evidence} == {"ok"}
+
+
+def test_an_exception_is_cited_at_its_step():
+    class Fragile(Node):
+        def start(self):
+            raise ValueError("no configuration")
+
+    trace = Experiment(Fragile).run(Plan(seed=0)).trace
+    (fact,) = no_errors(trace).evidence
+    assert "ValueError" in fact.text and trace[fact.seq].kind == "error"
