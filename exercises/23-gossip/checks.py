@@ -61,6 +61,7 @@ MODEL = SystemModel(
         Delays(),
         ClockSkew(jump=60.0),
     ),
+    any_requests=True,
     assumptions=(
         (
             "A partition or a crash may last for any time. Messages of clients are never lost or "

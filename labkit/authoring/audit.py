@@ -11,7 +11,6 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
 from labkit.authoring.failing_seeds import seeds_file, write_seeds
-from labkit.authoring.failures import THOROUGH_SHRINKING
 from labkit.authoring.mutation import REFERENCE, MutationSuite, ProgramFailsToLoad
 from labkit.authoring.result import PartResult
 from labkit.authoring.soak import outcomes
@@ -20,6 +19,7 @@ from labkit.check.names import Usage, problem_with, recording_usage
 from labkit.check.vocabulary import read_vocabulary
 from labkit.errors import LabkitError
 from labkit.explore.counterexample import Counterexample
+from labkit.explore.shrinking import SHRINKING_BUDGET
 from labkit.node import Node, as_node
 
 # A cheat must be exposed within this many seeds, because the grader does not use many more.
@@ -212,7 +212,7 @@ def _verdict_problems(suite: MutationSuite, mutant: Mutant) -> Iterator[str]:
         if seed is None:
             yield _why_not_caught(suite, mutant, part)
             continue
-        (result,) = suite.judge(mutant.program, [seed], [part], shrinking=THOROUGH_SHRINKING).parts
+        (result,) = suite.judge(mutant.program, [seed], [part], shrinking=SHRINKING_BUDGET).parts
         counterexample = result.counterexample
         if result.cause is None and suite.judge(mutant.program, parts=[part]).parts[0].passed:
             # A measure scores all of a part's runs together, so one bad run may cost nothing.

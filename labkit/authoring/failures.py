@@ -16,9 +16,6 @@ from labkit.node import Node
 if TYPE_CHECKING:
     from labkit.authoring.parts import Judge, Part
 
-# How many runs shrinking may take by default, and in a notebook, where a learner reads the result.
-SHRINKING_RUNS = 60
-THOROUGH_SHRINKING = 400
 # After a failing run with more events than this, it costs too much to look for a shorter one.
 LONG = 8_000
 
@@ -37,8 +34,10 @@ def part_counterexample(part: Part, judge: Judge, run: Run) -> Counterexample:
     write_test = partial(experiment_test, replace(experiment, program=program))
     if judge.lab:
         write_test = partial(lab_test, judge.lab, part.name, program)
-    runs = judge.shrinking if part.shrunk else 0
-    return counterexample_of(experiment, run, model=judge.model, runs=runs, write_test=write_test)
+    shrinking = judge.shrinking if part.shrunk else 0
+    return counterexample_of(
+        experiment, run, model=judge.model, shrinking=shrinking, write_test=write_test
+    )
 
 
 def _notebook_classes(experiment: Experiment, nodes: Sequence[str]) -> Program:

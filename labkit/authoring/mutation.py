@@ -211,7 +211,7 @@ class MutationSuite:
             program: The program.
             seeds: The seeds for every part. By default each part uses its own.
             parts: The names of the parts to judge. By default all are judged.
-            shrinking: How many runs shrinking a failure may take.
+            shrinking: How many events shrinking a failure may simulate.
         """
         return self.only(parts).evaluate(self.build(program), seeds, shrinking=shrinking)
 

@@ -16,7 +16,6 @@ from typing import Any
 
 from labkit.authoring.failures import (
     LONG,
-    SHRINKING_RUNS,
     length,
     part_counterexample,
 )
@@ -33,6 +32,7 @@ from labkit.explore.properties import Property
 from labkit.explore.runaway import ENDLESS, MAX_STEPS
 from labkit.explore.scenario import Scenario
 from labkit.explore.search import RunSummary, Search, make_runs
+from labkit.explore.shrinking import SHRINKING_BUDGET
 from labkit.explore.system_model import SystemModel
 
 __all__ = ["Adversary", "Build", "Judge", "ModelCheckedPart", "Part", "Property"]
@@ -54,7 +54,7 @@ class Judge:
         nodes: The names that the learner defines, as in `Exercise`.
         model: The exercise's system model.
         lab: The exercise's name.
-        shrinking: How many runs shrinking a failure may take.
+        shrinking: How many events shrinking a failure may simulate.
         reported_causes: The causes that earlier parts have shown a counterexample for.
         progress: Called with a part, the number of its runs made so far, and their total.
         alert: Called with each violation before it is shrunk.
@@ -64,7 +64,7 @@ class Judge:
     nodes: Sequence[str]
     model: SystemModel | None = None
     lab: str = ""
-    shrinking: int = SHRINKING_RUNS
+    shrinking: int = SHRINKING_BUDGET
     reported_causes: set[tuple[str, str]] = field(default_factory=set)
     progress: Callable[[Any, int, int], None] = lambda part, done, total: None
     alert: Callable[[Violation], None] = lambda violation: None

@@ -8,6 +8,7 @@ from typing import Any
 
 from labkit.authoring.parts import Part
 from labkit.engine.trace import Trace
+from labkit.explore.shrinking import SHRINKING_BUDGET
 
 
 @dataclass(frozen=True)
@@ -26,7 +27,7 @@ class StepCheck:
             pair of that sentence and a trace to replay.
         tells: Returns the feedback for a passing program, given the trace of its first run.
         seeds: The seeds of the runs.
-        shrinking: How many runs shrinking a failure may take. Use 0 if the schedule is irrelevant.
+        shrinking: How many events shrinking may simulate. Use 0 if the schedule is irrelevant.
     """
 
     name: str
@@ -34,4 +35,4 @@ class StepCheck:
     judged: Part | Callable[[Callable[[str], Any]], str | tuple[str, Trace]]
     tells: Callable[[Trace], str] = lambda trace: "It works."
     seeds: Sequence[int] = (1, 2, 3)
-    shrinking: int = 60
+    shrinking: int = SHRINKING_BUDGET

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from labkit.authoring.exercise import Exercise, builder
-from labkit.authoring.failures import THOROUGH_SHRINKING
 from labkit.authoring.labs import load, place_in_lab
 from labkit.authoring.parts import Build, Part
 from labkit.authoring.python_mistakes import find_mistake
@@ -224,7 +223,6 @@ def _evaluate(
             seeds,
             progress=progress.update,
             alert=progress.alert,
-            shrinking=THOROUGH_SHRINKING,
             texts=program.own,
         )
         warning = repeatability_warning(_sample_of_runs(exercise, build, result, seeds))

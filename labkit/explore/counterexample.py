@@ -28,15 +28,12 @@ from labkit.explore.listing import (
 from labkit.explore.pytest_export import experiment_test
 from labkit.explore.runaway import ENDLESS
 from labkit.explore.schedule import Schedule
-from labkit.explore.shrinking import ShrinkResult, shrink
+from labkit.explore.shrinking import SHRINKING_BUDGET, ShrinkResult, shrink
 from labkit.explore.system_model import SystemModel
 
 if TYPE_CHECKING:
     from labkit.view.replay import Replay
 
-# The default budget for shrinking: at most about half a minute. A short run is minimal before that,
-# and a long one gains little from more.
-MAX_SHRINKING_RUNS = 800
 # The exhaustive search finds a shortest run. All its steps are listed, up to this number.
 MAX_LISTED_STEPS = 60
 # A program chooses the text of its exceptions and messages. Stored text is cut to this length.
@@ -214,7 +211,7 @@ def counterexample_of(
     run: Run,
     *,
     model: SystemModel | None,
-    runs: int = MAX_SHRINKING_RUNS,
+    shrinking: int = SHRINKING_BUDGET,
     write_test: Callable[[Plan, Violation], str] | None = None,
 ) -> Counterexample:
     """Reproduce a failing run, check that it is deterministic, and shrink it.
@@ -226,7 +223,7 @@ def counterexample_of(
         experiment: What was run.
         run: The failing run.
         model: The system model, which shrinking does not leave. Without one, it only omits faults.
-        runs: How many runs shrinking may take. A long run counts as several.
+        shrinking: How many events shrinking may simulate.
         write_test: Returns the source of a test for the shrunk run. By default the test names the
             experiment's own program, workload and rules.
     """
@@ -237,8 +234,8 @@ def counterexample_of(
     shrunk = None
     if run.ended != ENDLESS and not isinstance(run.plan.schedule, Schedule):
         nondeterminism = _nondeterminism(run.trace, experiment.run(run.plan).trace)
-        if runs and not nondeterminism:
-            shrunk = shrink(experiment, run, model=model, runs=runs)
+        if shrinking and not nondeterminism:
+            shrunk = shrink(experiment, run, model=model, budget=shrinking)
     if shrunk is not None and shrunk.run is not run:
         run = shrunk.run
         assert run.violation is not None

@@ -115,6 +115,11 @@ class Plan(NamedTuple):
         """Whether most messages never arrive, so that no program can make progress."""
         return _withholds(self.schedule)
 
+    @property
+    def is_partial(self) -> bool:
+        """Whether only safety is judged: it `withholds`, or it cuts a script short."""
+        return self.withholds or (self.script is not None and self.until is not None)
+
 
 @dataclass
 class Run:
@@ -433,11 +438,11 @@ class Experiment:
 
     def _judge(self, run: Run) -> Run:
         rules = self.rules
-        if run.plan.withholds:
+        if run.plan.is_partial:
             rules = tuple(filter(is_safety, rules))
         try:
             run.violation = earliest_violation(
-                run.trace, rules, strict=self.strict, is_whole=not run.plan.withholds
+                run.trace, rules, strict=self.strict, is_whole=not run.plan.is_partial
             )
         except Undecided as reason:
             run.undecided = str(reason)

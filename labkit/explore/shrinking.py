@@ -11,12 +11,16 @@ on what the model promises:
   not listed is still on its way, and only safety is judged. The workload runs as before, and its
   clients react to the replies that they get.
 - If safety also holds whatever the clients request, a `Script` replaces the workload, and requests
-  are omitted. Otherwise that is unfair: a client would release a lock that it never acquired.
-- If the model also sets no least downtime and no least time between crashes, faults are moved:
-  intervals of time are cut out, and a node restarts at once.
+  are omitted. Otherwise that is unfair: a client would release a lock that it never acquired. This
+  needs no timetable, so a model with bounded delays may allow it too.
+- If an asynchronous model also sets no least downtime and no least time between crashes, faults are
+  moved: intervals of time are cut out, and a node restarts at once.
 
 As in Hypothesis, the passes that remove most go first, and they repeat until nothing changes
-(MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", ECOOP 2020).
+(MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", ECOOP 2020). A long
+run would take minutes to become minimal, and its explanation selects from it anyway. So a pass is
+abandoned when it gains little, and there is a budget. Both are counted in simulated events, so the
+result does not depend on the machine.
 """
 
 from __future__ import annotations
@@ -42,7 +46,12 @@ from labkit.explore.system_model import SystemModel
 
 # The start and the end of a stretch of virtual time. It contains its end, but not its start.
 Interval = tuple[float, float]
+# One way of making the best run smaller.
+Pass = Callable[[Candidates], None]
 
+# How many events shrinking may simulate by default. An event of the course's protocols takes 10 to
+# 80 microseconds with its checks, so a report is ready within a few seconds.
+SHRINKING_BUDGET = 70_000
 # Virtual seconds that a message takes if its delay does not matter: about the default latency.
 USUAL_DELAY = 0.01
 # Reports show times to the millisecond, so nothing is gained by a finer cut.
@@ -58,17 +67,17 @@ class ShrinkResult:
 
     Attributes:
         run: The smallest failing run that was found.
-        runs: How many candidates were tried.
+        spent: How much of the budget was used.
         is_complete: Whether shrinking ended because no pass could remove any more.
     """
 
     run: Run
-    runs: int
+    spent: int
     is_complete: bool
 
 
 def shrink(
-    experiment: Experiment, first: Run, *, model: SystemModel | None, runs: int
+    experiment: Experiment, first: Run, *, model: SystemModel | None, budget: int
 ) -> ShrinkResult:
     """Shrink a failing run. An interrupt ends the attempt, as the end of the budget does.
 
@@ -76,23 +85,43 @@ def shrink(
         experiment: What was run.
         first: The failing run.
         model: The system model. Without one, only faults are omitted.
-        runs: How many candidates may be tried. A long run counts as several.
+        budget: How many events may be simulated.
     """
-    search = Candidates(experiment, first, runs)
-    is_complete = True
+    search = Candidates(experiment, first, budget)
     try:
-        if (
-            model is not None
-            and _allows_any_schedule(model)
-            and _record_schedule(experiment, search, model)
-        ):
-            _shrink_schedule(search, model)
-        elif _record_faults(search):
-            _omit_faults(search)
+        is_complete = _shrink_within(model, experiment, search)
     except (BudgetExhausted, KeyboardInterrupt):
         is_complete = False
     run = _confirmed(experiment, first, search)
-    return ShrinkResult(run=run, runs=search.runs, is_complete=is_complete)
+    return ShrinkResult(run=run, spent=search.spent, is_complete=is_complete)
+
+
+def _shrink_within(model: SystemModel | None, experiment: Experiment, search: Candidates) -> bool:
+    """Make the passes that a model allows, and return whether none can remove any more."""
+    if model is not None:
+        if _allows_any_schedule(model) and _record_schedule(experiment, search, model):
+            return _repeat(_passes_with_timetable(search, model), search)
+        if model.any_requests and _has_requests(search) and _record_script(experiment, search):
+            return _repeat([_omit_faults, _omit_requests_from_script], search)
+    if _record_faults(search):
+        _omit_faults(search)  # No other pass waits for its turn, so it may use the whole budget.
+    return True
+
+
+def _repeat(passes: list[Pass], search: Candidates) -> bool:
+    """Make the passes in turn until they gain little. Return whether nothing can be removed."""
+    plans_seen = set()
+    while repr(search.plan) not in plans_seen:
+        plans_seen.add(repr(search.plan))
+        size_before = search.size
+        completions = [search.completes(shrinking_pass) for shrinking_pass in passes]
+        if not all(completions) and not search.size.is_gain_over(size_before):
+            return False
+    return True
+
+
+def _has_requests(search: Candidates) -> bool:
+    return any(True for _ in search.best.trace.select("invoke"))
 
 
 def _allows_any_schedule(model: SystemModel) -> bool:
@@ -106,8 +135,7 @@ def _allows_any_schedule(model: SystemModel) -> bool:
 def _allows_any_requests(model: SystemModel, search: Candidates) -> bool:
     # A consistency model, such as linearizability, speaks of all histories by its definition.
     is_about_consistency = search.violation.verdict is not None
-    has_requests = any(True for _ in search.best.trace.select("invoke"))
-    return model.any_requests or is_about_consistency or not has_requests
+    return model.any_requests or is_about_consistency or not _has_requests(search)
 
 
 def _allows_any_timing_of_faults(model: SystemModel) -> bool:
@@ -119,12 +147,12 @@ def _allows_any_timing_of_faults(model: SystemModel) -> bool:
     return True
 
 
-def _shrink_schedule(search: Candidates, model: SystemModel) -> None:
+def _passes_with_timetable(search: Candidates, model: SystemModel) -> list[Pass]:
     has_script = search.plan.script is not None
     may_move_faults = _allows_any_timing_of_faults(model)
     # A workload that runs as before would keep its times while all else moves.
     may_cut_time = has_script and may_move_faults
-    is_allowed: dict[Callable[[Candidates], None], bool] = {
+    is_allowed: dict[Pass, bool] = {
         _omit_deliveries_outside_the_past: True,
         _omit_faults: True,
         _restart_at_once: may_move_faults,
@@ -135,13 +163,7 @@ def _shrink_schedule(search: Candidates, model: SystemModel) -> None:
         _cut_time_between_steps: may_cut_time,
         _simplify_delays: True,
     }
-    passes = [shrinking_pass for shrinking_pass in is_allowed if is_allowed[shrinking_pass]]
-
-    plans_seen = set()
-    while repr(search.plan) not in plans_seen:
-        plans_seen.add(repr(search.plan))
-        for shrinking_pass in passes:
-            shrinking_pass(search)
+    return [shrinking_pass for shrinking_pass in is_allowed if is_allowed[shrinking_pass]]
 
 
 def _confirmed(experiment: Experiment, first: Run, search: Candidates) -> Run:
@@ -149,7 +171,7 @@ def _confirmed(experiment: Experiment, first: Run, search: Candidates) -> Run:
     if search.best is first:
         return first
     plans = [search.plan]
-    if isinstance(search.plan.schedule, Timetable):
+    if search.plan.is_partial:
         end = round(search.violation.time + RESOLUTION, 3)
         plans.insert(0, _ending_at(search.plan, end))
     for plan in plans:
@@ -186,6 +208,7 @@ def _record_faults(search: Candidates) -> bool:
 
 def _omit_faults(search: Candidates) -> None:
     """Omit episodes. Then let each crash that waits for an event strike at its deadline instead."""
+    _omit_late_faults(search)
     plan = search.plan
     omit_most(
         episodes(plan.faults),
@@ -194,6 +217,18 @@ def _omit_faults(search: Candidates) -> None:
     for fault in search.plan.faults.only("crash", where=lambda fault: fault.when is not None):
         other_faults = Faults(other for other in search.plan.faults if other is not fault)
         search.fails(search.plan._replace(faults=other_faults))
+
+
+def _omit_late_faults(search: Candidates) -> None:
+    """Omit all episodes that begin after the violation, which takes only one run."""
+    plan = search.plan
+    late_episodes = [
+        episode
+        for episode in episodes(plan.faults)
+        if plan.faults[episode[0]].time > search.violation.time
+    ]
+    if late_episodes:
+        search.fails(plan._replace(faults=without(plan.faults, late_episodes)))
 
 
 def _restart_at_once(search: Candidates) -> None:
@@ -219,7 +254,7 @@ def _record_schedule(experiment: Experiment, search: Candidates, model: SystemMo
     Returns:
         Whether this is a violation of safety, and the new plan reproduces it.
     """
-    if search.needs_whole_run:
+    if not search.is_about_safety:
         return False
     run = search.best
     end = min(run.seconds, search.deadline)
@@ -237,6 +272,23 @@ def _record_schedule(experiment: Experiment, search: Candidates, model: SystemMo
         if search.fails(_ending_at(plan._replace(faults=node_faults, schedule=timetable), end)):
             return True
     return False
+
+
+def _record_script(experiment: Experiment, search: Candidates) -> bool:
+    """Replace the workload by a script, and leave the network as it is.
+
+    Returns:
+        Whether this is a violation of safety, and the new plan reproduces it.
+    """
+    run = search.best
+    end = min(run.seconds, search.deadline)
+    plan = run.plan._replace(script=Script.of(run.trace, end), until=end)
+    if not search.is_about_safety or _may_require_progress(experiment, plan):
+        return False
+    return any(
+        search.fails(_ending_at(plan._replace(faults=faults), end))
+        for faults in _replayable_faults(run)
+    )
 
 
 def _may_require_progress(experiment: Experiment, plan: Plan) -> bool:
@@ -263,7 +315,8 @@ def _ending_at(plan: Plan, end: float) -> Plan:
         return plan._replace(faults=faults, until=min(end, plan.until or end))
     end = min(end, plan.script.seconds)
     requests = [request for request in plan.script.requests if request.time < end]
-    return plan._replace(faults=faults, script=Script(requests, end))
+    until = None if plan.until is None else end
+    return plan._replace(faults=faults, script=Script(requests, end), until=until)
 
 
 def _reduced(
@@ -348,6 +401,21 @@ def _omit_requests(search: Candidates) -> None:
         requests = [request for request in current_requests() if request[0] == client]
         _Reducer(search).fails_without_requests(requests)
     omit_most(current_requests(), _Reducer(search).fails_without_requests)
+
+
+def _omit_requests_from_script(search: Candidates) -> None:
+    """Omit requests from a plan that has no timetable to keep in step with them."""
+    plan = search.plan
+    script = plan.script
+    assert script is not None
+
+    def fails_without(omitted: list[int]) -> bool:
+        positions = sorted(set(range(len(script.requests))) - set(omitted))
+        requests = [script.requests[position] for position in positions]
+        candidate = plan._replace(script=Script(requests, script.seconds))
+        return search.fails(_ending_at(candidate, search.deadline))
+
+    omit_most(range(len(script.requests)), fails_without)
 
 
 def _omit_deliveries_outside_the_past(search: Candidates) -> None:

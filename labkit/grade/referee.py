@@ -36,7 +36,8 @@ from labkit.grade.sandbox import Sandbox, SandboxError
 # After a part with more events than this, its garbage is collected. Otherwise it would count
 # towards the next part's memory.
 COLLECT_AFTER_EVENTS = 3_000
-SHRINKING_RUNS = 12  # the maximum number of strict runs spent on shrinking a failure
+# How many events shrinking a failure may simulate. In a strict run each costs ten times as much.
+STRICT_SHRINKING_BUDGET = 8_000
 # How many more strict runs replace a broken search, as a multiple of `Adversary.strict_runs`.
 EXTRA_RUNS_FACTOR = 4
 # How many events the search may simulate for each second of `Exercise.budget`. A reference answer
@@ -174,7 +175,7 @@ class Referee:
             self._child = self._load_child()
         child = self._child
         judge = self.exercise.judge(
-            builder(child), shrinking=SHRINKING_RUNS, reported_causes=self._reported_causes
+            builder(child), shrinking=STRICT_SHRINKING_BUDGET, reported_causes=self._reported_causes
         )
         try:
             with redirect_stderr(io.StringIO()):  # A cluster prints the errors of its nodes.

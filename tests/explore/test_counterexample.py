@@ -67,11 +67,11 @@ def leaderless_at_the_end(trace):
 def test_messages_are_not_withheld_from_a_function_that_requires_progress():
     experiment = Experiment(Forgetful, elect, [election_safety])
     run = next(run for seed in range(300) if (run := experiment.run(Plan(seed))).violation)
-    plan = counterexample_of(experiment, run, model=experiment.model, runs=3).run.plan
+    plan = counterexample_of(experiment, run, model=experiment.model, shrinking=2_000).run.plan
     assert plan.withholds
 
     demanding = replace(experiment, rules=[election_safety, leaderless_at_the_end])
-    assert not counterexample_of(demanding, run, model=demanding.model, runs=3).run.plan.withholds
+    assert not counterexample_of(demanding, run, model=demanding.model, shrinking=2_000).run.plan.withholds
 
     # The run ends early, so what a rule expects of its end is not checked.
     finished = Rule("Finished", "The run is complete.")

@@ -73,7 +73,7 @@ def length(run):
 
 def test_removing_any_fault_or_delivery_from_a_shrunk_run_makes_it_pass():
     run = first_failing_run()
-    shrunk = shrink(ELECTION, run, model=ELECTION.model, runs=2_000)
+    shrunk = shrink(ELECTION, run, model=ELECTION.model, budget=1_000_000)
     assert shrunk.is_complete
     assert length(shrunk.run) <= 14 < length(run)
 
@@ -89,15 +89,15 @@ def test_removing_any_fault_or_delivery_from_a_shrunk_run_makes_it_pass():
 
 def test_shrinking_stops_at_its_limit_and_keeps_the_best():
     run = first_failing_run()
-    shrunk = shrink(ELECTION, run, model=ELECTION.model, runs=10)
-    assert not shrunk.is_complete and shrunk.runs == 10
+    shrunk = shrink(ELECTION, run, model=ELECTION.model, budget=3_000)
+    assert not shrunk.is_complete and 3_000 <= shrunk.spent < 3_100 + len(run.trace)
     assert shrunk.run.violation.cause == run.violation.cause
     assert len(shrunk.run.faults) < len(run.faults)
 
 
 def test_the_same_run_is_shrunk_to_the_same_plan():
     run = first_failing_run()
-    one, other = (shrink(ELECTION, run, model=ELECTION.model, runs=20) for _ in range(2))
+    one, other = (shrink(ELECTION, run, model=ELECTION.model, budget=6_000) for _ in range(2))
     assert one.run.plan == other.run.plan
 
 
@@ -149,6 +149,6 @@ def test_faults_injected_by_the_scenario_are_shrunk_too():
 
     experiment = Experiment(Forgetful, stormy, [election_safety])
     run = first_failing_run(experiment)
-    plan = shrink(experiment, run, model=experiment.model, runs=40).run.plan
+    plan = shrink(experiment, run, model=experiment.model, budget=40_000).run.plan
     assert len(plan.faults) < 4
     assert experiment.run(plan).violation.cause == run.violation.cause

@@ -219,8 +219,8 @@ def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
         program = Program([*given, ("solution", str(source))], [cell for cell, _ in given])
         with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
             child.load()
-            far = suite.only(part).evaluate(builder(child), [seed], shrinking=4)
-        near = suite.only(part).evaluate(suite.build(source), [seed], shrinking=4)
+            far = suite.only(part).evaluate(builder(child), [seed], shrinking=4_000)
+        near = suite.only(part).evaluate(suite.build(source), [seed], shrinking=4_000)
         assert told(far) == told(near)
         for mine, theirs in zip(near.parts, far.parts, strict=True):
             assert (mine.counterexample and mine.counterexample.picture["events"]) == (

@@ -29,7 +29,7 @@ def test_naming_a_leader_without_an_election_earns_no_points(body):
 
 def test_a_counterexample_stays_within_the_model_and_exports_a_regression_test():
     wrong = BULLY.wrong("waits-for-ever-after-an-answer")
-    (part,) = BULLY.judge(wrong, range(10), {"during"}, shrinking=40).parts
+    (part,) = BULLY.judge(wrong, range(10), {"during"}, shrinking=40_000).parts
     assert {fault.action for fault in part.counterexample.faults} <= {"crash", "link"}
     assert any(fault.action == "crash" for fault in part.counterexample.faults)
     with pytest.raises(AssertionError, match=re.escape(part.counterexample.violation.message)):

@@ -34,7 +34,7 @@ class Detector(Node):
 '''
 
 
-def judge_part(source, part, seeds=3, shrinking=1):
+def judge_part(source, part, seeds=3, shrinking=1_000):
     (result,) = DETECTOR.judge(source, range(seeds), {part}, shrinking=shrinking).parts
     return result
 
@@ -70,14 +70,14 @@ def test_long_fixed_timeout_loses_points():
 )
 def test_trivial_detector_scores_zero(start, diagnosis):
     source = f"class Detector(Node):\n    def start(self):\n        {start}\n"
-    result = DETECTOR.judge(source, range(1), shrinking=1)
+    result = DETECTOR.judge(source, range(1), shrinking=1_000)
     assert result.score == 0
     assert result.parts[0].cause[1] == diagnosis
 
 
 def test_exported_test_reproduces_the_violation():
     mutant = DETECTOR.wrong("asks-nobody-else")
-    counterexample = judge_part(mutant, "link", seeds=1, shrinking=20).counterexample
+    counterexample = judge_part(mutant, "link", seeds=1, shrinking=20_000).counterexample
     with pytest.raises(AssertionError) as raised:
         exec(counterexample.test, DETECTOR.namespace(mutant))
     assert counterexample.violation.message in str(raised.value)

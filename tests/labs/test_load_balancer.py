@@ -15,7 +15,7 @@ TWO_CHOICES = """def choose(self, msg, without=None):
     def choose_by_name(self, msg, without=None):"""
 
 
-def judged(source, part, seeds=1, shrinking=2):
+def judged(source, part, seeds=1, shrinking=2_000):
     return BALANCER.judge(source, range(seeds), [part], shrinking=shrinking).parts[0]
 
 
@@ -32,7 +32,7 @@ def test_two_random_choices_score_higher_than_round_robin_on_tail_latency():
 
 
 def test_an_exported_test_reproduces_the_violation():
-    counterexample = judged(BALANCER.wrong("no-bound"), "sticky", shrinking=4).counterexample
+    counterexample = judged(BALANCER.wrong("no-bound"), "sticky", shrinking=4_000).counterexample
     with pytest.raises(AssertionError) as raised:
         exec(counterexample.test, BALANCER.namespace(BALANCER.wrong("no-bound")))
     assert counterexample.violation.message in str(raised.value)

@@ -10,7 +10,7 @@ from tests.harness.suites import COURSE, lab_suite
 RPC = lab_suite("rpc")
 
 
-def judge_part(program, part, seeds=4, shrinking=4):
+def judge_part(program, part, seeds=4, shrinking=4_000):
     return RPC.judge(program, range(seeds), [part], shrinking=shrinking).parts[0]
 
 
@@ -24,7 +24,7 @@ def test_retries_part_does_not_require_deduplication():
 )
 def test_exported_test_reproduces_the_violation(name):
     counterexample = judge_part(
-        RPC.wrong(name), next(iter(RPC.mutants[name].loses)), shrinking=20
+        RPC.wrong(name), next(iter(RPC.mutants[name].loses)), shrinking=20_000
     ).counterexample
     with pytest.raises(AssertionError) as raised:
         exec(counterexample.test, RPC.namespace(RPC.wrong(name)))
@@ -54,14 +54,14 @@ def test_a_server_may_inherit_all_of_its_methods():
 )
 def test_the_reference_passes_the_shrunk_run_of_a_part_without_a_client(name, part):
     exec(
-        judge_part(RPC.wrong(name), part, seeds=1, shrinking=60).counterexample.test,
+        judge_part(RPC.wrong(name), part, seeds=1, shrinking=60_000).counterexample.test,
         RPC.namespace(RPC.solution),
     )
 
 
 def test_failure_is_shrunk_to_one_restart():
     counterexample = judge_part(
-        RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=60
+        RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=60_000
     ).counterexample
     assert [fault.action for fault in counterexample.faults] == ["restart"]
     assert len(counterexample.steps) < counterexample.original_length
@@ -89,7 +89,7 @@ def test_results_are_deterministic():
 def test_missing_reply_is_diagnosed_with_a_short_run(name):
     """The shrunk run is fair: the reference answer passes it, despite its lost messages."""
     mistake = RPC.wrong(name)
-    result = judge_part(mistake, "retries", shrinking=60)
+    result = judge_part(mistake, "retries", shrinking=60_000)
     assert RPC.mutants[name].is_expected("retries", result.cause)
     assert any("is lost" in step.text for step in result.counterexample.steps)
     assert len(result.counterexample.steps) <= 8
