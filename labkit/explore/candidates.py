@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import NamedTuple, TypeVar
 
 from labkit.check.invariants import Violation
+from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.explore.causes import is_overdue
 from labkit.explore.experiment import Experiment, Plan, Run
@@ -20,6 +21,9 @@ Item = TypeVar("Item")
 GRACE_PERIOD = 0.3
 # Building a cluster and a plan takes about as long as simulating this many events.
 EVENTS_PER_SETUP = 100
+# Writing this many items of a collection to a disk counts as one event. A log that is saved whole
+# in each step makes a run slow without giving it more events.
+ITEMS_PER_EVENT = 20
 # A pass is abandoned when it has spent this share of the budget since its last gain. Delta
 # debugging gains most at first, so the next pass is then the better use of what is left.
 PATIENCE_SHARE = 0.15
@@ -63,7 +67,7 @@ class Candidates:
 
     Attributes:
         best: The latest failing run. It may have been stopped soon after its violation.
-        spent: How many events have been simulated, with `EVENTS_PER_SETUP` for each run.
+        spent: How much of the budget has been used.
         is_about_safety: Whether a step violates a safety property. If not, the violation shows
             only when time has passed, or at the end.
     """
@@ -184,11 +188,20 @@ class Candidates:
             run = self.experiment.run(plan)
         except LabkitError:
             # The scenario or a rule relies on something that was omitted. The trace is gone, so
-            # its length is estimated.
-            self.spent += len(self.best.trace)
+            # its cost is estimated.
+            self.spent += _work(self.best.trace)
             return None
-        self.spent += len(run.trace)
+        self.spent += _work(run.trace)
         return run
+
+
+def _work(trace: Trace) -> int:
+    """Return what it took to make a run, in events."""
+    item_count = 0
+    for write in trace.select("disk"):
+        collections = [value for value in write.data.values() if isinstance(value, list | dict)]
+        item_count += sum(map(len, collections))
+    return len(trace) + item_count // ITEMS_PER_EVENT
 
 
 def _most_delays_of_a_message(run: Run) -> int:

@@ -50,8 +50,8 @@ Interval = tuple[float, float]
 Pass = Callable[[Candidates], None]
 
 # How many events shrinking may simulate by default. An event of the course's protocols takes 10 to
-# 80 microseconds with its checks, so a report is ready within a few seconds.
-SHRINKING_BUDGET = 70_000
+# 60 microseconds with its checks, so a report is ready within a few seconds.
+SHRINKING_BUDGET = 50_000
 # Virtual seconds that a message takes if its delay does not matter: about the default latency.
 USUAL_DELAY = 0.01
 # Reports show times to the millisecond, so nothing is gained by a finer cut.

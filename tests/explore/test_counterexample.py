@@ -71,7 +71,9 @@ def test_messages_are_not_withheld_from_a_function_that_requires_progress():
     assert plan.withholds
 
     demanding = replace(experiment, rules=[election_safety, leaderless_at_the_end])
-    assert not counterexample_of(demanding, run, model=demanding.model, shrinking=2_000).run.plan.withholds
+    assert not counterexample_of(
+        demanding, run, model=demanding.model, shrinking=2_000
+    ).run.plan.withholds
 
     # The run ends early, so what a rule expects of its end is not checked.
     finished = Rule("Finished", "The run is complete.")

@@ -195,7 +195,7 @@ def shrunk(case):
     """Return the first failing run of a case, and its counterexample."""
     experiment, _ = CASES[case]
     run = next(run for seed in range(300) if (run := experiment.run(Plan(seed))).violation)
-    return run, counterexample_of(experiment, run, model=experiment.model, shrinking=70_000)
+    return run, counterexample_of(experiment, run, model=experiment.model, shrinking=50_000)
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -256,7 +256,7 @@ def test_requests_are_omitted_only_if_the_model_allows_any():
     assert counterexample.run.plan.script is None and counterexample.schedule is not None
 
     model = replace(experiment.model, any_requests=True)
-    script = counterexample_of(experiment, run, model=model, shrinking=70_000).run.plan.script
+    script = counterexample_of(experiment, run, model=model, shrinking=50_000).run.plan.script
     assert [request.message for request in script.requests] == [Acquire(), Acquire()]
 
 
@@ -265,6 +265,6 @@ def test_the_least_downtime_is_kept_when_messages_are_omitted():
     model = SystemModel(1, (crashes,), asynchronous=True, any_requests=True)
     experiment = replace(CASES["lock"][0], model=model)
     run = next(run for seed in range(300) if (run := experiment.run(Plan(seed))).violation)
-    trace = counterexample_of(experiment, run, model=model, shrinking=70_000).trace
+    trace = counterexample_of(experiment, run, model=model, shrinking=50_000).trace
     crash, restart = list(trace.select("crash", "start"))[1:]
     assert restart.time - crash.time >= 0.05 - 1e-9

@@ -106,7 +106,7 @@ def test_the_measured_cost_of_direct_mail_matches_the_calculation() -> None:
 @pytest.mark.slow
 def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
     suite = lab_suite("gossip")
-    (result,) = suite.judge(suite.wrong("waits-for-a-peer"), [0], ["fast"], shrinking=70_000).parts
+    (result,) = suite.judge(suite.wrong("waits-for-a-peer"), [0], ["fast"], shrinking=50_000).parts
     assert (
         result.counterexample
         and list(result.counterexample.picture["events"]["kind"]).count("link") == 2

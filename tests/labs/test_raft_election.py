@@ -109,7 +109,7 @@ def test_check_takes_the_class_from_the_notebook():
 
 def test_ignored_heartbeat_is_diagnosed_with_a_short_run():
     (part,) = RAFT.judge(
-        RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["memory"], shrinking=60_000
+        RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["memory"], shrinking=50_000
     ).parts
     assert part.cause == ("Stable leader", "ignores-heartbeat")
     assert part.counterexample.violation.hint not in part.message, (

@@ -54,14 +54,14 @@ def test_a_server_may_inherit_all_of_its_methods():
 )
 def test_the_reference_passes_the_shrunk_run_of_a_part_without_a_client(name, part):
     exec(
-        judge_part(RPC.wrong(name), part, seeds=1, shrinking=60_000).counterexample.test,
+        judge_part(RPC.wrong(name), part, seeds=1, shrinking=50_000).counterexample.test,
         RPC.namespace(RPC.solution),
     )
 
 
 def test_failure_is_shrunk_to_one_restart():
     counterexample = judge_part(
-        RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=60_000
+        RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=50_000
     ).counterexample
     assert [fault.action for fault in counterexample.faults] == ["restart"]
     assert len(counterexample.steps) < counterexample.original_length
@@ -89,7 +89,7 @@ def test_results_are_deterministic():
 def test_missing_reply_is_diagnosed_with_a_short_run(name):
     """The shrunk run is fair: the reference answer passes it, despite its lost messages."""
     mistake = RPC.wrong(name)
-    result = judge_part(mistake, "retries", shrinking=60_000)
+    result = judge_part(mistake, "retries", shrinking=50_000)
     assert RPC.mutants[name].is_expected("retries", result.cause)
     assert any("is lost" in step.text for step in result.counterexample.steps)
     assert len(result.counterexample.steps) <= 8

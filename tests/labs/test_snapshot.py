@@ -29,7 +29,7 @@ class Bank(Branch):
 
 def test_a_shrunk_counterexample_keeps_the_channels_fifo():
     naive = BANK.wrong("naive-records-the-branches-only")
-    (part,) = BANK.judge(naive, range(4), {"channels"}, shrinking=60_000).parts
+    (part,) = BANK.judge(naive, range(4), {"channels"}, shrinking=50_000).parts
     counterexample = part.counterexample
     assert part.cause == ("Channel states", "lost")
     assert len(counterexample.steps) < counterexample.original_length

@@ -42,7 +42,7 @@ def test_other_parts_pass_before_compare_is_written():
 
 def test_failure_is_shrunk_and_reproducible():
     forgetful = CHAT.wrong("forgets-what-waits")
-    (part,) = CHAT.judge(forgetful, range(6), {"restart"}, shrinking=60_000).parts
+    (part,) = CHAT.judge(forgetful, range(6), {"restart"}, shrinking=50_000).parts
     counterexample = part.counterexample
     assert sum(fault.action == "restart" for fault in counterexample.faults) == 1, (
         "shrunk to the restart that matters"
