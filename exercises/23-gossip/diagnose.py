@@ -64,6 +64,7 @@ class Knowledge:
         self.certain: dict[str, Certain] = defaultdict(Certain)  # node -> what it must know
         self.certain_at: dict[Call, Certain] = {}  # request -> what its replica had to know then
         self.last_read: dict[str, Call] = {}  # node -> the last read that it answered
+        self.last_reply: Call | None = None  # a valid reply that has not been learnt from yet
         self.last_update = 0.0  # when an update last reached its replica
 
     def track_step(self, past: Past, step: Step) -> None:
@@ -88,8 +89,12 @@ class Knowledge:
             if update.call.node == node and update.observed is None:
                 update.observed = self.possible[node]
 
-    def learn(self, call: Call) -> None:
-        """Record what a valid reply proves."""
+    def learn_from_last_reply(self) -> None:
+        """Record what the last reply proves, unless that has been done."""
+        call = self.last_reply
+        if call is None:
+            return
+        self.last_reply = None
         assert call.reply is not None
         possible_bits = self.possible_for(call)
         certain_before = self.certain_at[call]

@@ -74,6 +74,7 @@ def _track_crash(past: Past, event: Event) -> None:
 
 @valid_replies.on_request()
 def _track_request(past: Past, call: Call) -> None:
+    past.memory.learn_from_last_reply()
     past.memory.certain_at[call] = past.memory.certain[call.node]
 
 
@@ -86,6 +87,10 @@ def _is_set_of_ints(value: object) -> bool:
 @valid_replies.on_reply()
 def _check_reply(past: Past, call: Call) -> Violation | None:
     assert call.reply is not None
+    # This reply counts only from the next request or reply on, because the diagnoses of all rules
+    # need what was known before it.
+    past.memory.learn_from_last_reply()
+    past.memory.last_reply = call
     expected_kind = f"{call.kind}Ok"
     is_read = call.kind == "Read"
     if call.reply["$"] == expected_kind and (not is_read or _is_set_of_ints(call.reply["value"])):
@@ -157,7 +162,6 @@ def _check_convergence(past: Past, call: Call) -> Violation | None:
             return finding
         seen_bits = certain.seen & knowledge.possible_for(call)
         knowledge.certain[call.node] = Certain(seen_bits, certain.removed)
-    knowledge.learn(call)  # last, because the diagnoses of all rules need what was known before
     return None
 
 
