@@ -274,7 +274,10 @@ function functionAround(lines, number) {
  * @param {number} count Only this many events are searched.
  * @returns {number} The event's seq, or -1 if there is none.
  */
-export function lastChange(trace, { node, attribute, key = null }, count) {
+export function lastChange(trace, { node, attribute: fullName, key = null }, count) {
+  // The trace has removed the prefix of the part as which a node is drawn.
+  const part = trace.drawn[node]?.part;
+  const attribute = part ? fullName?.replace(`${part}.`, "") : fullName;
   let lastSeq = -1;
   let lastItemSeq = -1;
   let previousItem;

@@ -224,7 +224,7 @@ function functionListing({ source, first, last, ran }, raisingLine) {
       html("code", { style }, code),
     );
   });
-  return html("div", {}, html("h4", {}, source.label), rows);
+  return html("div", {}, html("h2", {}, source.label), rows);
 }
 
 /**
@@ -232,7 +232,7 @@ function functionListing({ source, first, last, ran }, raisingLine) {
  * @param {Child[]} rows Without any, there is no section.
  */
 function section(heading, rows) {
-  return rows.length > 0 && [html("h4", {}, heading), rows.map((row) => html("div", {}, row))];
+  return rows.length > 0 && [html("h2", {}, heading), rows.map((row) => html("div", {}, row))];
 }
 
 /** @param {string} text */
