@@ -20,8 +20,8 @@ from typing import Any
 from labkit.catalog import CourseError, Lab, cells
 from labkit.course.definitions import Cell, Definitions, FunctionOrClass, Statement, statements
 from labkit.course.given import given_messages, given_source
+from labkit.tracing import GIVEN_LABEL
 
-GIVEN_LABEL = "the given code"  # the label of a program's first cell
 FUTURE_IMPORT = "from __future__ import annotations"
 # Matches a gap in a lab's stub that the learner has not filled: in a function, a list or a string.
 PLACEHOLDER = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")

@@ -80,7 +80,7 @@ def describe(event: Event, trace: Trace | None = None) -> str:
         settings = _settings_text(event.data)
         return _SETTINGS_TEMPLATES[kind].format(node=event.node, settings=settings)
     if kind in ("deliver", "drop", "wait", "retime"):
-        return _describe_message_in_transit(event, _message_text(event, trace))
+        return describe_in_transit(event, _message_text(event, trace))
     if kind == "partition":
         return f"partition: {sides(event.data)}"
     if kind == "link":
@@ -90,7 +90,8 @@ def describe(event: Event, trace: Trace | None = None) -> str:
     return _describe_node_event(event)
 
 
-def _describe_message_in_transit(event: Event, message: str) -> str:
+def describe_in_transit(event: Event, message: str) -> str:
+    """Describe a "deliver", "drop", "wait" or "retime" event, given the text of its message."""
     if event.kind == "deliver":
         return f"{event.node} receives {message} from {event.peer}"
 

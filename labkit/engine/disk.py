@@ -129,8 +129,7 @@ class Disk(MutableMapping[Any, Any]):
         if self._part_prefixes and isinstance(key, str) and key.startswith(self._part_prefixes):
             raise LabkitError(f"disk[{key!r}] belongs to a part of this node: choose another key")
         if self._process.alive:
-            stored_key = _with_prefix(key, self._prefix) if self._prefix else key
-            self._process.world.store(self._process, stored_key, value, deleted)
+            self._process.world.store(self._process, stored_key(self, key), value, deleted)
             if self.autosync:
                 self.sync()
 
@@ -190,6 +189,18 @@ def split_off_part(disk: Disk, name: str) -> Disk:
     part_disk = open_disk(disk._process, part_data, broken_keys)
     part_disk._prefix = disk._prefix + prefix
     return part_disk
+
+
+def stored_key(disk: Disk, key: Any) -> Any:
+    """Return the key under which the machine stores a key of this disk."""
+    return _with_prefix(key, disk._prefix) if disk._prefix else key
+
+
+def stored_items(disk: Disk) -> dict[Any, Any]:
+    """Return the values of a disk by `stored_key`. They are not copies, so do not change them."""
+    if not disk._prefix:
+        return disk._data.copy()
+    return {stored_key(disk, key): value for key, value in disk._data.items()}
 
 
 def _with_prefix(key: Any, prefix: str) -> Any:

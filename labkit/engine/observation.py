@@ -77,3 +77,13 @@ def process_factory(observer: Observer | None) -> Callable[..., Process]:
     if observer is None:
         return Process
     return partial(ObservedProcess, observer)
+
+
+def first_seq_of_step(trace: Trace, kind: NodeStepKind) -> int:
+    """Return the sequence number at which the step that is just beginning starts in the trace."""
+    if kind == "wakeup":
+        return len(trace)  # No event announces a wakeup.
+    seq = len(trace) - 1
+    while trace[seq].kind == "damage":  # A disk can rot between the "start" event and the boot.
+        seq -= 1
+    return seq

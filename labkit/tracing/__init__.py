@@ -4,6 +4,9 @@ A search never traces. Once it has a failing run, that run is made again under o
 result is a `Recording`. Reports, the replay's debugger and `debug` all read that recording.
 """
 
+from labkit.tracing.finder import StepFinder
+from labkit.tracing.plain import recording_of
+from labkit.tracing.recorder import Recorder
 from labkit.tracing.recording import (
     Change,
     Line,
@@ -13,5 +16,22 @@ from labkit.tracing.recording import (
     Sent,
     Source,
 )
+from labkit.tracing.sources import GIVEN_LABEL, is_program_code, label_of
+from labkit.tracing.step_list import detailed_events
 
-__all__ = ["Change", "Line", "Read", "RecordedStep", "Recording", "Sent", "Source"]
+__all__ = [
+    "GIVEN_LABEL",
+    "Change",
+    "Line",
+    "Read",
+    "RecordedStep",
+    "Recorder",
+    "Recording",
+    "Sent",
+    "Source",
+    "StepFinder",
+    "detailed_events",
+    "is_program_code",
+    "label_of",
+    "recording_of",
+]

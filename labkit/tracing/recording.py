@@ -6,6 +6,7 @@ Steps are numbered from 1, in the order in which they happened. A report, the re
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from typing import Literal
 
 import msgspec
@@ -47,13 +48,17 @@ class Change(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     Attributes:
         name: The value as the program would write it: "self.log[3]" or "self.disk['term']".
         attribute: The node's attribute that holds it, such as "log". It is "disk" for the disk.
-        before: The old value, or None if there was none.
+        key: The text of the key, index or element of that attribute that leads to the value, if
+            the change is not one of the whole attribute.
+        before: The old value, or None if there was none. For a boot, it is the value before the
+            crash.
         after: The new value, or None if it was deleted.
         previous: The step that had last changed it, if any.
     """
 
     name: str
     attribute: str
+    key: str | None = None
     before: str | None = None
     after: str | None = None
     previous: int | None = None
@@ -129,6 +134,11 @@ class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
     error: str = ""
     needs: dict[int, int] = {}
 
+    def need(self, earlier: int | None, distance: int = 1) -> None:
+        """Add a dependence on an earlier step, unless that is None or there is a closer one."""
+        if earlier is not None and earlier < self.number:
+            self.needs[earlier] = min(distance, self.needs.get(earlier, distance))
+
 
 class Recording(msgspec.Struct, kw_only=True, omit_defaults=True):
     """The steps of one run.
@@ -142,3 +152,17 @@ class Recording(msgspec.Struct, kw_only=True, omit_defaults=True):
     steps: list[RecordedStep]
     sources: list[Source] = []
     notices: list[str] = []
+
+    def step_at(self, seq: int) -> RecordedStep | None:
+        """Return the step that an event belongs to, or else the last step before it, if any.
+
+        A message can be lost, or the node can crash, in the middle of a step. That event is a step
+        of its own, which comes next.
+        """
+        index = bisect_right(self.steps, seq, key=lambda step: step.first_seq) - 1
+        if index < 0:
+            return None
+        latest_step = self.steps[index]
+        while index > 0 and self.steps[index].kind == "fault" and self.steps[index].end_seq <= seq:
+            index -= 1
+        return self.steps[index] if seq < self.steps[index].end_seq else latest_step

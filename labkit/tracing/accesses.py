@@ -1,0 +1,122 @@
+"""Finds, in the source, which values each line refers to.
+
+Python reports the lines that run, but not what they read. So expressions such as `self.log[i].term`
+are found in the syntax tree, and followed through the node's state when their line runs.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import Literal, NamedTuple
+
+# How an expression uses the value at its end. "size" is `len(value)`.
+Use = Literal["whole", "size", "nothing"]
+
+# Methods of dicts, sets and lists that read only the item that their first argument names.
+_KEYED_METHODS = frozenset({"get", "setdefault", "pop"})
+# Methods that only write. What they do does not depend on what was there.
+_WRITING_METHODS = frozenset(
+    {"add", "discard", "append", "appendleft", "extend", "update", "clear", "sync"}
+)
+_COMPREHENSIONS = (ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
+_UNKNOWN_KEY = ast.Slice()  # No key can be evaluated from a slice.
+
+
+class Hop(NamedTuple):
+    """One `.name`, `[key]` or `key in` of an expression.
+
+    Attributes:
+        key: The attribute's name, or the expression of the key.
+        is_membership: Whether it is a test with `in`.
+    """
+
+    key: str | ast.expr
+    is_membership: bool = False
+
+
+class Access(NamedTuple):
+    """An expression that starts at a variable.
+
+    Attributes:
+        variable: The variable's name.
+        hops: The attributes and keys that follow it.
+        use: What is read of the value that they lead to.
+        is_method_call: Whether a method of that value is called.
+    """
+
+    variable: str
+    hops: tuple[Hop, ...]
+    use: Use
+    is_method_call: bool = False
+
+
+@lru_cache(maxsize=64)
+def accesses_by_line(source: str) -> dict[int, list[Access]]:
+    """Return the accesses of each line of some code, from left to right."""
+    try:
+        tree = ast.parse(source)
+    except (SyntaxError, ValueError):  # The file has been edited since it was imported.
+        return {}
+    parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
+    variables = [
+        node
+        for node in ast.walk(tree)
+        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load)
+    ]
+    variables.sort(key=lambda variable: (variable.lineno, variable.col_offset))
+
+    accesses: dict[int, list[Access]] = {}
+    for variable in variables:
+        line = variable.lineno
+        inner_names: set[str] = set()  # These have no value yet when the line begins.
+        for ancestor in _ancestors(variable, parents):
+            if isinstance(ancestor, _COMPREHENSIONS):
+                line = ancestor.lineno  # Its own lines are not traced.
+                for clause in ancestor.generators:
+                    inner_names |= _names_in(clause.target)
+            elif isinstance(ancestor, ast.Lambda):
+                inner_names |= {argument.arg for argument in ancestor.args.args}
+        if variable.id not in inner_names:
+            accesses.setdefault(line, []).append(_access(variable, parents, inner_names))
+    return accesses
+
+
+def _ancestors(node: ast.AST, parents: dict[ast.AST, ast.AST]) -> Iterator[ast.AST]:
+    while not isinstance(node, ast.stmt) and node in parents:
+        node = parents[node]
+        yield node
+
+
+def _names_in(expression: ast.expr) -> set[str]:
+    return {node.id for node in ast.walk(expression) if isinstance(node, ast.Name)}
+
+
+def _access(variable: ast.Name, parents: dict[ast.AST, ast.AST], inner_names: set[str]) -> Access:
+    def key_hop(key: ast.expr, is_membership: bool = False) -> Hop:
+        is_known = inner_names.isdisjoint(_names_in(key))
+        return Hop(key if is_known else _UNKNOWN_KEY, is_membership)
+
+    hops: list[Hop] = []
+    end: ast.Name | ast.Attribute | ast.Subscript = variable
+    outer = parents[end]
+    while isinstance(outer, ast.Attribute | ast.Subscript) and outer.value is end:
+        hops.append(Hop(outer.attr) if isinstance(outer, ast.Attribute) else key_hop(outer.slice))
+        end = outer
+        outer = parents[end]
+
+    match outer:
+        case ast.Call(func=ast.Attribute(attr=method), args=arguments) if outer.func is end:
+            hops.pop()
+            if method in _KEYED_METHODS and arguments:
+                return Access(variable.id, (*hops, key_hop(arguments[0])), "whole")
+            use: Use = "nothing" if method in _WRITING_METHODS else "whole"
+            return Access(variable.id, tuple(hops), use, is_method_call=True)
+        case ast.Call(func=ast.Name(id="len")):
+            return Access(variable.id, tuple(hops), "size")
+        case ast.Compare(ops=[ast.In() | ast.NotIn()], left=key) if key is not end:
+            return Access(variable.id, (*hops, key_hop(key, is_membership=True)), "whole")
+    if isinstance(end.ctx, ast.Store | ast.Del) and not isinstance(outer, ast.AugAssign):
+        return Access(variable.id, tuple(hops[:-1]), "nothing")
+    return Access(variable.id, tuple(hops), "whole")

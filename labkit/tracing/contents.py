@@ -1,0 +1,207 @@
+"""Looks into the program's values without running any of the program's code.
+
+A method such as `__eq__`, `__hash__`, `__iter__` or `__repr__` may have side effects, which would
+change the run. So containers are read through their built-in base classes, and objects through
+their `__dict__` and slots.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import deque
+from collections.abc import Iterator
+from contextlib import suppress
+from enum import Enum
+from functools import lru_cache
+from types import FunctionType, MemberDescriptorType, SimpleNamespace
+from typing import Any, Literal
+
+import msgspec
+
+from labkit.engine.futures import Later
+from labkit.engine.timers import Timer
+from labkit.message import Message
+from labkit.node import Node
+
+Shape = Literal["mapping", "sequence", "set", "object"]
+
+ATOMS = frozenset({type(None), bool, int, float, str, bytes})
+MISSING: Any = object()  # stands for the value of a key that a container does not have
+
+# Values that differ only below this depth count as different. That also ends every cycle.
+_MAX_COMPARED_DEPTH = 8
+_SHAPES_BY_BASE: dict[type, Shape] = {
+    dict: "mapping",
+    list: "sequence",
+    tuple: "sequence",
+    deque: "sequence",
+    set: "set",
+    frozenset: "set",
+}
+
+
+class ByIdentity:
+    """Stands in for a key whose hash or equality the program defines."""
+
+    __slots__ = ("key",)
+
+    def __init__(self, key: Any):
+        self.key = key
+
+    def __hash__(self) -> int:
+        return id(self.key)
+
+    def __eq__(self, other: object) -> bool:
+        return type(other) is ByIdentity and other.key is self.key
+
+
+@lru_cache(maxsize=1024)
+def base_of(kind: type) -> Any:
+    """Return the built-in container class from which a class derives, or None."""
+    return next((base for base in _SHAPES_BY_BASE if issubclass(kind, base)), None)
+
+
+@lru_cache(maxsize=1024)
+def shape_of(kind: type) -> Shape | None:
+    """Return how the values of a class hold other values, or None if they are not looked into."""
+    if base := base_of(kind):
+        return _SHAPES_BY_BASE[base]
+    if kind is SimpleNamespace or kind is Later or issubclass(kind, Message):
+        return "object"
+    if issubclass(kind, Node | Enum | type | BaseException | int | float | str):
+        return None
+    module = str(kind.__module__)
+    if module.partition(".")[0] in sys.stdlib_module_names or module.startswith("labkit.engine."):
+        return None
+    return "object"
+
+
+@lru_cache(maxsize=1024)
+def _is_frozen(kind: type) -> bool:
+    if issubclass(kind, msgspec.Struct):
+        return kind.__struct_config__.frozen
+    dataclass_options = getattr(kind, "__dataclass_params__", None)
+    return issubclass(kind, tuple | frozenset) or getattr(dataclass_options, "frozen", False)
+
+
+def is_mutable(value: Any) -> bool:
+    """Return whether a value can change in place, so that it must be examined after every step."""
+    kind: type = type(value)
+    # A log may hold thousands of messages, and programs treat them as constants.
+    if shape_of(kind) is None or issubclass(kind, Message):
+        return False
+    return not _is_frozen(kind) or any(map(is_mutable, items_of(value).values()))
+
+
+@lru_cache(maxsize=1024)
+def _slots(kind: type) -> dict[str, MemberDescriptorType]:
+    slots = {
+        name: member
+        for base in reversed(kind.__mro__)
+        for name, member in vars(base).items()
+        if type(member) is MemberDescriptorType and not name.startswith("__")
+    }
+    if issubclass(kind, msgspec.Struct):  # Python sorts slots by name.
+        return {name: slots[name] for name in kind.__struct_fields__}
+    return slots
+
+
+def attributes_of(value: Any) -> dict[str, Any]:
+    """Return what an object stores. The caller must not change the result."""
+    kind: type = type(value)
+    stored = object.__getattribute__(value, "__dict__") if kind.__dictoffset__ else {}
+    if issubclass(kind, Node) or not _slots(kind):  # A node's slots belong to the engine.
+        return stored
+    attributes = dict(stored)
+    for name, slot in _slots(kind).items():
+        with suppress(AttributeError):  # The slot is empty.
+            attributes[name] = slot.__get__(value)
+    return attributes
+
+
+def elements_of(container: Any) -> Iterator[Any]:
+    """Iterate over a sequence, a set, or the keys of a mapping."""
+    return base_of(type(container)).__iter__(container)  # type: ignore[no-any-return]
+
+
+def size_of(container: Any) -> int:
+    """Return the number of items in a container, or of attributes in an object."""
+    base = base_of(type(container))
+    if base is None:
+        return len(attributes_of(container))
+    return base.__len__(container)  # type: ignore[no-any-return]
+
+
+def flatten(container: Any) -> list[Any]:
+    """List a container's keys and values. While these stay identical, it has not changed."""
+    base = base_of(type(container))
+    if base is None:
+        container = attributes_of(container)
+    elif base is not dict:
+        return list(base.__iter__(container))
+    return [*dict.keys(container), *dict.values(container)]
+
+
+def items_of(container: Any) -> dict[Any, Any]:
+    """Return a container's items by key, index or attribute. Each element of a set maps to True."""
+    shape = shape_of(type(container))
+    if shape == "sequence":
+        return dict(enumerate(elements_of(container)))
+    if shape not in ("mapping", "set"):
+        return dict(attributes_of(container))
+
+    keys = list(elements_of(container))
+    if not ATOMS.issuperset(map(type, keys)):
+        keys = [key if is_plain_key(key) else ByIdentity(key) for key in keys]
+    if shape == "set":
+        return dict.fromkeys(keys, True)
+    return dict(zip(keys, dict.values(container), strict=True))
+
+
+def item_of(container: Any, key: Any) -> Any:
+    """Return `items_of(container)[key]` or MISSING, for a plain key."""
+    base = base_of(type(container))
+    if base is None:
+        return attributes_of(container).get(key, MISSING)
+    if base is dict:
+        return dict.get(container, key, MISSING)
+    if base is set or base is frozenset:
+        return True if base.__contains__(container, key) else MISSING
+    if type(key) is int and -size_of(container) <= key < size_of(container):
+        return base.__getitem__(container, key)
+    return MISSING
+
+
+def is_plain_key(value: Any) -> bool:
+    """Return whether a value can be hashed and compared without running the program's code."""
+    kind: type = type(value)
+    if kind in ATOMS:
+        return True
+    if issubclass(kind, Enum):
+        return kind.__hash__ is Enum.__hash__ or type(kind.__hash__) is not FunctionType
+    if FunctionType in (type(kind.__hash__), type(kind.__eq__)):
+        return False
+    if issubclass(kind, tuple | frozenset):
+        return all(map(is_plain_key, elements_of(value)))
+    return issubclass(kind, Message) and all(map(is_plain_key, attributes_of(value).values()))
+
+
+def is_same(old: Any, new: Any, depth: int = 0) -> bool:
+    """Return whether replacing one value by another is no change."""
+    if old is new:
+        return True
+    kind: type = type(old)
+    if kind is not type(new) or depth > _MAX_COMPARED_DEPTH:
+        return False
+    if kind in ATOMS:
+        return bool(old == new)
+    if kind is Timer:  # Replacing a timer is the usual way to restart it.
+        return bool(old.name == new.name)
+    if shape_of(kind) is None:
+        return False
+
+    old_items = items_of(old)
+    new_items = items_of(new)
+    if old_items.keys() != new_items.keys():
+        return False
+    return all(is_same(item, new_items[key], depth + 1) for key, item in old_items.items())

@@ -1,0 +1,144 @@
+"""The trace function, which records the lines that run in one step and what they read."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+import traceback
+from types import CodeType, FrameType
+from typing import Any
+
+from labkit.tracing.reads import Reads
+from labkit.tracing.recording import Line, RecordedStep, Source
+from labkit.tracing.sources import TracedFile, origin_of
+
+# From Python 3.12 on, most comprehensions have no frame. Skipping theirs gives the same result.
+_COMPREHENSIONS = frozenset({"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"})
+_RESUMABLE = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
+
+
+class Files:
+    """The cells and files whose code has run.
+
+    Attributes:
+        sources: Those that are shown, in the order in which they first ran.
+    """
+
+    def __init__(self) -> None:
+        self.sources: list[Source] = []
+        self.by_name: dict[str, TracedFile | None] = {}  # None if its code is not followed
+        self._source_indices: dict[str, int] = {}
+
+    def add(self, frame: FrameType) -> TracedFile | None:
+        """Register the file of a frame, and return it if its code is followed."""
+        filename = frame.f_code.co_filename
+        origin = origin_of(frame)
+        file = None if origin == "foreign" else TracedFile(frame, origin)
+        self.by_name[filename] = file
+        if file is not None and file.source is not None:
+            self._source_indices[filename] = len(self.sources)
+            self.sources.append(file.source)
+        return file
+
+    def line(self, filename: str, number: int | None) -> Line | None:
+        """Return a line as a recording refers to it, or None if it is not shown."""
+        index = self._source_indices.get(filename)
+        if index is None or number is None or not 0 < number <= len(self.sources[index].lines):
+            return None
+        return Line(index, number)
+
+
+class LineTracer:
+    """Traces one step.
+
+    Args:
+        step: The step.
+        files: The files of the run, which this adds to.
+        reads: Collects what the lines read.
+        allowance: After this many executed lines, the step runs on without tracing.
+
+    Attributes:
+        executed: How many lines it has seen, repetitions included.
+        resumed: The step that last ran the first coroutine that this one resumes, if any.
+    """
+
+    def __init__(self, step: RecordedStep, files: Files, reads: Reads, allowance: int):
+        self._step = step
+        self._files = files
+        self._reads = reads
+        self._allowance = allowance
+        self._positions: dict[tuple[str, int | None], None] = {}  # an ordered set
+        self._outer_trace_function: Any = None
+        self._is_tracing = False
+        self.executed = 0
+        self.resumed: int | None = None
+
+    @property
+    def was_cut(self) -> bool:
+        """Whether the step has exceeded its allowance."""
+        return self.executed > self._allowance
+
+    def start(self) -> None:
+        """Begin to trace."""
+        self._outer_trace_function = sys.gettrace()
+        self._is_tracing = True
+        sys.settrace(self._on_call)
+
+    def stop(self) -> None:
+        """Restore the previous trace function, such as a debugger's."""
+        self._is_tracing = False
+        sys.settrace(self._outer_trace_function)
+
+    def lines(self, error: BaseException | None) -> tuple[Line, ...]:
+        """Return the lines that ran. The one that raised the `error` is the last."""
+        lines = [self._files.line(*position) for position in self._positions]
+        if error is not None:
+            frames = traceback.walk_tb(error.__traceback__)
+            stack = [self._files.line(frame.f_code.co_filename, number) for frame, number in frames]
+            if raising_line := next(filter(None, reversed(stack)), None):
+                lines = [*(line for line in lines if line != raising_line), raising_line]
+        return tuple(filter(None, lines))
+
+    def _on_call(self, frame: FrameType, event: str, argument: Any) -> Any:
+        code: CodeType = frame.f_code
+        try:
+            file = self._files.by_name[code.co_filename]
+        except KeyError:
+            file = self._files.add(frame)
+        if file is None or code.co_name in _COMPREHENSIONS:
+            return None
+
+        # A suspended frame keeps its trace function, which tells in which step it last ran.
+        earlier_tracer = getattr(frame.f_trace, "__self__", None)
+        if code.co_flags & _RESUMABLE and type(earlier_tracer) is LineTracer:
+            self._resume(frame, earlier_tracer)
+        return self._on_line
+
+    def _resume(self, frame: FrameType, earlier_tracer: LineTracer) -> None:
+        if earlier_tracer is self:
+            return
+        self._step.need(earlier_tracer._step.number)
+        if self.resumed is None:
+            self.resumed = earlier_tracer._step.number
+        # Python does not report the line with the `await` again, although it runs on.
+        self._positions[frame.f_code.co_filename, frame.f_lineno] = None
+
+    def _on_line(self, frame: FrameType, event: str, argument: Any) -> Any:
+        if event != "line" or not self._is_tracing:
+            return None  # Python then keeps the frame's trace function.
+        self.executed += 1
+        if self.executed > self._allowance:
+            self._is_tracing = False
+            sys.settrace(None)
+            return None
+
+        filename = frame.f_code.co_filename
+        number = frame.f_lineno
+        self._positions[filename, number] = None
+        file = self._files.by_name[filename]
+        assert file is not None
+        if accesses := file.accesses.get(number):
+            variables = frame.f_locals
+            for access in accesses:
+                self._reads.follow(access, variables)
+        return None

@@ -1,0 +1,78 @@
+"""`Memory`: the attributes and the disk of one machine, through all its boots."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labkit.engine.disk import stored_items
+from labkit.engine.process import Process
+from labkit.tracing.places import Place
+from labkit.tracing.scan import Scan
+
+
+class Memory:
+    """What is known about the state of one machine, as it was after its last step.
+
+    Attributes:
+        process: The process that took that step.
+        disk: The place of the whole disk. A part's keys have its prefix, as in the trace.
+        losses: For each attribute that the last boot did not restore, the steps that a reader of
+            it depends on: the crash, and those whose writes were lost.
+        boot: The number of that boot, if it was observed.
+    """
+
+    def __init__(self, process: Process):
+        self.process = process
+        self.disk = Place("self.disk", "disk", "mapping", creator=None)
+        self.losses: dict[str, list[int]] = {}
+        self.boot: int | None = None
+        self._roots: dict[str, Place] = {}  # of the node and its parts, by path
+        self._places: dict[int, Place] = {}
+        self.scan(step=None)
+
+    def place_of(self, value: Any) -> Place | None:
+        """Return the place of a container that was part of the state before the current step."""
+        return self._places.get(id(value))
+
+    def disk_contents(self) -> dict[Any, Any]:
+        """Return what the node and its parts would read from their disks now."""
+        contents = stored_items(self.process.disk)
+        for part in self.process.parts.values():
+            contents |= stored_items(part.disk)
+        return contents
+
+    def scan(self, step: int | None) -> Scan:
+        """Find the changes of memory and disk since the last scan, and attribute them to a step."""
+        scan = Scan(step)
+        scan.visit(self._root("", step), self.process.node)
+        for path, part in self.process.parts.items():
+            scan.visit(self._root(path, step), part.node)
+        scan.visit(self.disk, self.disk_contents())
+        self._places = scan.places
+        return scan
+
+    def scan_disk(self, step: int | None, contents: dict[Any, Any]) -> Scan:
+        """Attribute to a step that the disk has other contents than the node last saw."""
+        scan = Scan(step)
+        scan.visit(self.disk, contents)
+        return scan
+
+    def scan_boot(self, boot: int, crash: int | None) -> Scan:
+        """Scan after a boot. Its changes are those against the memory before the crash."""
+        scan = self.scan(boot)
+        self.boot = boot
+        self.losses = {}
+        for change in scan.changes:
+            if crash is not None and change.attribute != "disk" and change.previous is not None:
+                self.losses.setdefault(change.attribute, [crash]).append(change.previous)
+        for root in self._roots.values():
+            root.credit_all(boot)
+        return scan
+
+    def _root(self, path: str, step: int | None) -> Place:
+        if path not in self._roots:
+            root = Place(f"self.{path}" if path else "self", path, "object", creator=None)
+            if step is not None:  # A new part starts empty, so that its attributes are changes.
+                root.flat = []
+            self._roots[path] = root
+        return self._roots[path]

@@ -1,0 +1,216 @@
+"""`Recorder`: observes one cluster, and makes the `Recording` of its run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from labkit.cluster import Cluster
+from labkit.engine.loop import VirtualLoop
+from labkit.engine.observation import NodeStepKind, first_seq_of_step
+from labkit.engine.process import Process
+from labkit.engine.trace import Trace
+from labkit.engine.values import plain
+from labkit.tracing.lines import Files, LineTracer
+from labkit.tracing.memory import Memory
+from labkit.tracing.output import MAX_PRINTED_PER_STEP, Output
+from labkit.tracing.reads import ITEM_DISTANCE, Reads
+from labkit.tracing.recording import RecordedStep, Recording
+from labkit.tracing.scan import Scan
+from labkit.tracing.step_list import MAX_DETAILED_EVENTS, StepList
+
+# Tracing a line takes a few microseconds. A step may run many lines while the run's reserve lasts,
+# and after that still enough for an ordinary handler. So the last steps are always traced.
+MAX_LINES_PER_STEP = 10_000
+LINE_RESERVE = 500_000
+MIN_LINES_PER_STEP = 200
+# Nobody reads more of one step.
+MAX_READS_PER_STEP = 60
+MAX_CHANGES_PER_STEP = 100
+
+# The watchdog limits the processor time at one virtual instant. A traced run gets a multiple of
+# that limit, and a generous allowance for examining each event at that instant.
+_CPU_LIMIT_FACTOR = 4
+_CPU_SECONDS_PER_EVENT = 0.002
+
+
+class _TracedStep(NamedTuple):
+    """The step that is running, and what collects its details."""
+
+    step: RecordedStep
+    tracer: LineTracer
+    reads: Reads
+
+
+class Recorder:
+    r"""Records what the program's code does in each step of one run.
+
+    Args:
+        detailed: The events whose steps are traced. By default these are the first
+            `MAX_DETAILED_EVENTS`. Other steps are listed without details.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> from labkit.tracing import Recorder
+        >>> class Greeter(Node):
+        ...     def start(self):
+        ...         self._greetings = 1
+        ...         print("hello from", self.id)
+        >>> cluster = Cluster(Greeter, size=1)
+        >>> recorder = Recorder()
+        >>> with recorder.watch(cluster):
+        ...     cluster.run(1.0)
+        >>> (step,) = recorder.recording().steps
+        >>> step.printed, step.changes[0].name
+        ('hello from n1\n', 'self._greetings')
+    """
+
+    def __init__(self, detailed: range = range(MAX_DETAILED_EVENTS)):
+        self._detailed = detailed
+        self._output = Output()
+        self._files = Files()
+        self._memories: dict[str, Memory] = {}
+        self._interrupted_steps: dict[str, RecordedStep] = {}  # by node, until its next boot
+        self._traced: _TracedStep | None = None
+        self._line_reserve = LINE_RESERVE
+        self._untraced_cpu_limit: float | None = None
+        self._instant: float | None = None  # the virtual time of the last step
+        self._cluster_trace: Trace | None = None
+        self.begin_run(Trace())
+
+    @contextmanager
+    def watch(self, cluster: Cluster) -> Iterator[None]:
+        """Observe a cluster that has not started, and capture all output in this context."""
+        self._cluster_trace = cluster.trace
+        cluster.observe(self)
+        with self._output.capturing():
+            yield
+
+    def recording(self) -> Recording:
+        """Return the recording. Call this once the run is over."""
+        steps = self._steps.finish()
+        if self._output.was_cut:
+            self._notice(f"A step's output is cut off after {MAX_PRINTED_PER_STEP:,} characters.")
+        return Recording(
+            steps=steps, sources=self._files.sources, notices=list(self._steps.notices)
+        )
+
+    # --- the `Observer` interface
+
+    def begin_run(self, trace: Trace) -> None:
+        """Implement `Observer`."""
+        self._trace = trace
+        self._steps = StepList(trace, self._detailed)
+
+    def begin_step(self, process: Process, kind: NodeStepKind) -> None:
+        """Implement `Observer`."""
+        self._extend_cpu_limit(process.loop, event_count=1)
+        first_seq = first_seq_of_step(self._trace, kind)
+        # Under a schedule each node has a time of its own, and the trace has that of the run.
+        time = self._trace.now if self._trace is not self._cluster_trace else process.loop.now
+        step = self._steps.begin(process.id, kind, first_seq, time)
+        if first_seq not in self._detailed:
+            return
+
+        if process.id not in self._memories:
+            self._memories[process.id] = Memory(process)
+        memory = self._memories[process.id]
+        if memory.process is not process:
+            self._recover_disk(memory, process, step)
+        reads = Reads(step, memory)
+        allowance = max(MIN_LINES_PER_STEP, min(MAX_LINES_PER_STEP, self._line_reserve))
+        tracer = LineTracer(step, self._files, reads, allowance)
+        self._traced = _TracedStep(step, tracer, reads)
+        self._output.begin()
+        tracer.start()
+
+    def end_step(self, process: Process, error: BaseException | None) -> None:
+        """Implement `Observer`."""
+        traced = self._traced
+        self._traced = None
+        if traced is None:
+            self._steps.end(len(self._trace))
+            return
+
+        traced.tracer.stop()
+        self._extend_cpu_limit(process.loop, len(self._trace) - traced.step.first_seq)
+        self._steps.end(len(self._trace))
+        traced.step.printed = self._output.end()
+        self._add_lines(traced, error)
+        self._add_changes(traced.step)
+        if not process.alive:
+            self._interrupted_steps[process.id] = traced.step
+
+    # --- the details of a step
+
+    def _add_lines(self, traced: _TracedStep, error: BaseException | None) -> None:
+        step, tracer, reads = traced
+        step.lines = tracer.lines(error)
+        if step.kind == "wakeup":
+            step.cause = tracer.resumed
+        self._line_reserve -= max(0, tracer.executed - MIN_LINES_PER_STEP)
+        if tracer.was_cut:
+            self._notice("A step that runs very many lines shows only the first of them.")
+
+        step.reads = tuple(reads.found.values())[:MAX_READS_PER_STEP]
+        if len(reads.found) > MAX_READS_PER_STEP:
+            self._notice(f"Only a step's first {MAX_READS_PER_STEP} reads are listed.")
+        reads.found.clear()  # A suspended coroutine keeps the tracer, and so this, alive.
+
+    def _add_changes(self, step: RecordedStep) -> None:
+        memory = self._memories[step.node]
+        if step.kind != "boot":
+            self._credit(step, memory.scan(step.number))
+            return
+        self._credit(
+            step, memory.scan_boot(step.number, self._steps.last_fault("crash", step.node))
+        )
+        for lost_steps in memory.losses.values():
+            for lost_step in lost_steps:
+                step.need(lost_step, ITEM_DISTANCE)
+
+    def _recover_disk(self, memory: Memory, process: Process, boot: RecordedStep) -> None:
+        """Before a boot, find the steps that left the disk other than the node last saw it."""
+        last_seen = memory.disk_contents()
+        memory.process = process
+        recovered = memory.disk_contents()
+
+        # A node that crashes within a write never sees that the write has become durable.
+        if interrupted := self._interrupted_steps.pop(process.id, None):
+            events = self._trace[interrupted.first_seq : interrupted.end_seq]
+            written = {key for event in events if event.kind == "disk" for key in event.data}
+            for key, value in recovered.items():
+                if not written.isdisjoint(plain({key: None})):
+                    last_seen[key] = value
+            self._credit(interrupted, memory.scan_disk(interrupted.number, last_seen))
+
+        # Rot is found during the boot. Any other loss or damage comes with an earlier fault.
+        faults = [self._steps.last_fault(kind, process.id) for kind in ("crash", "damage")]
+        has_rotted = len(self._trace) > boot.first_seq + 1
+        number = boot.number if has_rotted else max(filter(None, faults), default=boot.number)
+        culprit = self._steps.steps[number - 1]
+        scan = memory.scan_disk(number, recovered)
+        self._credit(culprit, scan)
+        for change in scan.changes:
+            culprit.need(change.previous)
+
+    def _credit(self, step: RecordedStep, scan: Scan) -> None:
+        changes = (*step.changes, *scan.changes)
+        step.changes = changes[:MAX_CHANGES_PER_STEP]
+        if len(changes) > MAX_CHANGES_PER_STEP:
+            self._notice(f"Only a step's first {MAX_CHANGES_PER_STEP} changes are listed.")
+        for attribute in sorted(scan.skipped):
+            self._notice(f"self.{attribute} is too large, so changes within it may be missing.")
+
+    def _notice(self, sentence: str) -> None:
+        self._steps.notices[sentence] = None
+
+    def _extend_cpu_limit(self, loop: VirtualLoop, event_count: int) -> None:
+        """Keep the watchdog from mistaking the cost of tracing for an endless loop."""
+        if self._untraced_cpu_limit is None:
+            self._untraced_cpu_limit = loop.step_cpu_limit
+        if loop.now != self._instant:
+            self._instant = loop.now
+            loop.step_cpu_limit = self._untraced_cpu_limit * _CPU_LIMIT_FACTOR
+        loop.step_cpu_limit += _CPU_SECONDS_PER_EVENT * event_count

@@ -1,0 +1,117 @@
+"""Decides which code is the program's, whether it may be shown, and what a reader calls it."""
+
+from __future__ import annotations
+
+import linecache
+import os
+import sys
+from collections.abc import Mapping
+from pathlib import PurePath
+from types import FrameType
+from typing import Any, Literal
+
+from labkit.node import Node
+from labkit.tracing.accesses import Access, accesses_by_line
+from labkit.tracing.recording import Source
+
+GIVEN_LABEL = "the given code"  # the file name under which a lab's given code is compiled
+
+# "hidden" code is followed for what it reads, but its lines are never shown: the nodes of a lab's
+# checks, and reference answers. "foreign" code is not followed at all.
+Origin = Literal["own", "given", "hidden", "foreign"]
+
+_STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
+_PACKAGE_FOLDERS = frozenset({"site-packages", "dist-packages"})
+
+
+class TracedFile:
+    """A cell or file whose code is followed.
+
+    Attributes:
+        source: What a recording shows of it, or None if it is hidden.
+        accesses: The expressions of each line.
+    """
+
+    def __init__(self, frame: FrameType, origin: Origin):
+        filename = frame.f_code.co_filename
+        lines = linecache.getlines(filename, frame.f_globals)
+        self.accesses: dict[int, list[Access]] = accesses_by_line("".join(lines))
+        self.source: Source | None = None
+        if origin != "hidden":
+            self.source = Source(
+                label=_source_label(filename, frame.f_globals),
+                lines=tuple(line.rstrip("\r\n") for line in lines),
+                is_given=origin == "given",
+            )
+
+
+def is_program_code(frame: FrameType) -> bool:
+    """Return whether a frame runs code that the learner wrote or was given."""
+    return origin_of(frame) in ("own", "given")
+
+
+def origin_of(frame: FrameType) -> Origin:
+    """Return whose code a frame runs."""
+    filename = frame.f_code.co_filename
+    module = _module_name(filename, frame.f_globals)
+    if module.partition(".")[0] == "labkit":
+        return _origin_in_labkit(module)
+    is_installed = not _PACKAGE_FOLDERS.isdisjoint(PurePath(filename).parts)
+    if filename.startswith(_STANDARD_LIBRARY) and not is_installed:
+        return "foreign"
+    if is_installed and not _defines_nodes(frame.f_globals):
+        return "foreign"
+    # Generated code has no source. Nor has the reference code of a unit's step, on purpose.
+    if not linecache.getlines(filename, frame.f_globals):
+        return "foreign"
+    return "given" if filename == GIVEN_LABEL else "own"
+
+
+def _module_name(filename: str, namespace: Mapping[str, Any]) -> str:
+    """Return the name of the module that was imported from a file, or "" for a cell."""
+    if namespace.get("__file__") != filename:
+        return ""
+    return str(namespace.get("__name__"))
+
+
+def _origin_in_labkit(module: str) -> Origin:
+    match module.split(".")[1:]:
+        case ["protocols", *_] | ["labs", _, "given"]:
+            return "given"
+        case ["units", _, name] if name != "steps":
+            return "given"
+        case ["labs" | "units" | "authoring", *_]:
+            return "hidden"
+        case _:
+            return "foreign"
+
+
+def _defines_nodes(namespace: Mapping[str, Any]) -> bool:
+    """Return whether an installed module is a program, and not a library that one uses."""
+    classes = [value for value in namespace.values() if issubclass(type(value), type)]
+    return any(
+        issubclass(kind, Node) and kind.__module__ == namespace["__name__"] for kind in classes
+    )
+
+
+def label_of(filename: str) -> str:
+    """Return what a reader calls some code: "In [3]" for a cell, and a short path for a file."""
+    # IPython compiles a cell under a name such as /tmp/ipykernel_7/123.py, and knows its number.
+    shell = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)()
+    cell_numbers = getattr(getattr(shell, "compile", None), "_filename_map", {})
+    if filename in cell_numbers:
+        return f"In [{cell_numbers[filename]}]"
+    path = PurePath(filename)
+    if not path.is_absolute():
+        return filename
+    # The whole path would tell a reader of the saved notebook about its author's computer.
+    if path.is_relative_to(os.getcwd()):
+        return path.relative_to(os.getcwd()).as_posix()
+    return f"{path.parent.name}/{path.name}"
+
+
+def _source_label(filename: str, namespace: Mapping[str, Any]) -> str:
+    module = _module_name(filename, namespace)
+    if module.startswith("labkit.protocols."):
+        return module
+    return label_of(filename)

@@ -1,0 +1,298 @@
+"""Numbers the steps of a run, and links them by the trace's messages, timers and faults."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from itertools import islice
+from typing import Any
+
+from labkit.check.steps import kind_of
+from labkit.engine.descriptions import describe, describe_in_transit
+from labkit.engine.observation import NodeStepKind
+from labkit.engine.state import Event
+from labkit.engine.trace import Trace
+from labkit.tracing.contents import is_same
+from labkit.tracing.recording import RecordedStep, Sent, StepKind
+from labkit.tracing.texts import text_of
+
+# Tracing this many events takes a few seconds. Most failing runs have a few thousand.
+MAX_DETAILED_EVENTS = 30_000
+# What follows a violation can matter too, such as the retries of a request that is never answered.
+_DETAILED_EVENTS_AFTER_FOCUS = MAX_DETAILED_EVENTS // 4
+# Enough for a broadcast in any cluster that can be drawn. An endless loop sends far more.
+MAX_SENT_PER_STEP = 100
+# The trace does not say which message a duplicate copies. It is sought among this many recent ones.
+_MAX_DUPLICATE_SEARCH = 2_000
+_MAX_ERROR_LENGTH = 1_000
+
+_EFFECTS = frozenset({"send", "set", "cancel", "disk", "state", "note", "error"})
+_FAULTS_OF_MESSAGES = frozenset({"drop", "duplicate", "corrupt", "retime"})
+
+
+def detailed_events(event_count: int, focus: int | None = None) -> range:
+    """Return the events that a recording describes in full: those near `focus`, or the last."""
+    end = event_count
+    if focus is not None:
+        end = min(event_count, max(focus + _DETAILED_EVENTS_AFTER_FOCUS, MAX_DETAILED_EVENTS))
+    # A wakeup after the last event counts as part of the end.
+    return range(max(0, end - MAX_DETAILED_EVENTS), end + 1)
+
+
+@dataclass(slots=True, kw_only=True)
+class _Message:
+    """A message that was sent. Its duplicates share this record."""
+
+    data: Any
+    text: str
+    link: tuple[str | None, str | None]
+    sender_step: int
+    received: int | None = None
+    dropped: str = ""
+
+
+class StepList:
+    """Builds the steps of a run while its trace is read, from front to back.
+
+    The caller says where the steps of nodes begin. Those of clients and faults are in the trace.
+
+    Args:
+        trace: The trace, which may still grow.
+        detailed: The events whose steps get the texts of their messages.
+
+    Attributes:
+        steps: The steps so far.
+        notices: What has been left out so far, as an ordered set.
+    """
+
+    def __init__(self, trace: Trace, detailed: range):
+        self._trace = trace
+        self._detailed = detailed
+        self.steps: list[RecordedStep] = []
+        self.notices: dict[str, None] = {}
+        self._unread_seq = 0
+        self._running_step: RecordedStep | None = None  # between `begin` and `end`
+        self._last_steps: dict[str | None, RecordedStep] = {}  # of each node and client
+        self._messages: dict[int | None, _Message] = {}  # by id
+        self._corrupted_texts: dict[int | None, str] = {}  # by id
+        self._sent: dict[int, list[_Message]] = {}  # by step
+        self._timer_setters: dict[tuple[str | None, int | None], int] = {}
+        self._requests: dict[str | None, int] = {}  # each client's latest
+        self._message_faults: dict[int | None, int] = {}  # the latest fault of a message, by id
+        self._faults: dict[tuple[str, str | None, str | None], int] = {}  # by kind, node and peer
+
+    def begin(self, node: str, kind: NodeStepKind, first_seq: int, time: float) -> RecordedStep:
+        """Add a step of a node. Unless it is a wakeup, its first event must be in the trace."""
+        self._read_until(first_seq)
+        step = self._add(kind, node, time, first_seq, "wakes up")
+        self._running_step = step
+        self._last_steps[node] = step
+        return step
+
+    def end(self, end_seq: int) -> None:
+        """Read the events of the step that has begun."""
+        self._read_until(end_seq)
+        self._running_step = None
+
+    def finish(self) -> list[RecordedStep]:
+        """Read the rest of the trace, and return the steps with the fates of their messages."""
+        self._read_until(len(self._trace))
+        for number, messages in self._sent.items():
+            self.steps[number - 1].sent = tuple(map(_as_sent, messages))
+
+        detailed_steps = [step for step in self.steps if step.first_seq in self._detailed]
+        if detailed_steps and len(detailed_steps) < len(self.steps):
+            notice = (
+                f"The run is long, so only steps {detailed_steps[0].number:,} to "
+                f"{detailed_steps[-1].number:,} of {len(self.steps):,} have details."
+            )
+            self.notices[notice] = None
+        return self.steps
+
+    def last_fault(self, kind: str, node: str | None = None, peer: str | None = None) -> int | None:
+        """Return the latest fault so far whose event has this kind, node and peer."""
+        return self._faults.get((kind, node, peer))
+
+    def _add(self, kind: StepKind, node: str, time: float, seq: int, text: str) -> RecordedStep:
+        step = RecordedStep(
+            number=len(self.steps) + 1,
+            kind=kind,
+            node=node,
+            time=time,
+            first_seq=seq,
+            end_seq=seq,
+            text=text,
+        )
+        self.steps.append(step)
+        return step
+
+    def _add_for(self, event: Event, kind: StepKind, text: str) -> RecordedStep:
+        step = self._add(kind, event.node or "network", event.time, event.seq, text)
+        step.end_seq = event.seq + 1
+        return step
+
+    def _read_until(self, end_seq: int) -> None:
+        if end_seq <= self._unread_seq:
+            return
+        for event in self._trace[self._unread_seq : end_seq]:
+            if event.kind in _EFFECTS:
+                self._read_effect(event)
+            elif event.kind in ("start", "deliver", "timer"):
+                self._read_trigger(event)
+            elif event.kind in ("invoke", "ok", "info"):
+                self._read_client_event(event)
+            elif event.kind in _FAULTS_OF_MESSAGES:
+                self._read_message_fault(event)
+            elif event.kind != "wait":
+                self._read_fault(event)
+        self._unread_seq = end_seq
+
+    def _read_trigger(self, event: Event) -> None:
+        step = self._running_step
+        if step is None:  # A reply has reached a client.
+            step = self._add_for(event, "client", "")
+            self._last_steps[event.node] = step
+        step.end_seq = event.seq + 1
+
+        if event.kind == "deliver":
+            self._read_delivery(event, step)
+        elif event.kind == "timer":
+            step.text = f"timer {event.data} fires"
+            _set_cause(step, self._timer_setters.get((event.node, event.id)))
+        else:
+            step.text = _without_subject(describe(event), event)
+            step.need(self.last_fault("crash", event.node))
+
+    def _read_delivery(self, event: Event, step: RecordedStep) -> None:
+        message = self._messages.get(event.id)
+        step.text = f"receives {self._message_text(event)} from {event.peer}"
+        step.need(self._message_faults.get(event.id))
+        if message is None:
+            return
+        _set_cause(step, message.sender_step)
+        if message.received is None:
+            message.received = step.number
+        else:
+            step.text += " again"
+
+    def _read_effect(self, event: Event) -> None:
+        # An effect can come after its step: a slow disk holds back the node's messages and state.
+        step = self._last_steps.get(event.node)
+        if step is None:
+            return
+        follows_directly = step.end_seq == event.seq and step.time == event.time
+        if step is self._running_step or follows_directly:
+            step.end_seq = event.seq + 1
+
+        if event.kind == "send":
+            self._read_send(event, step)
+        elif event.kind == "error":
+            step.error = str(event.data["error"])[:_MAX_ERROR_LENGTH]
+        # A periodic timer is set again after its step, but its cause remains the step that made it.
+        elif event.kind == "set" and step is self._running_step:
+            self._timer_setters[event.node, event.id] = step.number
+
+    def _read_send(self, event: Event, step: RecordedStep) -> None:
+        is_detailed = step.first_seq in self._detailed
+        sent = self._sent.setdefault(step.number, []) if is_detailed else None
+        if sent is not None and len(sent) >= MAX_SENT_PER_STEP:
+            self.notices[f"Only a step's first {MAX_SENT_PER_STEP} messages are listed."] = None
+            sent = None
+
+        message = _Message(
+            data=event.data,
+            text=kind_of(event.data) if sent is None else text_of(event.data),
+            link=(event.node, event.peer),
+            sender_step=step.number,
+        )
+        self._messages[event.id] = message
+        if sent is not None:
+            sent.append(message)
+
+    def _read_client_event(self, event: Event) -> None:
+        step = self._last_steps.get(event.node)
+        request = self._requests.get(event.node)
+        if event.kind == "ok" and step is not None and step.end_seq == event.seq:
+            step.end_seq += 1  # It is one step with the arrival of the reply.
+            step.text = f"receives the reply {text_of(event.data)} from {event.peer}"
+            step.need(request)
+            return
+
+        step = self._add_for(event, "client", _without_subject(describe(event), event))
+        self._last_steps[event.node] = step
+        if event.kind == "invoke":
+            step.text = f"asks {event.peer}: {text_of(event.data)}"
+            self._requests[event.node] = step.number
+        else:
+            _set_cause(step, request)
+
+    def _read_message_fault(self, event: Event) -> None:
+        if event.kind == "duplicate" and (original := self._original_of(event)):
+            self._messages[event.id] = original
+        if event.kind in ("duplicate", "corrupt"):
+            step = self._add_for(event, "fault", describe(event))
+        else:
+            text = describe_in_transit(event, self._message_text(event))
+            step = self._add_for(event, "fault", text)
+        step.node = "network"
+        self._message_faults[event.id] = step.number
+
+        message = self._messages.get(event.id)
+        if message is None:
+            return
+        _set_cause(step, message.sender_step)
+        if event.kind == "drop":
+            message.dropped = event.data
+            step.need(self._reason_for_loss(event))
+        elif event.kind == "corrupt":
+            self._corrupted_texts[event.id] = text_of(event.data)
+
+    def _original_of(self, duplicate: Event) -> _Message | None:
+        for message in islice(reversed(self._messages.values()), _MAX_DUPLICATE_SEARCH):
+            is_on_link = message.link == (duplicate.node, duplicate.peer)
+            if is_on_link and is_same(message.data, duplicate.data):
+                return message
+        return None
+
+    def _reason_for_loss(self, drop: Event) -> int | None:
+        """Return the earlier fault because of which a message was lost, if there is one."""
+        if drop.data == "down":
+            return self.last_fault("crash", drop.node)
+        if drop.data == "partition":
+            return self.last_fault("partition")
+        if drop.data == "cut":
+            return self.last_fault("link", drop.peer, drop.node)
+        return None
+
+    def _read_fault(self, event: Event) -> None:
+        step = self._add_for(event, "fault", _without_subject(describe(event), event))
+        self._faults[event.kind, event.node, event.peer] = step.number
+        running_step = self._running_step
+        if event.kind == "crash" and running_step is not None and running_step.node == event.node:
+            if running_step.error:
+                _set_cause(step, running_step.number)
+            else:
+                step.text += f" in the middle of step {running_step.number}"
+                step.need(running_step.number)
+
+    def _message_text(self, event: Event) -> str:
+        if event.id in self._corrupted_texts:
+            return self._corrupted_texts[event.id]
+        message = self._messages.get(event.id)
+        return "a message" if message is None else message.text
+
+
+def _set_cause(step: RecordedStep, cause: int | None) -> None:
+    step.cause = cause
+    step.need(cause)
+
+
+def _without_subject(sentence: str, event: Event) -> str:
+    return sentence.removeprefix(f"{event.node} ").removeprefix(f"{event.node}'s ")
+
+
+def _as_sent(message: _Message) -> Sent:
+    _, receiver = message.link
+    dropped = message.dropped if message.received is None else ""
+    return Sent(
+        text=message.text, receiver=str(receiver), received=message.received, dropped=dropped
+    )
