@@ -14,6 +14,9 @@ from typing import Literal, NamedTuple
 # How an expression uses the value at its end. "size" is `len(value)`.
 Use = Literal["whole", "size", "nothing"]
 
+# A line's number, and whether the code is in a lambda, which runs in its own frame at another time.
+Position = tuple[int, bool]
+
 # Methods of dicts, sets and lists that read only the item that their first argument names.
 _KEYED_METHODS = frozenset({"get", "setdefault", "pop"})
 # Methods that only write. What they do does not depend on what was there.
@@ -53,7 +56,7 @@ class Access(NamedTuple):
 
 
 @lru_cache(maxsize=64)
-def accesses_by_line(source: str) -> dict[int, list[Access]]:
+def accesses_by_line(source: str) -> dict[Position, list[Access]]:
     """Return the accesses of each line of some code, from left to right."""
     try:
         tree = ast.parse(source)
@@ -67,19 +70,22 @@ def accesses_by_line(source: str) -> dict[int, list[Access]]:
     ]
     variables.sort(key=lambda variable: (variable.lineno, variable.col_offset))
 
-    accesses: dict[int, list[Access]] = {}
+    accesses: dict[Position, list[Access]] = {}
     for variable in variables:
         line = variable.lineno
+        is_in_lambda = False
         inner_names: set[str] = set()  # These have no value yet when the line begins.
         for ancestor in _ancestors(variable, parents):
+            if isinstance(ancestor, ast.Lambda):
+                is_in_lambda = True
+                break
             if isinstance(ancestor, _COMPREHENSIONS):
                 line = ancestor.lineno  # Its own lines are not traced.
                 for clause in ancestor.generators:
                     inner_names |= _names_in(clause.target)
-            elif isinstance(ancestor, ast.Lambda):
-                inner_names |= {argument.arg for argument in ancestor.args.args}
         if variable.id not in inner_names:
-            accesses.setdefault(line, []).append(_access(variable, parents, inner_names))
+            access = _access(variable, parents, inner_names)
+            accesses.setdefault((line, is_in_lambda), []).append(access)
     return accesses
 
 

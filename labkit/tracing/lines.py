@@ -137,7 +137,7 @@ class LineTracer:
         self._positions[filename, number] = None
         file = self._files.by_name[filename]
         assert file is not None
-        if accesses := file.accesses.get(number):
+        if accesses := file.accesses.get((number, frame.f_code.co_name == "<lambda>")):
             variables = frame.f_locals
             for access in accesses:
                 self._reads.follow(access, variables)

@@ -115,7 +115,9 @@ class Place:
             self.parent.credit(self.key, step)
 
     def credit_all(self, step: int) -> None:
-        """Make a step the writer of everything in the container."""
+        """Make a step the writer of everything in the container, if that is followed."""
+        if self.flat is None:
+            return
         self.creator = step
         self.writers = {}
         self.shifter = None

@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Any, Literal
 
 from labkit.node import Node
-from labkit.tracing.accesses import Access, accesses_by_line
+from labkit.tracing.accesses import accesses_by_line
 from labkit.tracing.recording import Source
 
 GIVEN_LABEL = "the given code"  # the file name under which a lab's given code is compiled
@@ -35,7 +35,7 @@ class TracedFile:
     def __init__(self, frame: FrameType, origin: Origin):
         filename = frame.f_code.co_filename
         lines = linecache.getlines(filename, frame.f_globals)
-        self.accesses: dict[int, list[Access]] = accesses_by_line("".join(lines))
+        self.accesses = accesses_by_line("".join(lines))
         self.source: Source | None = None
         if origin != "hidden":
             self.source = Source(

@@ -1,0 +1,205 @@
+"""The lines, output, messages and causes of steps, and their numbers."""
+
+import logging
+import sys
+
+import pytest
+
+from labkit import Cluster, Fault, Message, Node, on
+from labkit.explore import Choice, Experiment, Plan, Schedule, SystemModel, experiment
+from labkit.explore.recorded import record
+from labkit.tracing import Recorder, StepFinder, recording_of
+from tests.tracing.recording import Ping, changes_of, code_of, in_steps, record_run
+
+
+class Pong(Message):
+    pass
+
+
+class Caller(Node):
+    async def start(self):
+        if self.id == "n1":
+            await self.sleep(1.0)
+            await self.sleep(1.0)
+            await self.call("n2", Ping(1), timeout=1.0)
+            self.is_done = True
+
+    @on(Ping)
+    def ping(self, msg, sender):
+        return Pong()
+
+
+def test_a_coroutine_shows_the_lines_of_each_step_and_depends_on_its_last_one():
+    recording = record_run(Caller, size=2)
+    _, _, silent, call, request, reply = recording.steps
+    assert (silent.kind, silent.cause, silent.first_seq) == ("wakeup", 1, silent.end_seq)
+    assert call.cause == silent.number
+    assert call.sent[0].received == request.number
+    assert request.text == "receives Ping(n=1) from n1"
+    assert reply.needs == {request.number: 1, call.number: 1}
+    assert code_of(recording, reply) == [
+        'await self.call("n2", Ping(1), timeout=1.0)',
+        "self.is_done = True",
+    ]
+    assert [source.label.rpartition("/")[2] for source in recording.sources] == ["test_steps.py"]
+
+
+def test_a_lost_message_is_a_step_that_leads_to_its_sender_and_to_the_fault():
+    recording = record_run(Caller, size=2, faults=[Fault(0.5, "crash", "n2")])
+    _, _, crash, _, call, loss, timeout, failure = recording.steps
+    assert (call.sent[0].received, call.sent[0].dropped) == (None, "down")
+    assert (loss.kind, loss.needs) == ("fault", {call.number: 1, crash.number: 1})
+    assert timeout.error.startswith("TimeoutError")
+    assert failure.cause == timeout.number
+
+
+def test_a_client_has_one_step_for_its_request_and_one_for_the_reply():
+    cluster = Cluster(Caller, size=2)
+    recorder = Recorder()
+    with recorder.watch(cluster):
+        cluster.client("c1").call("n2", Ping(7))
+    *_, request, handler, reply = recorder.recording().steps
+    assert (request.kind, request.text) == ("client", "asks n2: Ping(n=7)")
+    assert handler.cause == request.number
+    assert reply.text == "receives the reply Pong() from n2"
+    assert reply.needs == {handler.number: 1, request.number: 1}
+
+
+def test_events_around_a_loss_in_mid_step_belong_to_the_step():
+    class Sender(Node):
+        def start(self):
+            self.broadcast(Ping())
+            self.has_sent = True
+
+    cluster = Cluster(Sender, size=2)
+    cluster.link(loss=1.0)
+    cluster.run(1.0)
+    recording = recording_of(cluster.trace)
+    for event in cluster.trace.select("drop", "state"):
+        expected_kind = "fault" if event.kind == "drop" else "boot"
+        assert recording.step_at(event.seq).kind == expected_kind
+
+
+def test_the_line_that_raised_comes_last():
+    def divide(self):
+        for divisor in (1, 0):
+            self.share = 1 / divisor
+            self.note("divided")
+
+    recording = record_run(in_steps(divide))
+    assert recording.steps[0].error == "ZeroDivisionError: division by zero"
+    assert code_of(recording, recording.steps[0])[-1] == "self.share = 1 / divisor"
+
+
+def test_each_step_has_its_own_output_and_endless_output_is_cut(capsys):
+    def talk(self):
+        print("out")
+        print("err", file=sys.stderr)
+        logging.getLogger("node").warning("logged")
+
+    def babble(self):
+        for _ in range(20_000):
+            print("again")
+
+    program = in_steps(babble, talk)
+    traced = Experiment(program, model=SystemModel(clusters=1))
+    recording = record(traced, traced.run(Plan(0)))
+    first, second = recording.steps
+    assert len(first.printed) < 2_100
+    assert second.printed.startswith("out\nerr\n")
+    assert second.printed.endswith("logged\n")
+    assert len(recording.notices) == 2  # for the output and for the lines
+    assert capsys.readouterr() == ("", "")
+
+
+def test_the_previous_trace_function_is_restored():
+    def outer(frame, event, argument):
+        return None
+
+    original = sys.gettrace()
+    sys.settrace(outer)
+    try:
+        record_run(Caller, size=2)
+        assert sys.gettrace() is outer
+    finally:
+        sys.settrace(original)
+
+
+def test_a_run_that_tracing_changes_has_no_recording():
+    def spy(self):
+        self.tracer = type(sys.gettrace()).__name__
+
+    traced = Experiment(in_steps(spy), model=SystemModel(clusters=1))
+    assert record(traced, traced.run(Plan(0))) is None
+
+
+def test_an_endless_loop_shows_its_lines(monkeypatch):
+    monkeypatch.setattr(experiment, "MAX_CPU_SECONDS_PER_STEP", 0.01)
+
+    def spin(self):
+        while True:
+            self.note("again")
+            sum(range(5_000))
+
+    traced = Experiment(
+        in_steps(spin),
+        model=SystemModel(clusters=1),
+        as_written=True,
+        workload=lambda s: s.wait(1.0),
+    )
+    recording = record(traced, traced.run(Plan(0)))
+    assert recording.steps[0].error.startswith("EndlessLoop")
+    assert "while True:" in code_of(recording, recording.steps[0])
+
+
+def test_only_the_chosen_steps_of_a_long_run_are_traced():
+    class Ticker(Node):
+        def start(self):
+            self.ticks = 0
+            self.every(1.0, self.tick)
+
+        def tick(self):
+            self.ticks += 1
+
+    cluster = Cluster(Ticker, size=1)
+    recorder = Recorder(range(20, 100))
+    with recorder.watch(cluster):
+        cluster.run(8.0)
+    recording = recorder.recording()
+    assert [bool(step.lines) for step in recording.steps] == [False] * 7 + [True] * 2
+    assert changes_of(recording.steps[7]) == {"self.ticks": ("6", "7")}
+    assert recording.steps[7].cause == 1
+    assert recording.notices == ["The run is long, so only steps 8 to 9 of 9 have details."]
+
+
+def test_a_schedule_of_the_exhaustive_search_is_recorded():
+    def boot(self):
+        print("boots")
+
+    traced = Experiment(in_steps(boot), model=SystemModel(clusters=1))
+    schedule = Schedule([Choice("crash", "n1"), Choice("restart", "n1")])
+    recording = record(traced, traced.run(Plan(0, schedule=schedule)))
+    assert [step.printed for step in recording.steps] == ["boots\n", "", "boots\n"]
+
+
+def test_a_trace_alone_gives_the_steps_without_code():
+    cluster = Cluster(Caller, size=2)
+    cluster.run(5.0)
+    *_, call, request, reply = recording_of(cluster.trace).steps
+    assert (request.cause, reply.cause) == (call.number, request.number)
+    assert changes_of(reply) == {"self.is_done": (None, "True")}
+    assert reply.lines == ()
+
+
+@pytest.mark.parametrize("number", [3, 4, 5, 6])
+def test_a_finder_stops_before_its_step_and_is_called_at_its_start(number):
+    recording = record_run(Caller, size=2)
+    starts = []
+    finder = StepFinder(recording, number, lambda process: starts.append(process.loop.now))
+    cluster = Cluster(Caller, size=2)
+    cluster.observe(finder)
+
+    cluster.advance(5.0, stop=finder.is_next)
+    assert (cluster.now, starts) == (recording.steps[number - 2].time, [])
+    cluster.advance(5.0)
+    assert starts == [recording.steps[number - 1].time]
