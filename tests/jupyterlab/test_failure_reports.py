@@ -1,0 +1,80 @@
+"""What a learner sees of a failure on a laptop, after Shift+Enter."""
+
+import pytest
+from playwright.sync_api import Locator, Page, expect
+
+from labkit.catalog import cells
+from tests.harness.lab import Lab
+from tests.harness.suites import COURSE
+
+GIVEN, SOLUTION = cells.read_sources(COURSE.lab("raft-election").solved)
+FAULTY = SOLUTION.replace("self.votes = {self.id}", "self.votes = {self.name}")
+SETUP = f"""{GIVEN}
+
+{FAULTY}
+
+import pathlib, time
+from labkit.course import check, step
+from labkit.explore import explore
+
+class Shop(Node): pass
+class Stubborn(Node):
+    def start(self):
+        self.cups = 0
+"""
+CHECK = 'check("raft-election", part="quiet")'
+STEP = 'step("retry")'
+EXPLORE = "explore(Raft, runs=1, workers=1)"
+SLOW_CHECK = f'while not pathlib.Path("go-on").exists(): time.sleep(0.05)\n{CHECK}'
+PAGE_OF_TEXT = "#\n" * 50
+
+SCROLLER = ".jp-WindowedPanel-outer"
+SELECT = """index => {
+  const notebook = window.jupyterapp.shell.currentWidget.content;
+  notebook.activeCellIndex = index;
+  notebook.activeCell.node.focus({ preventScroll: true });
+}"""
+
+
+def shift_enter(page: Page, index: int, position: str) -> Locator:
+    """Scroll a cell to the "start", "center" or "end" of the window, run it, and return it."""
+    cell = page.locator(".jp-Cell").nth(index)
+    page.keyboard.press("Escape")
+    page.evaluate(SELECT, index)
+    for _ in range(2):  # Cells get their real heights only once they are near the window.
+        cell.evaluate("(cell, block) => cell.scrollIntoView({ block })", position)
+        page.evaluate("() => new Promise(requestAnimationFrame)")
+    page.keyboard.press("Shift+Enter")
+    return cell
+
+
+def wait_for_replay(cell: Locator) -> None:
+    cell.frame_locator("iframe").locator(".lk-node").first.wait_for(timeout=60_000)
+
+
+@pytest.mark.slow
+def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab: Lab) -> None:
+    calls = [(CHECK, "start"), (CHECK, "end"), (STEP, "center"), (EXPLORE, "end")]
+    sources = [SETUP]
+    for call, _ in [*calls, (SLOW_CHECK, "center")]:
+        sources += [call, PAGE_OF_TEXT]
+    page = lab.open(lab.write("failures.ipynb", *sources), width=1366, height=768)
+    shift_enter(page, 0, "start")
+
+    for number, (_, position) in enumerate(calls):
+        cell = shift_enter(page, 1 + 2 * number, position)
+        wait_for_replay(cell)
+        page.wait_for_timeout(1500); page.screenshot(path=f"/tmp/report-{number}.png")
+        expect(cell.locator(".said > strong").first).to_be_in_viewport(ratio=1)
+        expect(cell.locator(".next")).to_be_in_viewport(ratio=1)
+
+    cell = shift_enter(page, len(sources) - 2, "center")
+    expect(cell.locator(".jp-InputPrompt")).to_contain_text("*")
+    page.mouse.move(800, 400)
+    page.mouse.wheel(0, -100_000)
+    first_prompt = page.locator(".jp-InputPrompt").first
+    expect(first_prompt).to_be_in_viewport()
+    (lab.root / "go-on").touch()
+    cell.locator(".next").wait_for(state="attached")
+    expect(cell.locator(".jp-InputPrompt")).not_to_contain_text("*")
+    assert page.locator(SCROLLER).evaluate("scroller => scroller.scrollTop") == 0
