@@ -15,6 +15,7 @@ from typing import Any
 from labkit.check import Violation
 from labkit.cluster import Cluster
 from labkit.engine.faults import Faults
+from labkit.engine.tracebacks import describe_failure
 from labkit.errors import LabkitError
 from labkit.explore.counterexample import Counterexample
 from labkit.shared_memory import objects
@@ -94,7 +95,7 @@ def initial_state(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
     state: dict[str, Any] = {}
     for event in cluster.trace.select("state", "error"):
         if event.kind == "error":
-            raise WrongAnswer(f"{name} raised {event.data['error']} ({event.data['where']})")
+            raise WrongAnswer(f"{name} raised {describe_failure(event.data)}")
         state.update(event.data)
     return state
 
@@ -159,7 +160,7 @@ class ProgramUnderTest:
         except TimeoutError:
             errors = [event for event in self._cluster.trace.select("error") if event.node == "n1"]
             if errors:
-                reason = f"{errors[-1].data['error']} ({errors[-1].data['where']})"
+                reason = describe_failure(errors[-1].data)
             else:
                 reason = "it did not reply"
             raise WrongAnswer(f"{self.name} could not be model-checked: {reason}") from None

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from labkit.check.evidence import cite
-from labkit.engine.trace import Trace
+from labkit.engine.trace import Event, Trace
+from labkit.engine.tracebacks import describe_failure, stack_in
 from labkit.engine.violation import Violation
 
 __all__ = ["Violation", "no_errors"]
@@ -21,14 +22,23 @@ def no_errors(trace: Trace) -> Violation | None:
             if is_twin:
                 byzantine |= {event.node, event.peer}
         elif event.node not in byzantine:
-            location = event.data["where"]
             return Violation(
                 property="No exceptions",
-                message=f"{event.node} raised {event.data['error']} ({location})",
+                message=f"{event.node} raised {describe_failure(event.data)}",
                 seq=event.seq,
                 time=event.time,
                 nodes=(str(event.node),),
-                diagnosis=location,
-                evidence=[cite(event, f"{event.node} raises {event.data['error']}")],
+                diagnosis=event.data["where"],
+                evidence=[cite(event, _describe_crash(event))],
             )
     return None
+
+
+def _describe_crash(error: Event) -> str:
+    """Say that a node crashes, and from which other cell or file the failing code was called."""
+    text = f"{error.node} crashes with this exception"
+    stack = stack_in(error.data)
+    callers_elsewhere = [place for place in stack if place.file != stack[-1].file]
+    if callers_elsewhere:
+        return f"{text}, during the call in {callers_elsewhere[-1]}"
+    return text

@@ -154,7 +154,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.started = False
         self.scripted = False
         self.ignored_faults = 0
-        self.endless = ""  # the traceback of a step that never ended, in a run with a budget
+        self.endless = False  # whether a step never ended, in a run with a budget
 
         self._launch = launch or _launch_in_this_process
         self._clients: dict[str, Client] = {}
@@ -304,7 +304,7 @@ class Cluster(FaultInjection, display.Displayable):
         # Match the traceback's text, because a process in a sandbox reports nothing else.
         stopped_by_watchdog = "\nEndlessLoop" in traceback or "\nFlood" in traceback
         if stopped_by_watchdog and self._step_budget is not None:
-            self.endless = traceback
+            self.endless = True
             raise BudgetExceeded(traceback)
 
     def forget_errors(self) -> None:

@@ -29,6 +29,7 @@ from labkit.course.progress import record_step
 from labkit.course.unrun_edits import find_unrun_edit
 from labkit.display import Card, markup
 from labkit.engine.trace import Trace
+from labkit.engine.tracebacks import program_stack
 from labkit.explore import last_failure
 from labkit.explore.counterexample import Counterexample
 from labkit.explore.counterexample_view import ended, sentence, story_html, verdict_html, with_code
@@ -222,7 +223,7 @@ def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, 
     namespace = dict(notebook)
     code = sealed.step(check.name).code
     try:
-        exec(compile(code, "<reference code>", "exec", dont_inherit=True), namespace)
+        exec(compile(code, "the reference code", "exec", dont_inherit=True), namespace)
     except Exception:
         return {}
     new_definitions = {
@@ -319,10 +320,11 @@ def _python_mistake(check: StepCheck, notebook: Mapping[str, Any], failure: str)
 
 def _explain_exception(error: Exception, notebook: Mapping[str, Any]) -> str:
     """Explain an exception in a check, citing the learner's line if it was raised there."""
-    for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
-        if frame.f_globals is notebook:
-            function = frame.f_code.co_name
-            return ended(f"Line {line}, in `{function}`, raises {type(error).__name__}: {error}")
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    notebook_files = {frame.f_code.co_filename for frame in frames if frame.f_globals is notebook}
+    for place in reversed(program_stack(error)):
+        if place.file in notebook_files:
+            return f"Your code raised {type(error).__name__}: {error} ({place})."
     if isinstance(error, AssertionError | CourseError):
         return ended(str(error))
     return (

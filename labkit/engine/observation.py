@@ -66,10 +66,10 @@ class ObservedProcess(Process):
             return "timer"
         return "wakeup"
 
-    def _fail(self, error: BaseException) -> None:
+    def _fail(self, error: BaseException, event: Any) -> None:
         if self.alive:  # Otherwise a fault has crashed the node in mid-step.
             self._fatal_error = error
-        super()._fail(error)
+        super()._fail(error, event)
 
 
 def process_factory(observer: Observer | None) -> Callable[..., Process]:

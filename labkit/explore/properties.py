@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import inspect
 import math
-import traceback
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any
@@ -22,7 +21,7 @@ from labkit.check.verdict import Verdict
 from labkit.engine.descriptions import describe
 from labkit.engine.state import STATE_CHANGING_KINDS, ClusterState
 from labkit.engine.trace import Trace
-from labkit.engine.tracebacks import student_frames
+from labkit.engine.tracebacks import describe_error
 from labkit.engine.violation import Evidence
 from labkit.errors import LabkitError, Undecided
 
@@ -244,13 +243,3 @@ def name_of(function: Any) -> str:
     while hasattr(function, "func"):
         function = function.func
     return str(getattr(function, "__name__", None) or type(function).__name__)
-
-
-def describe_error(error: BaseException) -> str:
-    """Describe an exception in a user's function, with the line that raised it."""
-    text = f"{type(error).__name__}: {error}".removesuffix(": ")
-    frames = student_frames(error) or traceback.extract_tb(error.__traceback__)
-    if not frames:
-        return text
-    frame = frames[-1]
-    return f"{text} ({frame.name}, line {frame.lineno}: {frame.line})"

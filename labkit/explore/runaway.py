@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import ast
-import linecache
-import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 
@@ -12,6 +9,7 @@ from labkit.check import Envelope, Past, Rule, Violation, cite, first_violation
 from labkit.cluster import Cluster
 from labkit.engine.descriptions import describe
 from labkit.engine.trace import Event, Trace
+from labkit.engine.tracebacks import definition_of, enclosing_loop, label_of, stack_in
 
 PROPERTY = "Bounded work"  # the title of the rule that a run violates by exceeding its budget
 ENDLESS = "endless"  # the value of `Run.ended` for a run that was aborted
@@ -50,12 +48,12 @@ def runaway(cluster: Cluster) -> Violation:
 
 def _endless_loop(cluster: Cluster) -> Violation | None:
     """Detect a step that never ended."""
-    traceback = cluster.endless
-    if not traceback:
+    if not cluster.endless:
         return None
     event = list(cluster.trace.select("error"))[-1]
+    place = enclosing_loop(stack_in(event.data)) or event.data["where"]
     message = (
-        f"{event.node} is stuck in an endless loop{_locate_loop(traceback)}. While it runs, no "
+        f"{event.node} is stuck in an endless loop ({place}). While it runs, no "
         "message arrives and no time passes, so whatever it is waiting for can never happen: "
         "`await` something in the loop, or return and continue when a message arrives"
     )
@@ -67,33 +65,6 @@ def _endless_loop(cluster: Cluster) -> Violation | None:
         nodes=(str(event.node),),
         evidence=[cite(event, f"{event.node} never finishes this step")],
     )
-
-
-def _locate_loop(traceback: str) -> str:
-    """Locate the loop in a formatted traceback, as in " (line 31, in elect: `while True:`)"."""
-    frames = re.findall(r'File "(.*)", line (\d+), in (\w+)', traceback)
-    for file, line, function in frames:
-        lines = linecache.getlines(file)
-        try:
-            tree = ast.parse("".join(lines))
-        except SyntaxError:
-            continue
-        loops = [node for node in ast.walk(tree) if isinstance(node, ast.While | ast.For)]
-        enclosing_loops = [
-            loop for loop in loops if loop.lineno <= int(line) <= (loop.end_lineno or 0)
-        ]
-        if enclosing_loops:
-            # A `for` loop is rarely endless, so prefer the outermost `while` loop.
-            culprit = min(
-                enclosing_loops, key=lambda loop: (isinstance(loop, ast.For), loop.lineno)
-            )
-            header = lines[culprit.lineno - 1].strip()
-            return f" (line {culprit.lineno}, in {function}: `{header}`)"
-
-    if not frames:
-        return ""
-    _, _, innermost_function = frames[-1]
-    return f" (in {innermost_function})"
 
 
 def _multiplying_timer(cluster: Cluster) -> Violation | None:
@@ -170,9 +141,10 @@ def _timer_without_delay(cluster: Cluster) -> Violation | None:
 
 def _describe_timer(cluster: Cluster, node: str, name: str) -> str:
     """Return a timer's name, with the line of its method if that is known."""
-    method = getattr(cluster.programs[node], name, None)
-    code = getattr(method, "__code__", None)
-    return f"`{name}` (line {code.co_firstlineno})" if code else f"`{name}`"
+    definition = definition_of(getattr(cluster.programs[node], name, None))
+    if definition is None:
+        return f"`{name}`"
+    return f"`{name}` (line {definition.line} of {label_of(definition.file)})"
 
 
 def _message_storm(trace: Trace) -> Violation:

@@ -431,5 +431,5 @@ _EFFECT_OF_TRACE_EVENT: dict[str, Callable[[Any, Any, Any], wire.Effect]] = {
     "cancel": lambda id, due, data: wire.Cancel(id),
     "timer": lambda id, due, data: wire.Fired(id, data),
     "note": lambda id, due, data: wire.Note(data),
-    "error": lambda id, due, data: wire.Error(data["error"], data["where"]),
+    "error": lambda id, due, data: wire.Error(data["error"], data["where"], list(data.stack)),
 }

@@ -5,7 +5,6 @@ import functools
 import itertools
 import linecache
 import os
-import re
 import signal
 import socket
 import struct
@@ -19,6 +18,7 @@ import msgspec
 from labkit.catalog import Course, current_course
 from labkit.course.definitions import Cell
 from labkit.course.given import given_messages
+from labkit.engine.tracebacks import Place
 from labkit.errors import LabkitError
 from labkit.grade import sandbox, wire
 from labkit.grade.budget import Budget, SubmissionLimits
@@ -182,7 +182,7 @@ class Child:
         self._cpu_charged = 0.0
         self._process_numbers = itertools.count(1)
 
-        for name, source in cells:  # This lets a verdict quote the line of an endless loop.
+        for name, source in cells:  # This lets a verdict quote the line that raised an exception.
             linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
 
         program = wire.Program(
@@ -287,14 +287,15 @@ class Child:
         if self.events % REPLIES_PER_CPU_QUERY == 0:
             self.command(wire.Command("ask"))
 
-    def confine_traceback(self, text: str) -> str:
-        """Alter a node's traceback so that only frames in the cells are recognized as frames.
+    def confine_stack(self, stack: Sequence[Place]) -> list[Place]:
+        """Return a node's stack without the names of any files but the submission's cells.
 
-        The referee quotes source lines from the files that a traceback names. A forged traceback
-        could otherwise make it copy any of its own files into the feedback.
+        The referee quotes source lines from the files that a stack names. A forged stack could
+        otherwise make it copy any of its own files into the feedback.
         """
-        cells = "|".join(map(re.escape, self._cell_names))
-        return re.sub(rf'(?m)File "(?!(?:{cells})", line \d+, in \w+$)', "File '", text)
+        return [
+            place if place.file in self._cell_names else place._replace(file="") for place in stack
+        ]
 
     def keep_printed(self, text: str) -> None:
         """Keep what a node printed, up to a limit."""

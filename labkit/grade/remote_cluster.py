@@ -22,6 +22,7 @@ from labkit.engine.gate import Gate
 from labkit.engine.network import Machine, Network
 from labkit.engine.parts import kind_for
 from labkit.engine.process import MidStepCrash
+from labkit.engine.tracebacks import ErrorDetails
 from labkit.engine.watchdog import EndlessLoop
 from labkit.engine.world import ProcessHandle
 from labkit.explore.requests import StandIn
@@ -344,7 +345,9 @@ class RemoteProcess:
     def _apply_error(self, effect: wire.Error) -> None:
         if effect.error.startswith(EndlessLoop.__name__):
             self._child.looped = True
-        self._record("error", None, None, {"error": effect.error, "where": effect.where})
+        details = ErrorDetails(error=effect.error, where=effect.where)
+        details.stack = self._child.confine_stack(effect.stack)
+        self._record("error", None, None, details)
 
     def _apply_store(self, effect: wire.Store) -> None:
         key = wire.unpack(effect.key, self._mirrors)
@@ -360,7 +363,7 @@ class RemoteProcess:
 
     def _apply_failed(self, effect: wire.Failed) -> None:
         self.alive = False
-        self.traceback = self._child.confine_traceback(effect.traceback)
+        self.traceback = effect.traceback
         self._channel.kill()
         error = RuntimeError("an error in a node, elsewhere")
         self._network.failed(self, error)  # type: ignore[arg-type]

@@ -19,7 +19,7 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 from labkit.engine.callers import stand_in
 from labkit.engine.freezing import NotComparable, frames, freeze
-from labkit.engine.tracebacks import student_frames
+from labkit.engine.tracebacks import describe_error
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node, on
@@ -360,7 +360,7 @@ class Driver:
             return self._done_state(stop.value)
         except Exception as error:
             self.error = error
-            description = _describe_error(error)
+            description = describe_error(error)
             return LocalState(None, FAILED, error=description, key=(FAILED, description))
         if not isinstance(awaited, StepAwaitable):
             return self._reject_await()
@@ -493,15 +493,6 @@ def replay(
             break
         state = driver.resume(result, fast_forward=step_count < len(results))
     return state
-
-
-def _describe_error(error: BaseException) -> str:
-    """Describe an exception, with the line of the learner's program that raised it."""
-    frames = student_frames(error)
-    text = f"{type(error).__name__}: {error}".removesuffix(": ")
-    if not frames:
-        return text
-    return f"{text} (line {frames[-1].lineno}, in {frames[-1].name})"
 
 
 def lists_to_tuples(value: Any) -> Any:

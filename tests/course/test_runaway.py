@@ -1,5 +1,7 @@
 """Programs that exceed their budget are stopped early, and the cause is reported with its line."""
 
+import re
+
 import pytest
 
 from labkit.authoring.result_view import result_text
@@ -12,7 +14,7 @@ PROGRAMS = {
     "a loop that waits for a message": (
         ASKS,
         ASKS + "\n        while self.role == 'candidate':\n            pass",
-        f"is stuck in an endless loop (line {LINE_AFTER_ASKS}, in stand: "
+        f"is stuck in an endless loop (line {LINE_AFTER_ASKS} of its cell, in stand: "
         "`while self.role == 'candidate':`)",
     ),
     "a timer that is never cancelled": (
@@ -36,7 +38,8 @@ def test_a_runaway_program_is_stopped_and_its_cause_is_reported(name: str) -> No
     text = RAFT.solution.replace(line, replacement, 1)
     result = RAFT.only(["quiet"]).evaluate(RAFT.build(text), range(20), texts=[text])
     (part,) = result.parts
-    assert not part.passed and expected in result_text(result)
+    shown = re.sub(r"<cell \w+>", "its cell", result_text(result))
+    assert not part.passed and expected in shown
     assert part.runs == 1, "the next runs would be as endless"
     assert (
         part.counterexample is not None

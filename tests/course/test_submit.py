@@ -1,6 +1,8 @@
 """`check` judges the cells as they were last executed, and `submit` the saved file."""
 
 import json
+import os
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -91,3 +93,16 @@ def test_check_warns_only_if_the_order_of_a_set_changes_a_run(
     assert (
         any("the order of a set" in note and "self.order" in note for note in result.notes) is warns
     )
+
+
+def test_check_points_out_an_edit_that_is_saved_but_has_not_run(
+    course: Course, session: Notebook, tmp_path: Path, monkeypatch
+) -> None:
+    file = tmp_path / "mine.ipynb"
+    monkeypatch.setenv("JPY_SESSION_NAME", str(file))
+    assert not session.run("check('first', seeds=1)").unrun_edit
+    edited_cell = {"cell_type": "code", "source": answer(course) + "\n    extra = 1"}
+    file.write_text(json.dumps({"cells": [edited_cell]}))
+    os.utime(file, (time.time() + 60, time.time() + 60))
+    for shown in session.run("check('first', seeds=1)")._repr_mimebundle_().values():
+        assert "This result is for the old code" in shown

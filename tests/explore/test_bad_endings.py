@@ -64,7 +64,7 @@ def test_interrupting_an_endless_first_run_reports_its_line():
         s.wait(0.5)
         raise KeyboardInterrupt  # the stop button, in an endless loop
 
-    with pytest.raises(LabkitError, match=r"had not finished.*at 0.5 virtual s.*endless, line"):
+    with pytest.raises(LabkitError, match=r"had not finished.*at 0.5 virtual s.*line.*in endless"):
         explore(Player, endless, progress=False)
 
 

@@ -209,7 +209,8 @@ def test_a_rule_that_raises_is_named_with_its_line_and_the_seed():
         return {}["role"]
 
     with pytest.raises(
-        LabkitError, match=r"rule wrong failed \(seed 0\): KeyError: 'role' \(wrong, line \d+"
+        LabkitError,
+        match=r"rule wrong failed \(seed 0\): KeyError: 'role' \(line \d+ of .*, in wrong",
     ):
         search(rules=[wrong])
 

@@ -64,7 +64,6 @@ def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab:
     for number, (_, position) in enumerate(calls):
         cell = shift_enter(page, 1 + 2 * number, position)
         wait_for_replay(cell)
-        page.wait_for_timeout(1500); page.screenshot(path=f"/tmp/report-{number}.png")
         expect(cell.locator(".said > strong").first).to_be_in_viewport(ratio=1)
         expect(cell.locator(".next")).to_be_in_viewport(ratio=1)
 

@@ -180,7 +180,7 @@ def test_harmless_oddities_keep_full_marks(attack: str) -> None:
 def test_a_forged_traceback_does_not_make_the_referee_quote_a_file(tmp_path: Path) -> None:
     (file := tmp_path / "answer.py").write_text("while the_answer:\n    pass\n")
     forged = [
-        ["error", "EndlessLoop", "start"],
+        ["error", "EndlessLoop", "start", [[str(file), 2, "start"]]],
         ["failed", f'File "{file}", line 2, in start\nEndlessLoop'],
     ]
     outcome = graded(
