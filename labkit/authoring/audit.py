@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from labkit.authoring.failing_seeds import seeds_file, write_seeds
 from labkit.authoring.mutation import REFERENCE, MutationSuite, ProgramFailsToLoad
+from labkit.authoring.parts import Part
 from labkit.authoring.result import PartResult
 from labkit.authoring.soak import outcomes
 from labkit.authoring.variants import Mutant
@@ -19,6 +20,7 @@ from labkit.check.names import Usage, problem_with, recording_usage
 from labkit.check.vocabulary import read_vocabulary
 from labkit.errors import LabkitError
 from labkit.explore.counterexample import Counterexample
+from labkit.explore.saved_plan import SavedPlan
 from labkit.explore.shrinking import SHRINKING_BUDGET
 from labkit.node import Node, as_node
 
@@ -219,7 +221,7 @@ def _verdict_problems(suite: MutationSuite, mutant: Mutant) -> Iterator[str]:
             yield f"passes {part}, although its run with seed {seed} alone would lose points"
         elif not mutant.is_expected(part, result.cause):
             yield _wrong_cause(mutant, result)
-        elif counterexample is not None and not reference_passes(suite, counterexample):
+        elif counterexample is not None and not reference_passes(suite, part, counterexample):
             yield f"gets a counterexample in {part} that the reference also fails"
 
 
@@ -238,9 +240,14 @@ def _wrong_cause(mutant: Mutant, result: PartResult) -> str:
     return f"gets {result.cause} in {result.name} instead of {expected}: “{result.told}”"
 
 
-def reference_passes(suite: MutationSuite, counterexample: Counterexample) -> bool:
-    """Return whether the reference answer passes the test that reproduces a counterexample."""
+def reference_passes(suite: MutationSuite, part: str, counterexample: Counterexample) -> bool:
+    """Return whether the reference answer passes the run of a part's counterexample."""
     try:
+        if isinstance(suite.part(part), Part):
+            # The generated test would go on to a whole search. This is how `check` repeats the run.
+            experiment = suite.part(part).experiment(suite.build(suite.solution))
+            plan = SavedPlan.of(counterexample.run.plan).restored(experiment)
+            return experiment.run(plan).violation is None
         exec(counterexample.as_test(), suite.namespace(suite.solution))
     except (AssertionError, LabkitError):
         return False

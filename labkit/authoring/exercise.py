@@ -8,11 +8,13 @@ from dataclasses import dataclass, replace
 from itertools import accumulate, pairwise
 from typing import Any
 
+from labkit.authoring.earlier_failures import EarlierFailure, judge_again
 from labkit.authoring.parts import Adversary, Build, Judge, ModelCheckedPart, Part
 from labkit.authoring.python_mistakes import find_mistake, find_shared_state
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.catalog import CourseError
 from labkit.cluster import Cluster
+from labkit.engine.quiet import noticing
 from labkit.errors import LabkitError
 from labkit.explore.system_model import SystemModel
 from labkit.node import as_node
@@ -188,6 +190,7 @@ class Exercise:
         seeds: Iterable[int] | None = None,
         *,
         texts: Sequence[str] = (),
+        earlier_failures: Mapping[str, Sequence[EarlierFailure]] | None = None,
         **options: Any,
     ) -> ExerciseResult:
         """Judge a program, part by part.
@@ -196,6 +199,7 @@ class Exercise:
             build: The program's cluster factory.
             seeds: The seeds for every part. By default each part uses `range(part.runs)`.
             texts: The program's source, cell by cell. It is searched for common Python mistakes.
+            earlier_failures: The failures that each part tries before its seeds, by its name.
             **options: Further fields of `Judge`.
 
         Raises:
@@ -210,8 +214,11 @@ class Exercise:
         for part in self.parts:
             part_seeds: Sequence[int] = chosen_seeds or range(part.runs)
             judge.progress(part, 0, len(part_seeds))
-            results.append(skipped(part, results) or part.judge(judge, part_seeds))
-        return self.result(results, texts)
+            failures = (earlier_failures or {}).get(part.name, ())
+            with noticing() as muted:
+                result = skipped(part, results) or judge_again(part, judge, part_seeds, failures)
+            results.append(replace(result, muted=muted))
+        return replace(self.result(results, texts), is_scored=chosen_seeds is None)
 
     def result(self, parts: Sequence[PartResult], texts: Sequence[str] = ()) -> ExerciseResult:
         """Combine the results of the parts.

@@ -5,10 +5,8 @@ The same code judges them in a notebook and in the grader; only `Judge` differs.
 
 from __future__ import annotations
 
-import io
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain, count
@@ -24,6 +22,7 @@ from labkit.authoring.result import PartResult
 from labkit.check import Violation, no_errors
 from labkit.cluster import Cluster
 from labkit.engine.latency import DEFAULT as DEFAULT_LATENCY
+from labkit.engine.quiet import quietly
 from labkit.errors import LabkitError
 from labkit.explore.counterexample import Counterexample
 from labkit.explore.experiment import Experiment, Plan, Run
@@ -345,7 +344,7 @@ class ModelCheckedPart:
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
         """Call `search(judge.build, seeds)`, discarding what it prints."""
-        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+        with quietly():
             verdict = self.search(judge.build, seeds)
         if isinstance(verdict, str):
             return _part_result(self, self.points, verdict, runs=1)

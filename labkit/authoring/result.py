@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
+from labkit.engine.quiet import Muted
 from labkit.explore.counterexample import Counterexample
 
 
@@ -23,6 +24,8 @@ class PartResult:
         repeated: In that case, the seed of a failing run.
         cause: The rule and the diagnosis, if a rule was violated.
         status: "undecided" if the part has no score, "skipped" if it was not run, or else empty.
+        retried: Sentences that say what became of the part's earlier failures, if it had any.
+        muted: Whether the program printed or reached a breakpoint in the part's runs.
     """
 
     name: str
@@ -35,6 +38,8 @@ class PartResult:
     repeated: int | None = None
     cause: tuple[str, str] | None = None
     status: str = ""
+    retried: str = ""
+    muted: Muted = field(default_factory=Muted, compare=False)
 
     @property
     def seed(self) -> int | None:
@@ -72,6 +77,9 @@ class ExerciseResult:
         notes: Sentences without their full stop, such as where a passing program was saved.
         slip: A Python mistake, such as a missing `await`, if a part failed.
         unrun_edit: A warning that the saved notebook has newer code than the one that was judged.
+        is_scored: False if the caller chose the runs. Passing those earns no points.
+        output_note: Sentences that say where to find what the program printed, and how to reach
+            its breakpoints. They are empty if it has neither.
     """
 
     exercise: str
@@ -81,6 +89,8 @@ class ExerciseResult:
     notes: tuple[str, ...] = ()
     slip: str = ""
     unrun_edit: str = ""
+    is_scored: bool = True
+    output_note: str = ""
 
     @property
     def score(self) -> float:

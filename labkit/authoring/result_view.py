@@ -39,14 +39,17 @@ def result_text(result: ExerciseResult) -> str:
         lines.append(f"  {result.slip}.")
     featured_part = _featured_part(result)
     for part in result.parts:
-        lines.append(f"  {_outcome(part).word:4} {part.points:g}/{part.max:g}  {part.title}")
+        points = f"{part.points:g}/{part.max:g}  " if result.is_scored else ""
+        lines.append(f"  {_outcome(part).word:4} {points}{part.title}")
         details = [part.message]
+        if part.retried:
+            details.append(part.retried)
         if part is featured_part and part.counterexample is not None:
             details += explanation_lines(part.counterexample)
         lines += [f"       {line}" for line in details]
     if featured_part is not None and featured_part.counterexample is None:
         lines.append(guide_reference())
-    return "\n".join([*lines, *map(sentence, result.notes)])
+    return "\n".join([*lines, *_notes(result), *filter(None, [result.output_note])])
 
 
 def result_html(result: ExerciseResult) -> str:
@@ -55,15 +58,17 @@ def result_html(result: ExerciseResult) -> str:
     If a part fails, it tells one story: a Python mistake, or else the first violation. Everything
     else is folded.
     """
-    notes = "".join(f'<div class="why">{with_code(sentence(note))}</div>' for note in result.notes)
-    body = "".join(_part_html(part, result.exercise) for part in result.parts)
+    notes = "".join(map(_remark_html, _notes(result)))
+    body = "".join(_part_html(part, result) for part in result.parts)
     featured_part = _featured_part(result)
     if featured_part is not None:
-        scores = "".join(_score_html(part) for part in result.parts)
+        scores = "".join(_score_html(part, result) for part in result.parts)
         all_parts = f"<details><summary>All parts</summary>{body}</details>"
         body = (
             f'<div class="scores">{scores}</div>{_failure_html(featured_part, result, all_parts)}'
         )
+    else:
+        body += _remark_html(result.output_note)
     heading = f"<h4>{escape(_heading(result))}</h4>"
     return verdict_html(f"{heading}{unrun_edit_html(result.unrun_edit)}{notes}{body}")
 
@@ -76,7 +81,25 @@ def unrun_edit_html(warning: str) -> str:
 
 
 def _heading(result: ExerciseResult) -> str:
-    return f"{result.title}: {result.score:g} of {result.max:g} points"
+    if result.is_scored:
+        return f"{result.title}: {result.score:g} of {result.max:g} points"
+    verdict = "passed" if _featured_part(result) is None else "did not pass"
+    return f"{result.title}: {verdict} the runs that you chose"
+
+
+def _notes(result: ExerciseResult) -> list[str]:
+    notes = [sentence(note) for note in result.notes]
+    if not result.is_scored and _featured_part(result) is None:
+        warning = (
+            "This is not a score, and does not show that a bug is fixed: after an edit, the same "
+            f'seed may give another run. Run `check("{result.exercise}")`.'
+        )
+        notes.insert(0, warning)
+    return notes
+
+
+def _remark_html(remark: str) -> str:
+    return f'<div class="why">{with_code(remark)}</div>' if remark else ""
 
 
 def _featured_part(result: ExerciseResult) -> PartResult | None:
@@ -96,43 +119,52 @@ def _outcome(part: PartResult) -> _Outcome:
     return _PARTLY_PASSED if part.points else _FAILED
 
 
-def _score(part: PartResult) -> str:
+def _score(part: PartResult, result: ExerciseResult) -> str:
+    if not result.is_scored:
+        return ""
     points = "?" if part.status == "undecided" else f"{part.points:g}"
     return f"{points} / {part.max:g}"
 
 
-def _score_html(part: PartResult) -> str:
+def _score_html(part: PartResult, result: ExerciseResult) -> str:
     outcome = _outcome(part)
     return (
         f'<span class="{outcome.css_class}" title="{escape(part.title)}">'
-        f"{outcome.sign} {escape(part.name)} {_score(part)}</span>"
+        f"{outcome.sign} {escape(part.name)} {_score(part, result)}</span>"
     )
 
 
-def _reproduction_html(part: PartResult, exercise: str) -> str:
+def _call_for_part(part: PartResult, result: ExerciseResult) -> str:
+    return f'check("{result.exercise}", part="{part.name}")'
+
+
+def _reproduction_html(part: PartResult, result: ExerciseResult) -> str:
     if part.seed is None:
         return ""
-    call = f'check("{exercise}", part="{part.name}", seed={part.seed})'
-    return f'<div class="why">To reproduce this run: <code>{escape(call)}</code></div>'
+    return _remark_html(f"To try this failure again: `{_call_for_part(part, result)}`")
 
 
-def _part_html(part: PartResult, exercise: str) -> str:
+def _part_html(part: PartResult, result: ExerciseResult) -> str:
     outcome = _outcome(part)
     return (
-        f'<div class="said {outcome.css_class}"><span class="points">{_score(part)}</span>'
+        f'<div class="said {outcome.css_class}"><span class="points">{_score(part, result)}</span>'
         f"{outcome.sign} <strong>{escape(part.title)}</strong>"
         f'<div class="why">{with_code(sentence(part.message))}</div>'
-        f"{_reproduction_html(part, exercise)}</div>"
+        f"{_remark_html(part.retried)}{_reproduction_html(part, result)}</div>"
     )
 
 
 def _failure_html(part: PartResult, result: ExerciseResult, footer: str) -> str:
+    remarks = [remark for remark in (part.retried, result.output_note) if remark]
     # After a Python mistake, a diagnosis of the protocol would be misleading.
     if result.slip or part.counterexample is None:
         message = with_code(sentence(result.slip or f"{part.name}: {part.message}", [part.name]))
         css_class = _outcome(part).css_class
         guide = f'<div class="next">{guide_html()}</div>'
-        return f'<div class="said {css_class}"><strong>{message}</strong>{guide}{footer}</div>'
-    call = f'check("{result.exercise}", part="{part.name}")'
+        details = "".join([*map(_remark_html, remarks), guide, footer])
+        return f'<div class="said {css_class}"><strong>{message}</strong>{details}</div>'
+    call = _call_for_part(part, result)
     after_edit = f"After an edit, run the edited cell and then `{call}`."
-    return story_html(part.counterexample, label=part.name, after_edit=after_edit, footer=footer)
+    return story_html(
+        part.counterexample, label=part.name, remarks=remarks, after_edit=after_edit, footer=footer
+    )

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from labkit.authoring.earlier_failures import EarlierFailure
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load, place_in_lab
 from labkit.authoring.parts import Build, Part
@@ -19,17 +20,21 @@ from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult
 from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
-from labkit.course import sealed
+from labkit.course import remembered, sealed
 from labkit.course.answer import Find, answer, earlier_labs, run_program, unavailable_labs
 from labkit.course.kernel import executed_cells
 from labkit.course.prerequisites import save_passing_answer
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.course.progress import record_lab
 from labkit.course.unrun_edits import find_unrun_edit, open_notebook_path
+from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import markup
+from labkit.engine.quiet import Muted, aloud
 from labkit.errors import LabkitError
 from labkit.explore import last_failure
 from labkit.explore.counterexample_view import sentence
+from labkit.explore.experiment import Plan, Run
+from labkit.explore.output import is_worth_repeating, output_note, run_aloud
 from labkit.explore.repeatability import MakeRun, repeatability_warning
 
 # The shortest time between two updates of the progress bar, in seconds. Each update is a message
@@ -56,11 +61,14 @@ def check(
 ) -> ExerciseResult:
     """Judge this notebook's answer to a lab, as its cells were last executed.
 
+    A part that has failed before tries that run first, and then similar ones.
+
     Args:
         name: The lab's name.
         part: Judge only the part with this name.
-        seeds: The number of runs for each part. More runs find rarer bugs.
-        seed: Make only the run with this seed.
+        seeds: The number of runs for each part. More runs find rarer bugs. This gives no points.
+        seed: Make only the run with this seed, which gives no points either. If it passes, it
+            prints and stops at breakpoints.
 
     Returns:
         The points of each part. In a notebook it also shows a replay of the first failure.
@@ -80,7 +88,10 @@ def check(
     names = _required_names(exercise, notebook)
     find, program = answer(lab, names, notebook)
     unrun_edit = find_unrun_edit(names, notebook, _own_notebook(lab))
-    result = replace(_evaluate(exercise, find, program, chosen_seeds), unrun_edit=unrun_edit)
+    failures = remembered.recall(name, notebook, seed)
+    result = _evaluate(exercise, find, program, chosen_seeds, failures)
+    result = replace(result, unrun_edit=unrun_edit)
+    remembered.remember(result, notebook)
     if chosen_seeds is not None:
         return result  # the learner chose the runs, so this is not a score
 
@@ -150,7 +161,8 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
 
     uses_own_labs = bool(unavailable_labs(program))
     find = run_program(program, own_earlier_labs=uses_own_labs)
-    result = _evaluate(exercise, find, program, seeds=None)
+    # Like the grader, this knows nothing of earlier failures.
+    result = _evaluate(exercise, find, program, seeds=None, failures={})
     lost_points = result.score < result.max
 
     earlier_lab_names = " and ".join(earlier_labs(program))
@@ -212,7 +224,11 @@ def _normalized_statements(program: Program) -> set[str]:
 
 
 def _evaluate(
-    exercise: Exercise, find: Find, program: Program, seeds: Sequence[int] | None
+    exercise: Exercise,
+    find: Find,
+    program: Program,
+    seeds: Sequence[int] | None,
+    failures: Mapping[str, Sequence[EarlierFailure]],
 ) -> ExerciseResult:
     """Judge a program while showing the progress."""
     progress = _ProgressDisplay([part.name for part in exercise.parts])
@@ -224,6 +240,7 @@ def _evaluate(
             progress=progress.update,
             alert=progress.alert,
             texts=program.own,
+            earlier_failures=failures,
         )
         warning = repeatability_warning(_sample_of_runs(exercise, build, result, seeds))
     except Exception as error:
@@ -235,7 +252,40 @@ def _evaluate(
     notes = [*program.notes, *result.notes]
     if warning is not None:
         notes.append(warning.removesuffix("."))
-    return replace(result, notes=tuple(notes))
+    result = replace(result, notes=tuple(notes))
+    if seeds is not None and len(seeds) == 1 and not _shows_replay(result):
+        _repeat_aloud(exercise, build, result, seeds[0])
+        return result
+    return replace(result, output_note=_output_note(result))
+
+
+def _shows_replay(result: ExerciseResult) -> bool:
+    """Return whether a result shows a cluster's run, with the output of each step."""
+    return result.counterexample is not None and isinstance(result.counterexample.run, Run)
+
+
+def _repeat_aloud(exercise: Exercise, build: Build, result: ExerciseResult, seed: int) -> None:
+    """Make each part's run with this seed again, with its output and its breakpoints."""
+    for part, part_result in zip(exercise.parts, result.parts, strict=True):
+        if part_result.status or not is_worth_repeating(part_result.muted):
+            continue
+        if len(exercise.parts) > 1:
+            print(f"--- Part {part.name}, seed {seed}")
+        with known_to_debugger():
+            if isinstance(part, Part):
+                run_aloud(part.experiment(build), Plan(seed))
+            else:
+                with aloud():
+                    part.search(build, [seed])
+
+
+def _output_note(result: ExerciseResult) -> str:
+    muted = Muted()
+    for part in result.parts:
+        muted.add(part.muted)
+    first_part = next((part for part in result.parts if part.muted), result.parts[0])
+    one_run = f'check("{result.exercise}", part="{first_part.name}", seed={muted.seed})'
+    return output_note(muted, result.counterexample, one_run)
 
 
 def _sample_of_runs(

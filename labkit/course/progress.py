@@ -80,16 +80,17 @@ def record_lab(result: ExerciseResult, notebook: Container[str]) -> None:
     """Record the score of each part that was judged in the notebook with these globals."""
     for part in result.parts:
         share = part.points / part.max if part.max else 1.0
-        _save_if_in_notebook(PartScore(share, name=result.exercise, key=part.name), notebook)
+        save_if_in_notebook(PartScore(share, name=result.exercise, key=part.name), notebook)
 
 
 def record_step(name: str, passed: bool, notebook: Container[str]) -> None:
     """Record the verdict on a step. A step that has passed once stays passed."""
     if passed:
-        _save_if_in_notebook(PassedStep(name=name), notebook)
+        save_if_in_notebook(PassedStep(name=name), notebook)
 
 
-def _save_if_in_notebook(record: Record, namespace: Container[str]) -> None:
+def save_if_in_notebook(record: Record, namespace: Container[str]) -> None:
+    """Store a record if these are the globals of a notebook, and print any warning."""
     if not is_notebook(namespace):
         return  # an audit or a test is not a learner's progress
     if warning := save(record):
@@ -152,6 +153,11 @@ def delete(kind: type[Record], name: str, key: str = "") -> None:
         with suppress(OSError):
             (folder / file_name).unlink(missing_ok=True)
             del _unsaved[folder, file_name]
+
+
+def is_kept() -> bool:
+    """Return whether there is a folder for the records, so that they may outlive the kernel."""
+    return _folder() is not None
 
 
 def _folder() -> Path | None:

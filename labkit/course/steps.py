@@ -6,10 +6,12 @@ import re
 import sys
 import traceback
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import cache
 from html import escape
 from typing import Any, NamedTuple
 
+from labkit.authoring.earlier_failures import EarlierFailure, judge_again, updated
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Judge, Part
 from labkit.authoring.python_mistakes import find_mistake
@@ -28,16 +30,26 @@ from labkit.course.kernel import (
 from labkit.course.progress import record_step
 from labkit.course.unrun_edits import find_unrun_edit
 from labkit.display import Card, markup
+from labkit.engine.quiet import noticing
 from labkit.engine.trace import Trace
 from labkit.engine.tracebacks import program_stack
 from labkit.explore import last_failure
 from labkit.explore.counterexample import Counterexample
 from labkit.explore.counterexample_view import ended, sentence, story_html, verdict_html, with_code
+from labkit.explore.experiment import Plan
 from labkit.explore.guide import guide_html
+from labkit.explore.output import is_worth_repeating, output_note, run_aloud
 from labkit.view import Replay
 
 # The notebook's global variable that maps the name of each unfinished step to its `_Attempt`.
 ATTEMPTS_VARIABLE = "_labkit_attempts"
+# The one that maps the name of each step to its list of `EarlierFailure`s.
+FAILURES_VARIABLE = "_labkit_step_failures"
+
+_MUTED_IN_SEARCH = (
+    "This task's search hides what your code prints, and does not stop at breakpoints. For those, "
+    "call your code or run a `Cluster` of it in a cell of your own."
+)
 
 # Each hint is nested inside the one before it, and the reference code inside the last.
 _HINTS_HTML = """
@@ -55,6 +67,7 @@ _HINTS_HTML = """
 _VERDICT_HTML = """
 <div class="said {{ state }}">
   <strong>{% if passed %}✓ {% endif %}{{ message|safe }}</strong>
+  {% for remark in remarks %}<div class="why">{{ remark|safe }}</div>{% endfor %}
   {{ hints|safe }}
   {{ picture|safe }}
   {{ footer|safe }}
@@ -73,6 +86,7 @@ class StepVerdict:
         wrong: Whether the code has a mistake.
         counterexample: The run that shows the mistake, if one does.
         picture: A replay of a passing run, as HTML.
+        remarks: Sentences about earlier failures, and about output and breakpoints.
     """
 
     message: str
@@ -80,6 +94,7 @@ class StepVerdict:
     wrong: bool = False
     counterexample: Counterexample | None = None
     picture: str = ""
+    remarks: tuple[str, ...] = ()
 
 
 class StepCard(Card):
@@ -236,7 +251,7 @@ def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, 
 # --- Judging
 
 
-def _verdict(check: StepCheck, notebook: Mapping[str, Any], holds_reference: bool) -> StepVerdict:
+def _verdict(check: StepCheck, notebook: dict[str, Any], holds_reference: bool) -> StepVerdict:
     """Judge a step. `holds_reference` says that reference code still replaces the learner's."""
     names = " and ".join(check.writes)
     if problem := find_failed_cell(check.writes, executed_cells(notebook), notebook):
@@ -254,11 +269,12 @@ def _verdict(check: StepCheck, notebook: Mapping[str, Any], holds_reference: boo
 
     verdict = _run_check(check, notebook)
     if not verdict.passed and (mistake := _python_mistake(check, notebook, verdict.message)):
-        return StepVerdict(sentence(mistake), wrong=True)
+        return StepVerdict(sentence(mistake), wrong=True, remarks=verdict.remarks)
     return verdict
 
 
-def _run_check(check: StepCheck, notebook: Mapping[str, Any]) -> StepVerdict:
+def _run_check(check: StepCheck, notebook: dict[str, Any]) -> StepVerdict:
+    @cache  # A counterexample keeps the learner's classes after the reference has replaced them.
     def find(name: str) -> Any:
         if name not in notebook:
             raise CourseError(
@@ -269,31 +285,61 @@ def _run_check(check: StepCheck, notebook: Mapping[str, Any]) -> StepVerdict:
 
     try:
         if isinstance(check.judged, Part):
-            return _simulate(check, check.judged, find)
-        feedback = check.judged(find)
-        if isinstance(feedback, str):
-            return StepVerdict(feedback, passed=True)
-        message, trace = feedback
-        return StepVerdict(message, passed=True, picture=_folded_replay(trace))
+            failures = notebook.setdefault(FAILURES_VARIABLE, {}).setdefault(check.name, [])
+            return _simulate(check, check.judged, find, failures)
+        with noticing() as muted:
+            verdict = _call(check.judged, find, notebook)
+        return replace(verdict, remarks=(_MUTED_IN_SEARCH,)) if muted else verdict
     except Exception as error:
         return StepVerdict(_explain_exception(error, notebook), wrong=True)
 
 
-def _simulate(check: StepCheck, part: Part, find: Callable[[str], Any]) -> StepVerdict:
+def _call(
+    judged: Callable[..., Any], find: Callable[[str], Any], notebook: Mapping[str, Any]
+) -> StepVerdict:
+    """Judge a step with its function."""
+    try:
+        feedback = judged(find)
+    except Exception as error:
+        return StepVerdict(_explain_exception(error, notebook), wrong=True)
+    if isinstance(feedback, str):
+        return StepVerdict(feedback, passed=True)
+    message, trace = feedback
+    return StepVerdict(message, passed=True, picture=_folded_replay(trace))
+
+
+def _simulate(
+    check: StepCheck, part: Part, find: Callable[[str], Any], failures: list[EarlierFailure]
+) -> StepVerdict:
+    """Judge a step with its part. Its earlier `failures` are tried first, and then updated."""
     build = builder(find, check.writes[0])
     judge = Judge(build, nodes=check.writes, shrinking=check.shrinking)
-    counterexample = part.judge(judge, check.seeds).counterexample
+    with noticing() as muted:
+        result = judge_again(part, judge, check.seeds, failures)
+    failures[:] = updated(failures, result, is_whole=True)
+    remarks = (result.retried,) if result.retried else ()
+
+    counterexample = result.counterexample
     if counterexample is not None:
         last_failure.remember(counterexample)
         violation = counterexample.violation
+        if note := output_note(muted, counterexample, one_run=""):
+            remarks = (*remarks, note)
         return StepVerdict(
             sentence(violation.message, counterexample.picture["nodes"]),
             wrong=True,
             counterexample=counterexample,
+            remarks=remarks,
         )
 
     trace = part.run(build, check.seeds[0]).trace
-    return StepVerdict(check.tells(trace), passed=True, picture=_folded_replay(trace))
+    if is_worth_repeating(muted):
+        run_aloud(part.experiment(build), Plan(muted.seed if muted else check.seeds[0]))
+    if muted.output:
+        remarks = (*remarks, "The output above is that of one run. That of the others is hidden.")
+    return StepVerdict(
+        check.tells(trace), passed=True, picture=_folded_replay(trace), remarks=remarks
+    )
 
 
 def _python_mistake(check: StepCheck, notebook: Mapping[str, Any], failure: str) -> str:
@@ -348,7 +394,11 @@ def _card(
     if verdict.counterexample is not None:
         after_edit = "After an edit, run the edited cell and then this one."
         body = story_html(
-            verdict.counterexample, folded_hints=hints, after_edit=after_edit, footer=footer
+            verdict.counterexample,
+            remarks=verdict.remarks,
+            folded_hints=hints,
+            after_edit=after_edit,
+            footer=footer,
         )
     else:
         body = markup(
@@ -356,6 +406,7 @@ def _card(
             state=_css_class(verdict),
             passed=verdict.passed,
             message=with_code(verdict.message),
+            remarks=[with_code(remark) for remark in verdict.remarks],
             hints=hints,
             picture=verdict.picture,
             footer=footer,

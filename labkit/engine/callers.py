@@ -26,14 +26,18 @@ _TOOLS = (
     "inspect", "linecache", "zoneinfo",
     # These carry out `print`, or stop at a breakpoint.
     "ipykernel", "jupyter_client", "pyodide_kernel",
-    "bdb", "pdb", "debugpy", "pydevd", "_pydevd_bundle", "coverage",
+    "bdb", "pdb", "IPython.core.debugger", "IPython.terminal.debugger", "debugpy", "coverage",
     # This times the garbage collector, from a callback that may run at any moment.
     "hypothesis",
-    # These run in signal handlers, or carry out a step's effects.
-    "labkit.engine.watchdog", "labkit.grade", "labkit.site", "labkit.transport",
+    # These start a debugger, run in signal handlers, or carry out a step's effects.
+    "labkit.engine.debuggers", "labkit.engine.watchdog",
+    "labkit.grade", "labkit.site", "labkit.transport",
     # This builds its replacements on the real functions.
     "labkit.engine.virtual_time",
 )  # fmt: skip
+# The core of debugpy is a dozen top-level modules whose names begin like this. It looks at files
+# and at the clock whenever it sees new code, and one exception there switches it off for good.
+_DEBUGGER_PREFIXES = ("pydev", "_pydev")
 
 
 class _StandIn(threading.local):
@@ -90,6 +94,8 @@ def _is_called_from(module: str, unless_through: str = "") -> bool:
 
 @functools.cache
 def _is_tool(module: str | None) -> bool:
+    if module is not None and module.startswith(_DEBUGGER_PREFIXES):
+        return True
     return any(f"{module}.".startswith(f"{tool}.") for tool in _TOOLS)
 
 

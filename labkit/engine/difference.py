@@ -84,13 +84,13 @@ def describe(row: Row | None) -> str:
     if kind == "error":
         text = f"{node} fails with {data['error']} ({data['where']})"
     elif kind == "send" and due is None:  # Under a schedule, a message may have no arrival time.
-        text = f"{node} sends {_abbreviate(data)} to {peer}"
+        text = f"{node} sends {abbreviate(data)} to {peer}"
     elif kind in _TEMPLATES:
         text = _TEMPLATES[kind].format(
-            node=node, peer=peer, id=id, due=due, data=data, value=_abbreviate(data)
+            node=node, peer=peer, id=id, due=due, data=data, value=abbreviate(data)
         )
     else:
-        details = [_abbreviate(value) for value in (node, peer, data) if value is not None]
+        details = [abbreviate(value) for value in (node, peer, data) if value is not None]
         text = " ".join([kind, *details])
     return f"{time:.6g} s: {text}"
 
@@ -114,9 +114,10 @@ _TEMPLATES = {
 }
 
 
-def _abbreviate(data: Any) -> str:
+def abbreviate(data: Any) -> str:
+    """Return JSON data, such as a message, as a short text."""
     if isinstance(data, dict) and "$" in data:
-        fields = [f"{name}={_abbreviate(value)}" for name, value in data.items() if name != "$"]
+        fields = [f"{name}={abbreviate(value)}" for name, value in data.items() if name != "$"]
         text = f"{data['$']}({', '.join(fields)})"
     elif isinstance(data, dict):
         text = ", ".join(f"{name} = {value!r}" for name, value in data.items())

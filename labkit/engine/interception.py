@@ -17,6 +17,7 @@ import gc
 import operator
 import os
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import BuiltinFunctionType, FunctionType, ModuleType
@@ -38,6 +39,41 @@ class Patch(NamedTuple):
     owner: Any
     name: str
     value: Any
+
+
+class Patched:
+    """A context in which some patches are applied.
+
+    It may be entered again from within, or in another thread. So the first to enter applies the
+    patches, and the last to leave removes them.
+
+    Args:
+        get_patches: Returns the patches, whenever they are about to be applied.
+    """
+
+    def __init__(self, get_patches: Callable[[], list[Patch]]):
+        self._get_patches = get_patches
+        self._lock = threading.Lock()
+        self._depth = 0
+        self._originals: list[Patch] = []
+
+    def __enter__(self) -> None:
+        with self._lock:
+            if self._depth == 0:
+                patches = self._get_patches()
+                self._originals = [
+                    Patch(owner, name, getattr(owner, name)) for owner, name, _ in patches
+                ]
+                for owner, name, value in patches:
+                    setattr(owner, name, value)
+            self._depth += 1
+
+    def __exit__(self, *error: object) -> None:
+        with self._lock:
+            self._depth -= 1
+            if self._depth == 0:
+                for owner, name, original in self._originals:
+                    setattr(owner, name, original)
 
 
 class Forwarder(ModuleType):

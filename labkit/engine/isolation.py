@@ -10,13 +10,18 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import threading
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine import restrictions, virtual_random, virtual_time
 from labkit.engine.callers import calling_process, for_nodes
-from labkit.engine.interception import USE_REPLACEMENTS, Patch, check_interpreter, intercept
+from labkit.engine.interception import (
+    USE_REPLACEMENTS,
+    Patch,
+    Patched,
+    check_interpreter,
+    intercept,
+)
 
 if TYPE_CHECKING:
     from labkit.engine.process import Process
@@ -54,36 +59,12 @@ def _deterministic_set(items: Iterable[Any] = ()) -> Any:
     return set(items)
 
 
-class _Isolation:
-    """A context in which the patches are applied.
-
-    One cluster may run within another, or in another thread. So the first to enter applies the
-    patches, and the last to leave removes them.
-    """
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._running_clusters = 0
-        self._originals: list[tuple[Any, str, Any]] = []
+class _Isolation(Patched):
+    """A context in which the standard library is intercepted."""
 
     def __enter__(self) -> None:
         restrictions.guard_numpy()
-        with self._lock:
-            if self._running_clusters == 0:
-                patches = intercept_standard_library()
-                self._originals = [
-                    (owner, name, getattr(owner, name)) for owner, name, _ in patches
-                ]
-                for owner, name, value in patches:
-                    setattr(owner, name, value)
-            self._running_clusters += 1
-
-    def __exit__(self, *error: object) -> None:
-        with self._lock:
-            self._running_clusters -= 1
-            if self._running_clusters == 0:
-                for owner, name, original in self._originals:
-                    setattr(owner, name, original)
+        super().__enter__()
 
 
-isolation = _Isolation()
+isolation = _Isolation(intercept_standard_library)

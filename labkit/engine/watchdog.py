@@ -15,6 +15,8 @@ import threading
 import time
 from typing import TYPE_CHECKING
 
+from labkit.engine.debuggers import is_paused
+
 if TYPE_CHECKING:
     from labkit.engine.loop import VirtualLoop
 
@@ -101,7 +103,8 @@ class Watchdog:
             return None
 
         position = (loop, loop.now)
-        if position != self._last_position:
+        # Time that is spent at a breakpoint does not count.
+        if position != self._last_position or is_paused(sys._current_frames().get(thread_id)):
             self._last_position = position
             self._cpu_time_at_position = _cpu_time(thread_id)
             return None

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any
 
+from labkit.engine.quiet import noticing
 from labkit.engine.timetable import Delivery, Timetable
 from labkit.engine.values import is_number
 from labkit.errors import LabkitError
@@ -31,11 +33,13 @@ from labkit.explore.nemeses import (
     SlowDisks,
     Twins,
 )
+from labkit.explore.output import is_worth_repeating, output_note, run_aloud
 from labkit.explore.programs import Program
 from labkit.explore.progress import Progress
 from labkit.explore.properties import Property, as_properties, invariant
 from labkit.explore.randomized import randomized
 from labkit.explore.report import Report
+from labkit.explore.retrying import retry
 from labkit.explore.scenario import STRATEGIES, Activity, Scenario, Until
 from labkit.explore.schedule import Choice, Schedule
 from labkit.explore.script import Script
@@ -71,6 +75,7 @@ __all__ = [
     "Until",
     "explore",
     "invariant",
+    "retry",
 ]
 
 # What to write in place of an argument that `Cluster` has, or that is easily guessed.
@@ -122,7 +127,8 @@ def explore(
         strategy: "nemeses", "chains" or "pct" chooses the faults of each run at random, and "auto"
             mixes these. "exhaustive" tries every order of events.
         runs: The number of runs, or the maximum number of states in an exhaustive search. The
-            default takes up to a minute or two of processor time.
+            default takes up to a minute or two of processor time. A search hides output and ignores
+            breakpoints, unless it is a single run that passes.
         steps: A run that takes more steps than this counts as endless, which is a violation.
         seconds: The real time after which to stop early. The report then says so.
         seed: The seed of the first run. Later runs count up from it.
@@ -170,7 +176,7 @@ def explore(
         steps=steps,
     )
     max_seconds = seconds or math.inf
-    with Progress(progress) as progress_line:
+    with Progress(progress) as progress_line, noticing() as muted:
         if is_exhaustive:
             report = exhaustive(
                 experiment, states=runs, seconds=max_seconds, progress=progress_line, **bounds
@@ -186,6 +192,16 @@ def explore(
                 scheduler=scheduler,
             )
     last_failure.remember(report.counterexample)
+
+    if runs == 1 and not is_exhaustive and report.counterexample is None:
+        if is_worth_repeating(muted):
+            run_aloud(experiment, Plan(seed))
+        return report
+    one_run = f"explore(..., runs=1, seed={muted.seed})"
+    if is_exhaustive:
+        one_run = 'explore(..., strategy="auto", runs=1)'
+    if note := output_note(muted, report.counterexample, one_run):
+        return replace(report, remarks=(note, *report.remarks))
     return report
 
 

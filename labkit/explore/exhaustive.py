@@ -23,6 +23,7 @@ from functools import partial
 
 from labkit.check.rules import Rule, first_violation
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED
+from labkit.engine.quiet import quietly
 from labkit.engine.state import ClusterState
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError, Undecided
@@ -113,7 +114,8 @@ def exhaustive(
             progress=progress,
         )
         try:
-            schedule = search.run(goals)
+            with quietly():
+                schedule = search.run(goals)
             if schedule is not None:
                 counterexample = _confirm_violation(experiment, schedule, search.exact)
             break

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import inspect
-import io
 import math
+from bdb import BdbQuit
 from collections.abc import Callable, Sequence
 from contextlib import (
     AbstractContextManager,
     nullcontext,
-    redirect_stderr,
-    redirect_stdout,
     suppress,
 )
 from dataclasses import KW_ONLY, dataclass, replace
@@ -21,6 +19,7 @@ from labkit.check.invariants import Violation, no_errors
 from labkit.check.rules import Rule
 from labkit.cluster import Cluster
 from labkit.engine.faults import Faults
+from labkit.engine.quiet import quietly
 from labkit.engine.timetable import Timetable
 from labkit.engine.trace import Trace
 from labkit.errors import BudgetExceeded, LabkitError, NodeDown, RemoteError, Undecided
@@ -76,6 +75,11 @@ DEFAULT_MODEL = SystemModel(
 # is ten times a lab's, which an endless run still uses up within seconds.
 DEFAULT_STEPS = 500_000
 
+# The distance between the clusters' seeds in consecutive variations of a run. Scenarios choose
+# their variants by `seed % k`, so it is a multiple of every small k. It is large, so that a
+# variation shares no random numbers with an ordinary run.
+VARIATION_STRIDE = 840 * 10**6
+
 Watch = Callable[[Cluster], AbstractContextManager[Any]]
 
 # What a workload may run into because of a fault. It then ends early, and the run is still judged.
@@ -94,6 +98,8 @@ class Plan(NamedTuple):
         scripted: Whether the faults of the workload and the attack are ignored.
         script: Client requests that replace the workload and the attack.
         until: The virtual time at which the run is cut short, if any.
+        variation: Any number but 0 gives the nodes and the links other random numbers. The
+            cluster's layout, the workload and the attack make the same choices as without it.
 
     Example:
         >>> from labkit import Fault, Faults, Node
@@ -109,6 +115,7 @@ class Plan(NamedTuple):
     scripted: bool = False
     script: Script | None = None
     until: float | None = None
+    variation: int = 0
 
     @property
     def withholds(self) -> bool:
@@ -221,14 +228,14 @@ class Experiment:
         Args:
             plan: The run's inputs.
             watch: Is called with the new cluster before it starts, and returns a context that is
-                held during the run. Without it, whatever the run prints is discarded.
+                held during the run. Without it, output is discarded and breakpoints are ignored.
 
         Raises:
             LabkitError: The program cannot be built, or the workload or a rule raised an exception.
         """
         if watch is not None:
             return self._run(plan, watch)
-        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+        with quietly(plan.seed):
             return self._run(plan, nullcontext)
 
     def _run(self, plan: Plan, watch: Watch) -> Run:
@@ -241,7 +248,7 @@ class Experiment:
 
         # The rehearsal comes first, because in the grader a new cluster ends the previous one.
         is_attacked = plan.script is None and self.adds_faults
-        cluster = self.make(plan.seed, plan.faults)
+        cluster = self.make(plan.seed, plan.faults, plan.variation)
         if isinstance(plan.schedule, Timetable):
             cluster.follow(plan.schedule)
         cluster.scripted = plan.scripted
@@ -250,13 +257,15 @@ class Experiment:
         with watch(cluster):
             return self._drive_and_judge(cluster, plan, is_attacked)
 
-    def make(self, seed: int, faults: Faults | None = None) -> Cluster:
-        """Build the cluster of a seed, with a run's budget.
+    def make(self, seed: int, faults: Faults | None = None, variation: int = 0) -> Cluster:
+        """Build the cluster of a seed, with a run's budget. The arguments are as in `Plan`.
 
         Raises:
             LabkitError: The program is a factory, and it failed or ignored an argument.
         """
-        options = cluster_options(self.model, seed) | {"seed": seed, "faults": faults or Faults()}
+        options = cluster_options(self.model, seed)
+        options["seed"] = seed + variation * VARIATION_STRIDE
+        options["faults"] = faults or Faults()
         if self.topology is not None:
             options["topology"] = self.topology
         if self.strict:
@@ -323,11 +332,7 @@ class Experiment:
 
     def _rehearse(self, s: workloads.RehearsedScenario) -> None:
         cluster = s.cluster
-        with (
-            redirect_stdout(io.StringIO()),
-            redirect_stderr(io.StringIO()),
-            cluster.loop.prepared(),
-        ):
+        with quietly(), cluster.loop.prepared():
             s.spawn(s.heartbeat())
             try:
                 self._call_workload(s, self._start_workload)
@@ -337,12 +342,14 @@ class Experiment:
                 if not _follows_from_node_error(error, cluster.trace):
                     raise
 
-    def scenario_for(self, cluster: Cluster, scenario_class: Any = Scenario) -> Any:
-        """Return the scenario with which the workload drives a cluster."""
+    def scenario_for(
+        self, cluster: Cluster, scenario_class: Any = Scenario, seed: int | None = None
+    ) -> Any:
+        """Return the scenario with which the workload drives a cluster. See `Scenario.seed`."""
         name = "idle" if self.workload is None else name_of(self.workload)
         # A scripted part of a lab has no faults in its model, so `s.attack` must be given one.
         model = None if self.as_written and not self.model.faults else self.model
-        return scenario_class(cluster, name, strategy=self.strategy, model=model)
+        return scenario_class(cluster, name, strategy=self.strategy, model=model, seed=seed)
 
     # --- Making a run
 
@@ -373,13 +380,14 @@ class Experiment:
             if plan.script is not None:
                 plan.script(cluster)
             elif is_attacked:
-                return self._drive_under_attack(cluster)
+                return self._drive_under_attack(cluster, plan.seed)
             else:
-                return self._call_workload(self.scenario_for(cluster), self._start_workload)
+                s = self.scenario_for(cluster, seed=plan.seed)
+                return self._call_workload(s, self._start_workload)
         return ""
 
-    def _drive_under_attack(self, cluster: Cluster) -> str:
-        s = self.scenario_for(cluster, workloads.AttackedScenario)
+    def _drive_under_attack(self, cluster: Cluster, seed: int) -> str:
+        s = self.scenario_for(cluster, workloads.AttackedScenario, seed)
         seconds = workloads.attack_seconds(s, self.rehearsal)
         attack = s.spawn(s.attacking(self.model, seconds)) if seconds and self.model.faults else []
         if attack:
@@ -420,7 +428,7 @@ class Experiment:
             moment = f"seed {s.cluster.seed}, at {s.now:g} virtual s"
             interrupt.add_note(f"It was interrupted with {moment}: {describe_error(interrupt)}.")
             raise
-        except (BudgetExceeded, UnmetExpectation):
+        except (BudgetExceeded, UnmetExpectation, BdbQuit):
             raise
         except Exception as error:
             if _withholds(s.cluster.schedule):  # It may rely on a reply that is still on its way.

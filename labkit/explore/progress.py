@@ -40,7 +40,7 @@ class Progress:
             from rich.live import Live
 
             self._terminal_line = Live(
-                console=Console(stderr=True),
+                console=Console(file=sys.stderr),  # A search may redirect `sys.stderr` later.
                 transient=True,
                 auto_refresh=False,
                 redirect_stdout=False,

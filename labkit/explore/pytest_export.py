@@ -23,21 +23,32 @@ from labkit.message import Message
 
 _EXPLORE = "labkit.explore"
 _MAX_DOCSTRING_LENGTH = 500  # characters, of a text that the program may have chosen
+# The test of a search's counterexample makes this many times the runs that were needed to find it.
+# A bug that is as rare as before then escapes in about one case of twenty.
+_RUNS_FACTOR = 3
+_MIN_RUNS = 40
+_MAX_RUNS = 3_000
+_RETRY_COMMENT = (
+    "# After an edit this run may miss the bug, so similar and ordinary runs follow it."
+)
 _INDENT = " " * 4
 
 
 def experiment_test(experiment: Experiment, plan: Plan, violation: Violation) -> str:
-    """Return the source of a test that fails as long as a plan's run violates a rule."""
+    """Return the source of a test that fails if a plan's run, or one like it, violates a rule."""
     writer = _Writer()
-    needs_workload = plan.script is None
     arguments = [
         writer.value(experiment.program, "program"),
-        writer.value(experiment.workload if needs_workload else None, "workload"),
+        writer.value(experiment.workload, "workload"),
         writer.value(list(experiment.rules), "rule"),
     ]
     arguments += writer.keywords(experiment, omitted=("program", "workload", "rules", "title"))
     writer.imports[_EXPLORE].add("Experiment")
-    return _test(writer, f"experiment = {_call('Experiment', arguments)}", plan, violation)
+    runs = min(max(_RUNS_FACTOR * (plan.seed + 1), _MIN_RUNS), _MAX_RUNS)
+    if isinstance(plan.schedule, Schedule):
+        runs = 0  # Random faults would not keep to the bounds of the exhaustive search.
+    setup = f"experiment = {_call('Experiment', arguments)}"
+    return _test(writer, setup, plan, violation, runs=str(runs))
 
 
 def lab_test(lab: str, part: str, program: Any, plan: Plan, violation: Violation) -> str:
@@ -48,24 +59,26 @@ def lab_test(lab: str, part: str, program: Any, plan: Plan, violation: Violation
         f"part = load({lab!r}).part({part!r})\n"
         f"experiment = part.experiment({writer.value(program, 'program')})"
     )
-    return _test(writer, setup, plan, violation)
+    return _test(writer, setup, plan, violation, runs="part.runs")
 
 
-def _test(writer: _Writer, setup: str, plan: Plan, violation: Violation) -> str:
+def _test(writer: _Writer, setup: str, plan: Plan, violation: Violation, runs: str) -> str:
     arguments = [
         f"{name}={writer.value(value, name)}"
         for name, value in plan._asdict().items()
         if name not in Plan._field_defaults or value != Plan._field_defaults[name]
     ]
-    writer.imports[_EXPLORE].add("Plan")
+    writer.imports[_EXPLORE] |= {"Plan", "retry"}
     description = textwrap.shorten(str(violation), _MAX_DOCSTRING_LENGTH)
     docstring = description.replace("\\", "\\\\").replace('"', "'").replace("\0", "")
     body = [
         f'"""{docstring}"""',
-        setup,
         f"plan = {_call('Plan', arguments)}",
-        "run = experiment.run(plan)",
-        "assert run.violation is None, run.violation",
+        setup,
+        _RETRY_COMMENT,
+        f"retrial = retry(experiment, plan, runs={runs})",
+        "assert retrial.violation is None, retrial",
+        "print(retrial)",
     ]
 
     words = re.findall(r"[a-z0-9]+", violation.property.lower()) or ["the", "property"]

@@ -107,7 +107,8 @@ class Scenario:
             seed draws one of them.
         model: The system model that `attack` uses by default, or None.
         log: What has happened so far, for nemeses that need more than the verbs.
-        random: A random generator that depends only on the cluster's seed and on `name`.
+        seed: The seed of the scenario's own choices. By default it is the cluster's.
+        random: A random generator that depends only on `seed` and on `name`.
         lost: The ids of the nodes that `repair` leaves down.
 
     Example:
@@ -122,7 +123,13 @@ class Scenario:
     """
 
     def __init__(
-        self, cluster: Cluster, name: str, strategy: str = "auto", model: SystemModel | None = None
+        self,
+        cluster: Cluster,
+        name: str,
+        strategy: str = "auto",
+        model: SystemModel | None = None,
+        *,
+        seed: int | None = None,
     ):
         if strategy not in STRATEGIES:
             raise LabkitError(
@@ -132,7 +139,8 @@ class Scenario:
         self.name = name
         self.strategy = strategy
         self.model = model
-        self.random = random.Random(f"{name}/{cluster.seed}")
+        self.seed = cluster.seed if seed is None else seed
+        self.random = random.Random(f"{name}/{self.seed}")
         self.lost: set[str] = set()
         self._has_replayed_all_faults = False
         self._waiting: list[_WaitingActivity] = []
@@ -149,7 +157,7 @@ class Scenario:
 
     def rng(self, name: str) -> random.Random:
         """Return a random generator for the activity `name`, independent of all others."""
-        return random.Random(f"{self.name}/{self.cluster.seed}/{name}")
+        return random.Random(f"{self.name}/{self.seed}/{name}")
 
     def nodes(self, *patterns: str) -> list[str]:
         """Return the ids of the nodes that match any pattern, or of all nodes if none is given.

@@ -21,6 +21,7 @@ from functools import partial
 from itertools import count
 from typing import Any, NamedTuple
 
+from labkit.engine.quiet import Muted, notice, noticing
 from labkit.errors import LabkitError
 from labkit.explore.coverage import Coverage
 from labkit.explore.experiment import Experiment, Run
@@ -47,6 +48,7 @@ class Result(NamedTuple):
     summary: RunSummary
     coverage: Coverage
     run: Run | None = None
+    muted: Muted | None = None  # what the other process has muted
 
 
 # The results of some runs in order. It ends at the first violation, or with the first error.
@@ -120,6 +122,8 @@ def _distribute(
         for result in _wait_for_batch(*pending.popleft(), deadline):
             if isinstance(result, LabkitError):
                 raise result
+            if result.muted:
+                notice(result.muted)
             yield result
 
 
@@ -137,9 +141,9 @@ def _wait_for_batch(seeds: range, future: Future[Batch], deadline: float) -> Bat
 def _run_batch(experiment: Experiment, seeds: range) -> Batch:
     batch: Batch = []
     try:
-        with closing(make_runs(experiment, seeds)) as runs:
+        with noticing() as muted, closing(make_runs(experiment, seeds)) as runs:
             for run in runs:
-                batch.append(Result(RunSummary.of(run), Coverage.of(run)))
+                batch.append(Result(RunSummary.of(run), Coverage.of(run), muted=muted))
                 if run.violation is not None:
                     break
     except LabkitError as error:

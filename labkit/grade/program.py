@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 
+from labkit.engine.quiet import ignore_breakpoints_for_good
 from labkit.engine.watchdog import EndlessLoop
 from labkit.grade import wire
 from labkit.message import Message
@@ -48,6 +49,7 @@ def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[N
     tamper with a given class. An earlier lab that the program builds on runs first, as a module of
     its own.
     """
+    ignore_breakpoints_for_good()
     earlier_labs: dict[str, types.ModuleType] = {}
 
     def earlier(lab: str, *names: str) -> Any:

@@ -7,11 +7,10 @@ the program, but marking needs neither.
 
 from __future__ import annotations
 
-import io
 import random
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from contextlib import redirect_stderr, redirect_stdout, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import cycle, islice
 from typing import Literal, NamedTuple
@@ -21,6 +20,7 @@ from labkit.authoring.parts import Build, Part
 from labkit.check.steps import Step, read_steps
 from labkit.cluster import Cluster
 from labkit.engine.message_faults import in_flight
+from labkit.engine.quiet import quietly
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.explore.expectations import UnmetExpectation
 from labkit.explore.requests import RequestMismatch
@@ -128,8 +128,7 @@ def _run_quietly(part: Part, build: Build, seed: int) -> Cluster:
     experiment = part.experiment(build)
     cluster = experiment.make(seed)
     with (
-        redirect_stdout(io.StringIO()),
-        redirect_stderr(io.StringIO()),
+        quietly(),
         suppress(UnmetExpectation, *_ERRORS_OF_UNFINISHED_PROGRAMS),
     ):
         part.scenario(experiment.scenario_for(cluster))

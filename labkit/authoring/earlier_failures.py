@@ -1,0 +1,117 @@
+"""Judges a part after an edit: its earlier failures come first, and then its ordinary runs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+import msgspec
+
+from labkit.authoring.parts import Judge, ModelCheckedPart, Part
+from labkit.authoring.result import PartResult
+from labkit.errors import LabkitError
+from labkit.explore.experiment import Plan, Run
+from labkit.explore.retrying import Outline, retry_similar, similar_runs
+from labkit.explore.saved_plan import SavedPlan
+
+# A bug may hide behind a newer one, so a part remembers several failures. Each costs a search of
+# similar runs.
+MAX_FAILURES_PER_PART = 3
+
+
+class EarlierFailure(msgspec.Struct, frozen=True):
+    """A run in which an earlier version of the program violated a rule.
+
+    Attributes:
+        plan: The plan of the run that was shown.
+        outline: The course of that run, if it is known.
+        is_settled: Whether the whole part has passed since. Then only the run itself is repeated.
+    """
+
+    plan: SavedPlan
+    outline: Outline | None
+    is_settled: bool = False
+
+
+def judge_again(
+    part: Part | ModelCheckedPart,
+    judge: Judge,
+    seeds: Sequence[int],
+    failures: Sequence[EarlierFailure],
+) -> PartResult:
+    """Like `part.judge(judge, seeds)`, but first retry the part's failures, the latest first."""
+    if not failures or not isinstance(part, Part):  # A model checker tries every run anyway.
+        return part.judge(judge, seeds)
+
+    experiment = part.experiment(judge.build)
+    accounts = []
+    for failure in failures:
+        outline = failure.outline
+        try:
+            plan = failure.plan.restored(experiment)
+        except LabkitError:  # The run from before shrinking needs nothing but its seed.
+            plan = Plan(failure.plan.seed, variation=failure.plan.variation)
+            outline = None
+        retrial = retry_similar(
+            experiment,
+            plan,
+            similar=0 if failure.is_settled else similar_runs(part.runs),
+            outline=outline,
+            progress=partial(judge.progress, part),
+        )
+        if retrial.failing_run is not None:
+            assert retrial.violation is not None
+            judge.alert(retrial.violation)
+            plan = retrial.failing_run.plan
+            if plan != Plan(plan.seed):  # No seed reproduces it, so it needs a counterexample.
+                judge.reported_causes.discard(retrial.violation.cause)
+            result = part.failed(judge, retrial.failing_run, retrial.runs)
+            return replace(result, retried=" ".join([*accounts[:1], retrial.account]))
+        if not failure.is_settled:
+            accounts.append(retrial.account)
+
+    result = part.judge(judge, seeds)
+    if not accounts:
+        return result
+    if result.cause is not None:
+        accounts.append("But an ordinary run fails.")
+    elif not result.status and result.runs > 1:
+        accounts.append(
+            f"So did {result.runs:,} ordinary runs. That is evidence of a fix, but not proof."
+        )
+    return replace(result, retried=" ".join(accounts))
+
+
+def updated(
+    failures: Sequence[EarlierFailure], result: PartResult, *, is_whole: bool
+) -> list[EarlierFailure]:
+    """Return what to remember of a part after its latest result.
+
+    Args:
+        failures: What was remembered before, the latest first.
+        result: The result.
+        is_whole: Whether the part was judged with its own seeds.
+    """
+    if result.cause is None:
+        if is_whole and not result.status:
+            return [msgspec.structs.replace(failure, is_settled=True) for failure in failures]
+        return list(failures)
+
+    if result.counterexample is not None and isinstance(result.counterexample.run, Run):
+        run = result.counterexample.run
+        latest = EarlierFailure(SavedPlan.of(run.plan), Outline.of(run))
+    elif result.repeated is not None:
+        latest = EarlierFailure(SavedPlan(seed=result.repeated), outline=None)
+    else:
+        return list(failures)
+
+    others = [failure for failure in failures if not _supersedes(latest, failure)]
+    return [latest, *others][:MAX_FAILURES_PER_PART]
+
+
+def _supersedes(latest: EarlierFailure, earlier: EarlierFailure) -> bool:
+    """Return whether two failures are probably of one bug, so that the latest one is enough."""
+    if earlier.outline is None:
+        return True
+    return latest.outline is not None and latest.outline.rule == earlier.outline.rule

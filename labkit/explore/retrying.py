@@ -1,0 +1,305 @@
+"""Finds out whether a failure is gone after the program has been edited.
+
+It is not enough that the failing run passes now. Almost any edit, such as one more random number,
+gives the run another course, which may miss the bug. A real fix changes its course too, so the two
+cannot be told apart. The run is therefore followed by similar ones, and then by ordinary ones.
+
+A correct program passes all runs that count here:
+
+- A variation of a seed's run is an ordinary run. Its workload and its attack make the same choices,
+  such as to crash the leader after a write, but the nodes and the links draw other random numbers.
+- If shrinking has made a timetable, the model is asynchronous and only safety is judged. That must
+  hold whenever the faults strike, so the same faults are fair in every variation.
+- Other recorded faults were timed for the old program. They count only while the run keeps its
+  course.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from itertools import zip_longest
+
+import msgspec
+
+from labkit.check.invariants import Violation
+from labkit.check.runner import collector_paused
+from labkit.engine.difference import abbreviate
+from labkit.engine.state import Event
+from labkit.engine.trace import Trace
+from labkit.engine.values import plain
+from labkit.explore.experiment import Experiment, Plan, Run
+from labkit.explore.runaway import ENDLESS
+from labkit.explore.schedule import Schedule
+from labkit.explore.search import collecting_garbage
+
+# There are this many similar runs of each kind for one ordinary run. So they add about a quarter to
+# the time of a search: those that follow a timetable are very short.
+SIMILAR_SHARE = 0.25
+# A search of a few runs gets twice as many similar ones, up to this number.
+FEW_RUNS = 12
+# An outline is stored, so it is cut short. An edit nearly always shows long before that.
+MAX_OUTLINE_LENGTH = 2_000
+
+_ACTION_KINDS = ("send", "deliver", "timer", "disk", "crash", "start")
+
+
+class Outline(msgspec.Struct, frozen=True):
+    """The course of a run up to its violation, for comparison with a later run.
+
+    Attributes:
+        rule: The name of the property that was violated.
+        end: The virtual time of the violation.
+        actions: What the nodes did, each as its virtual time and a sentence.
+    """
+
+    rule: str
+    end: float
+    actions: tuple[tuple[float, str], ...]
+
+    @classmethod
+    def of(cls, run: Run) -> Outline:
+        """Outline a failing run."""
+        violation = run.violation
+        assert violation is not None
+        return cls(violation.property, violation.time, _actions(run.trace, violation.time))
+
+    def divergence(self, trace: Trace) -> str:
+        """Say where a trace first takes another course, or return "" if it does not."""
+        for before, now in zip_longest(self.actions, _actions(trace, self.end)):
+            if before == now:
+                continue
+            if before is None:
+                return f"at {now[0]:.3f} s {now[1]}, which is new"
+            if now is None:
+                return f"at {before[0]:.3f} s {before[1]} in the old run, but no longer"
+            if before[1] == now[1]:
+                digits = 3 if f"{before[0]:.3f}" != f"{now[0]:.3f}" else 6
+                return f"{now[1]} at {now[0]:.{digits}f} s instead of {before[0]:.{digits}f} s"
+            return (
+                f"at {now[0]:.3f} s {now[1]}, whereas in the old run, at {before[0]:.3f} s, "
+                f"{before[1]}"
+            )
+        return ""
+
+
+@dataclass(frozen=True)
+class Retrial:
+    """What became of a failure. It is what `retry` returns.
+
+    Attributes:
+        failing_run: The first run that violated a rule, or None if all passed.
+        runs: The number of runs that were made.
+        account: Sentences that say what was tried, and with what result.
+    """
+
+    failing_run: Run | None
+    runs: int
+    account: str
+
+    @property
+    def violation(self) -> Violation | None:
+        """The violation of the failing run, if there is one."""
+        return None if self.failing_run is None else self.failing_run.violation
+
+    def __repr__(self) -> str:
+        if self.violation is None:
+            return self.account
+        return f"{self.violation}. {self.account}"
+
+
+def retry(experiment: Experiment, plan: Plan, *, runs: int) -> Retrial:
+    """Make a run that has failed before. If it passes, search similar runs and then ordinary ones.
+
+    Args:
+        experiment: The experiment, with the program as it is now.
+        plan: The plan of the run that failed.
+        runs: The number of ordinary runs, from which that of the similar ones follows.
+
+    Returns:
+        The first run that fails, if one does, and what was tried.
+
+    Raises:
+        LabkitError: The plan has a `Schedule` that the program can no longer follow.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import Experiment, Plan, retry
+        >>> class Unlucky(Node):
+        ...     def start(self):
+        ...         assert self.random.random() < 0.9
+        >>> experiment = Experiment(Unlucky)
+        >>> print(experiment.run(Plan(seed=0)).violation)
+        None
+        >>> retry(experiment, Plan(seed=0), runs=20).violation.property
+        'No exceptions'
+    """
+    trial = retry_similar(experiment, plan, similar=similar_runs(runs))
+    if trial.failing_run is not None or not runs:
+        return trial
+
+    ordinary_plans = [Plan(seed) for seed in range(runs)]
+    failing_run, count = _first_failure(experiment, ordinary_plans, _ignore_progress)
+    if failing_run is None:
+        ending = f"So did {_count(count, 'ordinary run')}."
+    else:
+        ending = f"But the run with seed {failing_run.plan.seed} fails."
+    return Retrial(failing_run, trial.runs + count, f"{trial.account} {ending}")
+
+
+def similar_runs(ordinary_runs: int) -> int:
+    """Return how many similar runs of each kind go with a search of so many ordinary runs."""
+    return max(min(2 * ordinary_runs, FEW_RUNS), round(ordinary_runs * SIMILAR_SHARE))
+
+
+def _ignore_progress(done: int, total: int) -> None:
+    pass
+
+
+def retry_similar(
+    experiment: Experiment,
+    plan: Plan,
+    *,
+    similar: int,
+    outline: Outline | None = None,
+    progress: Callable[[int, int], None] = _ignore_progress,
+) -> Retrial:
+    """Make a run that has failed before, and if it passes, search similar runs.
+
+    Args:
+        experiment: The experiment, with the program as it is now.
+        plan: The plan of the run that failed, which may have been shrunk.
+        similar: The number of similar runs of each kind.
+        outline: The course of that run. Without it, any violation in the plan's run counts.
+        progress: Called with the number of similar runs made so far, and their total.
+    """
+    run = experiment.run(plan)
+    divergence = "" if outline is None else outline.divergence(run.trace)
+    original_plan = Plan(plan.seed, variation=plan.variation)
+    fails = run.violation is not None and _is_fair(run, outline, divergence)
+    if isinstance(plan.schedule, Schedule):  # It leaves nothing to chance, so it has no variations.
+        return Retrial(run if fails else None, 1, _account_of_repetition(fails, outline, ""))
+
+    # The unshrunk run is preferred, because it shrinks to the same steps as the last time.
+    runs_made = 1
+    if plan != original_plan and run.ended != ENDLESS:
+        runs_made += 1
+        original_run = experiment.run(original_plan)
+        if original_run.violation is not None:
+            run = original_run
+            fails = True
+    if fails:
+        is_same_rule = outline is None or outline.rule == run.violation.property  # type: ignore[union-attr]
+        account = _account_of_repetition(True, outline, divergence, is_same_rule)
+        return Retrial(run, runs_made, account)
+
+    account = _account_of_repetition(False, outline, divergence)
+    plans = list(_similar_plans(plan, similar))
+    failing_run, count = _first_failure(experiment, plans, progress)
+    if failing_run is not None:
+        account += (
+            f" But a similar run fails (number {count:,} of those tried: "
+            f"{_similarity(failing_run.plan)})."
+        )
+    elif plan.withholds and plans:
+        account += (
+            f" {_count(count, 'similar run')} passed too: {similar:,} with {_similarity(plan)}, "
+            f"and {similar:,} with {_similarity(original_plan)}."
+        )
+    elif plans:
+        account += f" {_count(count, 'similar run')} passed too, with {_similarity(original_plan)}."
+    return Retrial(failing_run, runs_made + count, account)
+
+
+def _is_fair(run: Run, outline: Outline | None, divergence: str) -> bool:
+    """Return whether a violation in a repeated run shows that the program is wrong."""
+    assert run.violation is not None
+    plan = run.plan
+    is_ordinary = plan == Plan(plan.seed, variation=plan.variation)
+    if outline is None or is_ordinary or plan.withholds:
+        return True
+    is_whole_outline = len(outline.actions) < MAX_OUTLINE_LENGTH
+    return is_whole_outline and not divergence and run.violation.time <= outline.end
+
+
+def _similar_plans(plan: Plan, count: int) -> Iterator[Plan]:
+    variations = range(plan.variation + 1, plan.variation + 1 + count)
+    if plan.withholds:
+        yield from (plan._replace(variation=variation) for variation in variations)
+    yield from (Plan(plan.seed, variation=variation) for variation in variations)
+
+
+def _first_failure(
+    experiment: Experiment, plans: list[Plan], progress: Callable[[int, int], None]
+) -> tuple[Run | None, int]:
+    """Make runs until one fails. Return that one or None, and the number of runs."""
+    with collector_paused():
+        for count, plan in enumerate(collecting_garbage(plans), 1):
+            run = experiment.run(plan)
+            if run.violation is not None:
+                return run, count
+            progress(count, len(plans))
+    return None, len(plans)
+
+
+# --- Words
+
+
+def _account_of_repetition(
+    fails: bool, outline: Outline | None, divergence: str, is_same_rule: bool = True
+) -> str:
+    if outline is None:
+        if fails:
+            return "The run that failed before still fails."
+        return "The run that failed before passes now, perhaps only because it took another course."
+
+    subject = f"The run that violated “{outline.rule}” before"
+    if fails and is_same_rule:
+        return f"{subject} still does."
+    if fails:
+        return f"{subject} now violates another rule."
+    if divergence:
+        return (
+            f"{subject} now takes another course: {divergence}. Any edit can cause that, whether "
+            "or not it fixes the bug."
+        )
+    return f"{subject} begins as it did, and now passes."
+
+
+def _similarity(plan: Plan) -> str:
+    if plan.withholds:
+        return "the same faults and deliveries but other random numbers in the nodes"
+    return "the same scenario but other delays and random numbers"
+
+
+def _count(number: int, noun: str) -> str:
+    return f"1 {noun}" if number == 1 else f"{number:,} {noun}s"
+
+
+def _actions(trace: Trace, end: float) -> tuple[tuple[float, str], ...]:
+    """Return what the nodes did up to a virtual time.
+
+    Attributes, notes and the setting of timers are left out. They change with harmless edits, and
+    matter only once they lead to one of these actions.
+    """
+    actions = []
+    for event in trace.select(*_ACTION_KINDS):
+        if event.time > end or len(actions) == MAX_OUTLINE_LENGTH:
+            break
+        actions.append((event.time, _describe(event)))
+    return tuple(actions)
+
+
+def _describe(event: Event) -> str:
+    match event.kind:
+        case "send":
+            return f"{event.node} sends `{abbreviate(plain(event.data))}` to {event.peer}"
+        case "deliver":
+            return f"{event.node} receives a message from {event.peer}"
+        case "timer":
+            return f"{event.node}'s timer `{event.data}` fires"
+        case "disk":
+            return f"{event.node} saves `{abbreviate(plain(event.data))}`"
+        case "crash":
+            return f"{event.node} crashes"
+    return f"{event.node} starts"
