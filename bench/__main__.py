@@ -6,7 +6,7 @@ Prints each table once measured.
 import argparse
 from functools import partial
 
-from bench import bugs, checkers, exchange, gradebook, grading, network
+from bench import bugs, checkers, exchange, explanations, gradebook, grading, network
 
 TABLES = {
     "messages": partial(exchange.measure, exchange.EVERY_WAY, 5),
@@ -17,8 +17,10 @@ TABLES = {
     "gradebook": gradebook.measure,
     "bugs": partial(bugs.measure, bugs.QUICK),
     "hard-bugs": partial(bugs.measure, bugs.HARD),
+    "explanations": explanations.measure,
 }
-DEFAULT_TABLES = [name for name in TABLES if name != "hard-bugs"]  # that one takes too long
+SLOW_TABLES = ("hard-bugs", "explanations")
+DEFAULT_TABLES = [name for name in TABLES if name not in SLOW_TABLES]
 
 
 def main() -> None:
@@ -27,7 +29,7 @@ def main() -> None:
         "tables",
         nargs="*",
         metavar="TABLE",
-        help=f"{', '.join(TABLES)} (default: all but hard-bugs)",
+        help=f"{', '.join(TABLES)} (default: all but {' and '.join(SLOW_TABLES)})",
     )
     parser.add_argument(
         "--rounds",

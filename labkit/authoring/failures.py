@@ -34,9 +34,14 @@ def part_counterexample(part: Part, judge: Judge, run: Run) -> Counterexample:
     write_test = partial(experiment_test, replace(experiment, program=program))
     if judge.lab:
         write_test = partial(lab_test, judge.lab, part.name, program)
-    shrinking = judge.shrinking if part.shrunk else 0
+    shrinking = judge.shrinking if part.shrunk and judge.will_show_failure else 0
     return counterexample_of(
-        experiment, run, model=judge.model, shrinking=shrinking, write_test=write_test
+        experiment,
+        run,
+        model=judge.model,
+        shrinking=shrinking,
+        is_traced=judge.is_interactive and judge.will_show_failure,
+        write_test=write_test,
     )
 
 

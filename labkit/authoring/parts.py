@@ -54,6 +54,8 @@ class Judge:
         model: The exercise's system model.
         lab: The exercise's name.
         shrinking: How many events shrinking a failure may simulate.
+        is_interactive: Whether a learner waits for the report, which shows only the first
+            counterexample. That one is then traced, and the others are not shrunk.
         reported_causes: The causes that earlier parts have shown a counterexample for.
         progress: Called with a part, the number of its runs made so far, and their total.
         alert: Called with each violation before it is shrunk.
@@ -64,9 +66,15 @@ class Judge:
     model: SystemModel | None = None
     lab: str = ""
     shrinking: int = SHRINKING_BUDGET
+    is_interactive: bool = False
     reported_causes: set[tuple[str, str]] = field(default_factory=set)
     progress: Callable[[Any, int, int], None] = lambda part, done, total: None
     alert: Callable[[Violation], None] = lambda violation: None
+
+    @property
+    def will_show_failure(self) -> bool:
+        """Whether a report will show the next counterexample that is found."""
+        return not (self.is_interactive and self.reported_causes)
 
 
 @dataclass(frozen=True)
@@ -222,8 +230,8 @@ class Part:
             )
             return _part_result(self, 0, message, runs=runs_tried, repeated=seed, cause=cause)
 
-        judge.reported_causes.add(cause)
         counterexample = part_counterexample(self, judge, run)
+        judge.reported_causes.add(cause)
         message = f"{violation.property}: {counterexample.violation.message}"
         return _part_result(
             self, 0, message, runs=runs_tried, counterexample=counterexample, cause=cause
@@ -380,7 +388,8 @@ def _worth_another_failure(judge: Judge, failing_runs: Sequence[Run]) -> bool:
     """Return whether to try more seeds, in the hope of a shorter counterexample."""
     latest_run = failing_runs[-1]
     assert latest_run.violation is not None
-    will_be_shrunk = judge.shrinking > 0 and latest_run.violation.cause not in judge.reported_causes
+    is_new = latest_run.violation.cause not in judge.reported_causes
+    will_be_shrunk = judge.shrinking > 0 and judge.will_show_failure and is_new
     is_expensive = len(latest_run.trace) > LONG or latest_run.ended == ENDLESS
     return will_be_shrunk and not is_expensive and len(failing_runs) < MAX_FAILING_RUNS
 

@@ -239,6 +239,7 @@ def _evaluate(
             seeds,
             progress=progress.update,
             alert=progress.alert,
+            is_interactive=True,
             texts=program.own,
             earlier_failures=failures,
         )

@@ -313,7 +313,7 @@ def _simulate(
 ) -> StepVerdict:
     """Judge a step with its part. Its earlier `failures` are tried first, and then updated."""
     build = builder(find, check.writes[0])
-    judge = Judge(build, nodes=check.writes, shrinking=check.shrinking)
+    judge = Judge(build, nodes=check.writes, shrinking=check.shrinking, is_interactive=True)
     with noticing() as muted:
         result = judge_again(part, judge, check.seeds, failures)
     failures[:] = updated(failures, result, is_whole=True)

@@ -20,7 +20,7 @@ from labkit.explore.counterexample import Counterexample
 from labkit.explore.exhaustive import OPTIONS as EXHAUSTIVE_OPTIONS
 from labkit.explore.exhaustive import exhaustive
 from labkit.explore.experiment import DEFAULT_MODEL, DEFAULT_STEPS, Experiment, Plan
-from labkit.explore.listing import ListedStep
+from labkit.explore.explanation import ListedStep
 from labkit.explore.nemeses import (
     ClockSkew,
     Crashes,

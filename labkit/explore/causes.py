@@ -29,9 +29,7 @@ Happening = Step | Event
 _FAULT_EVENTS = stability.FAULTS | {"retime"}
 # A message that is dropped for one of these reasons is a fault in itself. The other reasons, such
 # as a partition, are consequences of a fault.
-_LOSSES = ("loss", "fault")
-# The kinds of event that a picture needs to draw every node and client, even outside the past.
-_ALWAYS_DRAWN = frozenset({"start", "state", "error", "crash", "invoke", "ok", "info"})
+LOSSES = ("loss", "fault")
 
 
 def first_seq(happening: Happening) -> int:
@@ -127,51 +125,10 @@ class CausalPast:
         if isinstance(happening, Step):
             return happening.first in self._restarts
         if happening.kind == "drop":
-            return happening.data.dropped in _LOSSES
+            return happening.data.dropped in LOSSES
         if happening.kind == "link":
             return "schedule" not in happening.data
         return happening.kind in _FAULT_EVENTS and happening.data != "error"
-
-    def first_round(self) -> list[Happening]:
-        """Return the first step of each kind in the `loop`."""
-        first_of_kind: dict[tuple[Any, ...], Happening] = {}
-        for happening in self.loop:
-            message = incoming_message(happening)
-            sender = None if message is None else message.sender
-            timer = happening.timer if isinstance(happening, Step) else ""
-            first_of_kind.setdefault((happening.node, sender, timer), happening)
-        return list(first_of_kind.values())
-
-    def picture(self) -> dict[str, Any]:
-        """Return the trace document for a replay that ends at the violation.
-
-        It omits irrelevant messages and timers, and includes a history checker's verdict.
-        """
-        violation = self.violation
-        last_seq = violation.seq
-        if self._is_overdue:
-            shown_steps = [*self.steps, *self.first_round()]
-            last_seq = max(map(first_seq, shown_steps), default=last_seq)
-
-        seqs = self._seqs_to_draw(last_seq)
-        columns = self.trace.columns(0, last_seq + 1)
-        events = {name: [values[seq] for seq in seqs] for name, values in columns.items()}
-        mark = {
-            "seq": len(seqs) - 1,
-            "time": violation.time,
-            "label": violation.message,
-            "kind": "violation",
-            "nodes": list(violation.nodes),
-        }
-        document = self.trace.header() | {"now": violation.time, "events": events, "marks": [mark]}
-
-        # Where nodes play the clients, their operations are messages, and there is no history.
-        if violation.verdict is not None and "invoke" in events["kind"]:
-            from labkit.view.verdicts import verdict_document
-
-            document["verdict"] = verdict_document(violation.verdict, document)
-            document["views"] = ["cluster", "history", "spacetime"]
-        return document
 
     def _concerned_nodes(self) -> list[str]:
         nodes = list(self.violation.nodes)
@@ -230,40 +187,3 @@ class CausalPast:
         end_of_stem = max((seq for seq in stem_seqs if seq is not None), default=0)
         stem = [step for step in steps if first_seq(step) in stem_seqs]
         return stem, [step for step in steps if first_seq(step) > end_of_stem]
-
-    def _seqs_to_draw(self, last_seq: int) -> list[int]:
-        past_seqs: set[int] = set()
-        for happening in self.happenings:
-            past_seqs.update(range(first_seq(happening), happening.seq + 1))
-        past_starts = set(map(first_seq, self.happenings))
-
-        # A message is drawn if it arrives, or if its loss matters.
-        endings = [
-            happening
-            for happening in self._everything
-            if incoming_message(happening)
-            and first_seq(happening) <= last_seq
-            and (is_delivery(happening) or happening.seq in past_starts)
-        ]
-        message_ids = {self.trace[first_seq(ending)].id for ending in endings}
-        effective_seqs = self._changes | set(map(self._sending_seq, endings))
-
-        def is_drawn(event: Event) -> bool:
-            match event.kind:
-                case "set" | "cancel":
-                    return False
-                case "timer":
-                    return event.seq in past_seqs and event.seq in effective_seqs
-                case "send":
-                    return event.seq in past_seqs and event.id in message_ids
-                case "duplicate" | "corrupt":
-                    return event.id in message_ids
-                case "drop":
-                    return event.seq in past_starts
-            return event.seq in past_seqs or event.kind in _ALWAYS_DRAWN
-
-        return [
-            event.seq
-            for event in self.trace[: last_seq + 1]
-            if event.seq == last_seq or is_drawn(event)
-        ]

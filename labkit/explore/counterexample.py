@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from labkit.check.invariants import Violation
@@ -13,29 +14,25 @@ from labkit.display import Displayable
 from labkit.engine.difference import first_difference
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Timetable
-from labkit.engine.trace import Trace
+from labkit.engine.trace import Trace, have_same_prefix
+from labkit.engine.violation import Evidence
 from labkit.errors import LabkitError
-from labkit.explore.causes import CausalPast, Happening
+from labkit.explore.account import Account, account_of
+from labkit.explore.candidates import GRACE_PERIOD
 from labkit.explore.counterexample_view import counterexample_html, counterexample_text
 from labkit.explore.experiment import Experiment, Plan, Run
-from labkit.explore.listing import (
-    MAX_SELECTED_STEPS,
-    ListedStep,
-    last_steps,
-    list_steps,
-    most_relevant,
-)
+from labkit.explore.explanation import ListedStep
 from labkit.explore.pytest_export import experiment_test
+from labkit.explore.recorded import record
 from labkit.explore.runaway import ENDLESS
 from labkit.explore.schedule import Schedule
-from labkit.explore.shrinking import SHRINKING_BUDGET, ShrinkResult, shrink
+from labkit.explore.shrinking import SHRINKING_BUDGET, shrink
 from labkit.explore.system_model import SystemModel
+from labkit.tracing import Recording
 
 if TYPE_CHECKING:
     from labkit.view.replay import Replay
 
-# The exhaustive search finds a shortest run. All its steps are listed, up to this number.
-MAX_LISTED_STEPS = 60
 # A program chooses the text of its exceptions and messages. Stored text is cut to this length.
 MAX_STORED_CHARACTERS = 2_000
 
@@ -54,15 +51,12 @@ _LEFTOVER_STATE = (
 class Counterexample(Displayable):
     """A run that violates a property, made as short as its system model allows.
 
-    A notebook shows it with its steps and its replay. `to_json` stores all but `run` and `rerun`.
+    A notebook shows it with its steps and its replay. `to_json` stores what that takes. The steps
+    and the picture are worked out when they are first read, so a search that only counts failures
+    does not pay for them.
 
     Attributes:
         violation: What is violated, and where.
-        steps: The steps that a report lists. In a long run they are a selection of `all_steps()`.
-        length: The number of steps that lead to the violation.
-        original_length: That number before shrinking.
-        summary: A caption for the steps, such as "Seed 3, shrunk from 80 steps to 9".
-        picture: The trace document that `view` replays. It ends at the violation.
         test: What `as_test` returns. It is empty if no test can reproduce the run.
         seed: The run's seed.
         faults: The run's faults.
@@ -70,6 +64,9 @@ class Counterexample(Displayable):
         run: The run: a `Run` with its `plan`, or an execution in shared memory. It is None in a
             counterexample that was stored.
         rerun: The function that `replay` calls, or None in one that was stored.
+        recording: What the program's code did in each step, or None if the run was not traced.
+        original: The run before shrinking, if that changed it.
+        account: The steps and the picture, if there is no cluster's `run` to work them out from.
 
     Example:
         >>> from labkit import Node
@@ -86,17 +83,44 @@ class Counterexample(Displayable):
     """
 
     violation: Violation
-    steps: tuple[ListedStep, ...]
-    length: int
-    original_length: int
-    summary: str
-    picture: dict[str, Any]
     test: str = ""
     seed: int = 0
     faults: Faults = field(default_factory=Faults)
     nondeterminism: str = ""
     run: Any = field(default=None, compare=False)
     rerun: Callable[[], Any] | None = field(default=None, compare=False)
+    recording: Recording | None = field(default=None, compare=False)
+    original: Run | None = field(default=None, compare=False)
+    account: Account | None = field(default=None, compare=False)
+
+    @cached_property
+    def _account(self) -> Account:
+        return self.account or account_of(self.run, self.violation, self.recording, self.original)
+
+    @property
+    def steps(self) -> tuple[ListedStep, ...]:
+        """The steps that a report lists, about 20 at most. Each says why it is listed."""
+        return self._account.steps
+
+    @property
+    def length(self) -> int:
+        """The number of deliveries, timers and faults that lead to the violation."""
+        return self._account.length
+
+    @property
+    def original_length(self) -> int:
+        """The `length` before shrinking."""
+        return self._account.original_length
+
+    @property
+    def summary(self) -> str:
+        """A caption for the steps, such as "Seed 3, shrunk, 12 of 45 steps"."""
+        return self._account.summary
+
+    @property
+    def picture(self) -> dict[str, Any]:
+        """The trace document that `view` replays. It ends at the violation."""
+        return self._account.picture
 
     @property
     def trace(self) -> Trace:
@@ -113,15 +137,6 @@ class Counterexample(Displayable):
     def schedule(self) -> Timetable | Schedule | None:
         """When the messages of a cluster's run arrive, or None if the seed decides that."""
         return self.run.plan.schedule if isinstance(self.run, Run) else None
-
-    def all_steps(self) -> tuple[ListedStep, ...]:
-        """Return every step that leads to the violation, where `steps` may be a selection."""
-        if self.run is None:
-            raise _stored_error("trace")
-        if not isinstance(self.run, Run):
-            return self.steps
-        past = CausalPast(self.run.trace, self.violation)
-        return list_steps(past, past.steps)
 
     def replay(self) -> Any:
         """Make and check the run again, and return it.
@@ -161,6 +176,8 @@ class Counterexample(Displayable):
         violation["nodes"] = list(self.violation.nodes)
         violation["seq"] = self.violation.seq
         violation["time"] = self.violation.time
+        violation["evidence"] = [asdict(evidence) for evidence in self.violation.evidence]
+        violation["attributes"] = list(self.violation.attributes)
         return {
             "violation": violation,
             "steps": [
@@ -189,8 +206,15 @@ class Counterexample(Displayable):
         try:
             fields = json.loads(text)
             nodes = tuple(fields["violation"].pop("nodes"))
-            fields["violation"] = Violation(nodes=nodes, **fields["violation"])
-            fields["steps"] = tuple(ListedStep(**step) for step in fields["steps"])
+            evidence = [Evidence(**item) for item in fields["violation"].pop("evidence")]
+            fields["violation"] = Violation(nodes=nodes, evidence=evidence, **fields["violation"])
+            fields["account"] = Account(
+                steps=tuple(ListedStep(**step) for step in fields.pop("steps")),
+                length=fields.pop("length"),
+                original_length=fields.pop("original_length"),
+                summary=fields.pop("summary"),
+                picture=fields.pop("picture"),
+            )
             fields["faults"] = Faults.from_json(json.dumps(fields["faults"]))
             return cls(**fields)
         except (ValueError, TypeError, KeyError, AttributeError) as error:
@@ -212,9 +236,10 @@ def counterexample_of(
     *,
     model: SystemModel | None,
     shrinking: int = SHRINKING_BUDGET,
+    is_traced: bool = True,
     write_test: Callable[[Plan, Violation], str] | None = None,
 ) -> Counterexample:
-    """Reproduce a failing run, check that it is deterministic, and shrink it.
+    """Reproduce a failing run, check that it is deterministic, shrink it, and trace it.
 
     A run of the exhaustive search is already a shortest one, and one that exceeded its budget is
     too expensive to repeat. Those are not shrunk.
@@ -224,76 +249,44 @@ def counterexample_of(
         run: The failing run.
         model: The system model, which shrinking does not leave. Without one, it only omits faults.
         shrinking: How many events shrinking may simulate.
+        is_traced: Whether the shrunk run is repeated with tracing, for its `recording`.
         write_test: Returns the source of a test for the shrunk run. By default the test names the
             experiment's own program, workload and rules.
     """
     assert run.violation is not None
-    past = CausalPast(run.trace, run.violation)
-    original_length = len(past.steps)
+    original = run
     nondeterminism = ""
-    shrunk = None
-    if run.ended != ENDLESS and not isinstance(run.plan.schedule, Schedule):
-        nondeterminism = _nondeterminism(run.trace, experiment.run(run.plan).trace)
-        if shrinking and not nondeterminism:
-            shrunk = shrink(experiment, run, model=model, budget=shrinking)
-    if shrunk is not None and shrunk.run is not run:
-        run = shrunk.run
-        assert run.violation is not None
-        past = CausalPast(run.trace, run.violation)
+    may_shrink = run.ended != ENDLESS and not isinstance(run.plan.schedule, Schedule)
+    if may_shrink and (shrinking or is_traced):
+        nondeterminism = _nondeterminism(experiment, run)
+    if may_shrink and shrinking and not nondeterminism:
+        run = shrink(experiment, run, model=model, budget=shrinking).run
 
-    steps = _steps_to_list(run, past, shrunk)
+    assert run.violation is not None
     write_test = write_test or partial(experiment_test, experiment)
     return Counterexample(
-        violation=past.violation,
-        steps=list_steps(past, steps),
-        length=len(past.steps),
-        original_length=original_length,
-        summary=_summary(run, past, original_length, listed_count=len(steps)),
-        picture=past.picture(),
-        test="" if run.ended == ENDLESS else write_test(run.plan, past.violation),
+        violation=run.violation,
+        test="" if run.ended == ENDLESS else write_test(run.plan, run.violation),
         seed=run.plan.seed,
         faults=run.faults,
         nondeterminism=nondeterminism,
         run=run,
         rerun=partial(experiment.run, run.plan),
+        recording=record(experiment, run) if is_traced and not nondeterminism else None,
+        original=None if run is original else original,
     )
 
 
-def _steps_to_list(run: Run, past: CausalPast, shrunk: ShrinkResult | None) -> list[Happening]:
-    if run.ended == ENDLESS:
-        return last_steps(past.steps)[-MAX_SELECTED_STEPS:]
-    steps = [*past.steps, *past.first_round()]
-    schedule = run.plan.schedule
-    is_minimal = isinstance(schedule, Timetable) and shrunk is not None and shrunk.is_complete
-    if is_minimal and len(steps) <= MAX_SELECTED_STEPS:
-        return steps
-    if isinstance(schedule, Schedule) and len(steps) <= MAX_LISTED_STEPS:
-        return steps
-    return most_relevant(steps, past.violation.nodes)
-
-
-def _summary(run: Run, past: CausalPast, original_length: int, listed_count: int) -> str:
-    seed = run.plan.seed
-    if run.ended == ENDLESS:
-        return f"Seed {seed}, the last steps before the violation"
-
-    length = len(past.steps)
-    origin = (
-        "Found by exhaustive search" if isinstance(run.plan.schedule, Schedule) else f"Seed {seed}"
-    )
-    if length < original_length:
-        summary = f"{origin}, shrunk from {original_length} steps to {length}"
-    else:
-        summary = f"{origin}, {length} {'step' if length == 1 else 'steps'}"
-    if past.loop:
-        summary += f", after which nothing changes until {past.violation.time:.3f} s"
-    if listed_count < length + len(past.first_round()):
-        summary += f"; {listed_count} are listed"
-    return summary
-
-
-def _nondeterminism(trace: Trace, repeated_trace: Trace) -> str:
-    """Say where two executions of one plan differ, or return "" if they do not."""
+def _nondeterminism(experiment: Experiment, run: Run) -> str:
+    """Repeat a run as far as its violation. Say where the two differ, or return ""."""
+    assert run.violation is not None
+    trace = run.trace
+    if run.violation.time + GRACE_PERIOD < run.seconds:
+        plan = run.plan._replace(until=run.violation.time + GRACE_PERIOD)
+        with suppress(LabkitError):  # A rule may rely on the end of the run.
+            if have_same_prefix(trace, experiment.run(plan).trace, run.violation.seq + 1):
+                return ""
+    repeated_trace = experiment.run(run.plan).trace
     if trace.digest() == repeated_trace.digest():
         return ""
     difference = first_difference(trace, repeated_trace)

@@ -30,9 +30,14 @@ _STORY_TEMPLATE = """
     <div class="why">{{ summary }}:</div>
     <div class="labkit-report">
       <table><tbody>
-        {% for moment, step in steps %}
+        {% for step, reason in steps %}
           <tr{% if step.is_fault %} class="fault"{% endif %}>
-            <td>{{ moment }}</td><td>{{ step.node }}</td><td>{{ step.text }}</td>
+            <td>{{ step.number }}</td><td>{{ step.node }}</td>
+            <td>
+              {{ step.text }}
+              {% if step.time is not none %}at {{ "%.3f"|format(step.time) }} s{% endif %}
+              {% if reason %}<div class="why">{{ reason|safe }}</div>{% endif %}
+            </td>
           </tr>
         {% endfor %}
       </tbody></table>
@@ -113,9 +118,20 @@ def explanation_lines(counterexample: Counterexample) -> list[str]:
     for step, text in _facts(counterexample):
         lines.append(f"  Step {step}: {text}" if step else f"  {text}")
     lines += [*_remarks(counterexample, with_hint=True), f"{counterexample.summary}:"]
-    for moment, listed_step in zip(_moments(counterexample), counterexample.steps, strict=True):
-        lines.append(f"  {moment}  {listed_step.node} {listed_step.text}")
-    return [*lines, guide_reference()]
+    return [*lines, *_step_lines(counterexample), guide_reference()]
+
+
+def _step_lines(counterexample: Counterexample) -> list[str]:
+    """Return a line for each listed step, and below it the reason, if it has one."""
+    steps = counterexample.steps
+    width = max((len(str(step.number)) for step in steps), default=0)
+    lines = []
+    for step in steps:
+        moment = "" if step.time is None else f"{step.time:.3f} s  "
+        lines.append(f"  {step.number:{width}}  {moment}{step.node} {step.text}")
+        if step.reason:
+            lines.append(f"  {'':{width}}    ({step.reason})")
+    return lines
 
 
 def verdict_html(body: str) -> str:
@@ -165,7 +181,7 @@ def story_html(
         rule=violation.property,
         statement=violation.statement,
         summary=counterexample.summary,
-        steps=list(zip(_moments(counterexample), counterexample.steps, strict=True)),
+        steps=[(step, with_code(ended(step.reason))) for step in counterexample.steps],
         test=counterexample.test,
         footer=footer,
     )
@@ -230,11 +246,3 @@ def _remarks(counterexample: Counterexample, *, with_hint: bool) -> list[str]:
     if hint and with_hint:
         remarks.append(f"Hint: {sentence(hint, counterexample.picture['nodes'])}")
     return remarks
-
-
-def _moments(counterexample: Counterexample) -> list[str]:
-    """Return each step's time, or its number if it has no time."""
-    return [
-        str(number) if step.time is None else f"{step.time:.3f} s"
-        for number, step in enumerate(counterexample.steps, 1)
-    ]

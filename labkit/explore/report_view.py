@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED
 from labkit.display import markup
-from labkit.explore.causes import CausalPast
+from labkit.explore.account import account_of
 from labkit.explore.counterexample_view import story_html, verdict_html, with_code
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def run_html(run: Run) -> str:
     from labkit.view.replay import Replay
 
     if run.violation is not None:
-        picture = CausalPast(run.trace, run.violation).picture()
+        picture = account_of(run, run.violation).picture
         return _outcome_html(VIOLATED, run.violation.property, Replay(picture).fragment())
     replay = Replay(run.trace).fragment()
     if run.undecided:

@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from labkit.explore.causes import CausalPast
+from labkit.explore.account import Account
 from labkit.explore.counterexample import Counterexample
-from labkit.explore.listing import ListedStep
+from labkit.explore.explanation import ListedStep
+from labkit.explore.picture import picture_of_events
 from labkit.shared_memory.display import counterexample_test
 from labkit.shared_memory.execution import Execution
 from labkit.shared_memory.graph import CRASH
@@ -33,8 +34,14 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
         time=run.trace.now,
     )
     steps = tuple(
-        ListedStep(time=None, node=f"p{row.process}", text=row.text, is_fault=row.kind == CRASH)
-        for row in run.rows
+        ListedStep(
+            number=number,
+            time=None,
+            node=f"p{row.process}",
+            text=row.text,
+            is_fault=row.kind == CRASH,
+        )
+        for number, row in enumerate(run.rows, 1)
     )
     summary = f"The shortest counterexample: {len(steps)} steps"
     if run.loop is not None:
@@ -42,13 +49,16 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
             f"The shortest counterexample: {run.loop} steps, followed by a cycle of "
             f"{len(steps) - run.loop} that repeats forever"
         )
-    return Counterexample(
-        violation=violation,
+    account = Account(
         steps=steps,
         length=len(steps),
         original_length=len(steps),
         summary=summary,
-        picture=CausalPast(run.trace, violation).picture(),
+        picture=picture_of_events(run.trace, violation, list(run.trace)),
+    )
+    return Counterexample(
+        violation=violation,
+        account=account,
         test=counterexample_test(run),
         run=run,
         rerun=rerun,

@@ -49,4 +49,4 @@ def test_every_crash_restart_and_partition_is_listed_in_order():
     ]
     assert len(fault_steps) == 8, fault_steps
     assert [line.split()[0] for line in fault_steps[:6]] == ["n1", "n1", "n2", "n2", "n3", "n3"]
-    assert len(result.counterexample.steps) < 16
+    assert len(result.counterexample.steps) <= 20

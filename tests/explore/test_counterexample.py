@@ -37,7 +37,10 @@ def test_the_steps_of_a_missed_decision_mention_the_crash(missed_decision):
 def test_a_stored_counterexample_looks_the_same_but_cannot_be_run(missed_decision):
     stored = Counterexample.from_json(missed_decision.to_json())
     assert stored.violation == missed_decision.violation
-    assert stored._repr_mimebundle_() == missed_decision._repr_mimebundle_()
+    assert stored.violation.evidence == missed_decision.violation.evidence != ()
+    # The advice differs, because only a counterexample with its program can be debugged.
+    assert stored.text() == missed_decision.text()
+    assert stored.view().fragment() == missed_decision.view().fragment()
     with pytest.raises(LabkitError, match="loaded from JSON"):
         stored.replay()
     with pytest.raises(LabkitError, match="not a counterexample"):

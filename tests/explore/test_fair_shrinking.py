@@ -240,8 +240,9 @@ def test_with_bounded_delays_the_remaining_faults_are_unchanged():
 
 def test_a_long_counterexample_lists_a_selection_of_all_its_steps():
     _, counterexample = shrunk("lease")
-    assert set(counterexample.steps) < set(counterexample.all_steps())
-    assert len(counterexample.all_steps()) == counterexample.length
+    assert len(counterexample.steps) <= 20 < counterexample.length
+    for step in counterexample.steps:
+        assert step.text == counterexample.recording.steps[step.number - 1].text
 
 
 def test_a_stated_bound_on_delays_holds_even_if_the_model_is_called_asynchronous():

@@ -12,7 +12,6 @@ from labkit.explore import Experiment, Plan, SystemModel
 from labkit.explore.candidates import omit_most
 from labkit.explore.causes import CausalPast, first_seq, incoming_message
 from labkit.explore.episodes import episodes, without
-from labkit.explore.listing import list_steps
 from labkit.explore.shrinking import shrink
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Forgetful, TellsOnce, all_learn, decide, elect
@@ -123,8 +122,9 @@ def missed_decision():
 
 def test_a_crash_counts_as_a_step_even_if_it_only_prevents_a_delivery():
     past = missed_decision()
-    steps = [f"{step.node} {step.text}" for step in list_steps(past, past.steps)]
-    assert "n2 crashes" in steps and steps[-1] == "n2 restarts"
+    events = [past.trace[first_seq(step)] for step in past.steps]
+    steps = [(event.node, event.kind) for event in events]
+    assert ("n2", "crash") in steps and steps[-1] == ("n2", "start")
 
 
 def test_the_idle_loop_of_a_liveness_violation_is_not_counted_as_steps():

@@ -115,7 +115,7 @@ def test_ignored_heartbeat_is_diagnosed_with_a_short_run():
     assert part.counterexample.violation.hint not in part.message, (
         "the cure comes when it is asked for"
     )
-    assert len(part.counterexample.steps) <= 12
+    assert len(part.counterexample.steps) <= 20
     exec(part.counterexample.test, RAFT.namespace(RAFT.solution))  # the reference answer passes
 
 

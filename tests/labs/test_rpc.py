@@ -64,7 +64,7 @@ def test_failure_is_shrunk_to_one_restart():
         RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=50_000
     ).counterexample
     assert [fault.action for fault in counterexample.faults] == ["restart"]
-    assert len(counterexample.steps) < counterexample.original_length
+    assert counterexample.length < counterexample.original_length
 
 
 def test_check_takes_the_class_from_the_notebook():
@@ -92,7 +92,7 @@ def test_missing_reply_is_diagnosed_with_a_short_run(name):
     result = judge_part(mistake, "retries", shrinking=50_000)
     assert RPC.mutants[name].is_expected("retries", result.cause)
     assert any("is lost" in step.text for step in result.counterexample.steps)
-    assert len(result.counterexample.steps) <= 8
+    assert result.counterexample.length <= 8
     exec(result.counterexample.test, RPC.namespace(RPC.solution))
 
 

@@ -32,7 +32,7 @@ def test_a_shrunk_counterexample_keeps_the_channels_fifo():
     (part,) = BANK.judge(naive, range(4), {"channels"}, shrinking=50_000).parts
     counterexample = part.counterexample
     assert part.cause == ("Channel states", "lost")
-    assert len(counterexample.steps) < counterexample.original_length
+    assert counterexample.length < counterexample.original_length
     with pytest.raises(AssertionError, match="the channel from"):
         exec(counterexample.test, BANK.namespace(naive))
     exec(counterexample.test, BANK.namespace(BANK.solution))  # without the bug it passes

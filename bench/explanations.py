@@ -1,0 +1,164 @@
+"""How often a report lists a step in which the faulty code misbehaves, and how soon it is ready.
+
+`bench.misbehaviour` defines what it is to misbehave. The bugs are mutants of the labs, and those in
+`bench/explained_bugs/`, which earlier reports explained badly. The mutants were drawn by a hash of
+their names, at least one from each lab that is judged by simulation.
+"""
+
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from statistics import median
+
+from bench.measure import show
+from bench.misbehaviour import misbehaving_steps
+from labkit.authoring.exercise import builder
+from labkit.authoring.mutation import MutationSuite
+from labkit.authoring.parts import Build, Part
+from labkit.authoring.variants import Mutant, read_variants
+from labkit.explore import Counterexample, Run
+from labkit.explore.explanation import MAX_LISTED_STEPS
+
+FURTHER_BUGS = Path(__file__).with_name("explained_bugs")
+
+# The ranking of steps was tuned on these, among others.
+TUNING = (
+    ("byzantine", "keeps-only-first-vote"),
+    ("gossip", "remove-overtakes-add"),
+    ("primary-backup", "old-state-transfer-accepted"),
+    ("raft-election", "own-vote-not-on-disk"),
+    ("raft-log", "commits-to-own-last-entry"),
+    ("failure-detector", "vouches-without-looking"),
+    ("raft-election", "never-times-out"),
+    ("replicated-store", "answers-a-retry-with-what-the-key-holds-now"),
+    ("paxos", "says-what-is-chosen-when-the-first-has-accepted"),
+    ("two-phase-commit", "acknowledges-before-it-writes"),
+    ("file-system", "names-servers-that-are-gone"),
+    ("bully", "a-leader-stays-leader"),
+    ("snapshot", "records-at-every-marker"),
+    ("overload", "retries-rejections-for-free"),
+    ("shards", "asks-who-owns-what-only-once"),
+)
+# These were not looked at until the ranking was fixed.
+HELD_OUT = (
+    ("rpc", "done-mark-not-on-disk"),
+    ("primary-backup", "takes-a-restarted-server-for-the-one-it-was"),
+    ("vector-clocks", "looks-once"),
+    ("raft-log", "commits-entries-of-old-terms-by-counting"),
+    ("raft-snapshots", "says-that-it-has-discarded-more-than-the-log-lacks"),
+    ("shards", "takes-any-copy-of-a-shard-that-it-is-waiting-for"),
+    ("sharded-store", "one-yes-is-enough"),
+    ("quorum-store", "waits-for-all"),
+    ("fenced-lock", "takes-grants-of-earlier-requests"),
+    ("load-balancer", "leaves-out-for-ever"),
+    ("gossip", "passes-on-only-its-own-updates"),
+    ("byzantine", "a-majority-is-a-quorum"),
+    ("paxos", "takes-the-oldest-value-that-it-hears-of"),
+    ("two-phase-commit", "one-yes-is-enough"),
+    ("replicated-store", "reads-from-its-own-store"),
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Explained:
+    """The report on one bug.
+
+    Attributes:
+        counterexample: What the report shows.
+        misbehaving: The numbers of the steps in which the faulty code misbehaves.
+        seconds: The processor time from the failing run to the report's HTML.
+    """
+
+    counterexample: Counterexample
+    misbehaving: set[int]
+    seconds: float
+
+    @property
+    def total(self) -> int:
+        return self.counterexample.picture["debugger"]["total"]
+
+    @property
+    def is_listed(self) -> bool:
+        return any(step.number in self.misbehaving for step in self.counterexample.steps)
+
+    @property
+    def is_among_the_last(self) -> bool:
+        """Whether simply listing the last steps would have done as well."""
+        return any(number > self.total - MAX_LISTED_STEPS for number in self.misbehaving)
+
+
+def first_failure(suite: MutationSuite, mutant: Mutant, build: Build) -> tuple[Part, Run]:
+    """Return the first part that a mutant is known to fail, or is found to, and a failing run."""
+    for part in suite.exercise.parts:
+        if not isinstance(part, Part) or (mutant.loses and part.name not in mutant.loses):
+            continue
+        seeds = [suite.known_seed(mutant, part.name), *range(part.runs)]
+        for run in part.all_runs(build, seeds):
+            if run.violation is not None:
+                return part, run
+    raise LookupError(f"no run of {suite.exercise.name} catches {mutant.name}")
+
+
+def explained(lab: str, name: str) -> Explained:
+    """Catch a bug, make its report as `check` does, and find where it misbehaves."""
+    suite = MutationSuite.of_lab(lab)
+    further_bugs = {bug.name: bug for bug in read_variants(FURTHER_BUGS / lab, suite.solution)}
+    mutant = (suite.mutants | further_bugs)[name]
+    names = suite.namespace(mutant.program)
+    build = builder(names.__getitem__, suite.exercise.nodes[0])
+    part, run = first_failure(suite, mutant, build)
+
+    start = time.process_time()
+    judge = suite.exercise.judge(build, is_interactive=True)
+    counterexample = part.failed(judge, run, runs_tried=1).counterexample
+    counterexample._repr_mimebundle_()
+    seconds = time.process_time() - start
+
+    keys = misbehaving_steps(
+        part.experiment(build),
+        counterexample.run.plan,
+        end=counterexample.violation.time,
+        mutant=names,
+        model_answer=suite.namespace(suite.solution),
+    )
+    steps = counterexample.recording.steps[: counterexample.picture["debugger"]["total"]]
+    # The wakeups that leave no event share the key of the step before them, which is taken.
+    numbers = {(step.node, step.end_seq): step.number for step in reversed(steps) if step.lines}
+    misbehaving = {numbers[key] for key in keys if key in numbers}
+    return Explained(counterexample=counterexample, misbehaving=misbehaving, seconds=seconds)
+
+
+def measure(rounds: int) -> None:
+    """Print a table for each half of the bugs. The result is the same in every round."""
+    for title, bugs in (("Bugs used for tuning", TUNING), ("Bugs held out", HELD_OUT)):
+        print("Explaining bugs ", end="", flush=True)
+        reports = []
+        for lab, name in bugs:
+            reports.append(explained(lab, name))
+            print(".", end="", flush=True)
+        print()
+        rows = [
+            [f"{lab}: {name}", *_figures(report)]
+            for (lab, name), report in zip(bugs, reports, strict=True)
+        ]
+        show(title, ["bug", "steps", "misbehaving", "listed", "s"], rows, _conclusion(reports))
+
+
+def _figures(report: Explained) -> list[str]:
+    return [
+        f"{report.total:,}",
+        f"{len(report.misbehaving):,}",
+        "yes" if report.is_listed else "no",
+        f"{report.seconds:.1f}",
+    ]
+
+
+def _conclusion(reports: list[Explained]) -> str:
+    listed_count = sum(report.is_listed for report in reports)
+    last_count = sum(report.is_among_the_last for report in reports)
+    seconds = [report.seconds for report in reports]
+    return (
+        f"A misbehaving step is listed for {listed_count} of {len(reports)} bugs; it is among the "
+        f"last {MAX_LISTED_STEPS} steps for {last_count}. A report takes {median(seconds):.1f} s "
+        f"in the median, and at most {max(seconds):.1f} s."
+    )
