@@ -27,6 +27,8 @@ from labkit.catalog.course import CourseError
 
 BEGIN = "# BEGIN SOLUTION"
 END = "# END SOLUTION"
+# A line of a solution that begins like this holds faulty code, which students get in its place.
+BUG = "# BUG: "
 # What students find in place of a solution.
 COMMENT = "# YOUR CODE HERE"
 RAISE = "raise NotImplementedError"
@@ -233,7 +235,7 @@ def without_solution(source: str, errors: bool = True) -> str:
     """Replace each marked solution with a comment and, where one is needed, a statement.
 
     A `raise` is put inside functions, which would otherwise silently do nothing, and wherever
-    Python's syntax requires a statement.
+    Python's syntax requires a statement. A solution with `BUG` lines is replaced with their code.
 
     Args:
         source: The text of a solved cell.
@@ -304,11 +306,19 @@ def _replace_regions(
     for begin, end in regions:
         indent = lines[begin].partition(BEGIN)[0]
         output += lines[position:begin]
-        output.append(indent + COMMENT)
-        if (begin, end) in with_statement:
-            output.append(indent + statement)
+        faulty_lines = [line.replace(BUG, "", 1) for line in lines[begin:end] if _is_bug(line)]
+        if faulty_lines:
+            output += faulty_lines
+        elif (begin, end) in with_statement:
+            output += [indent + COMMENT, indent + statement]
+        else:
+            output.append(indent + COMMENT)
         position = end + 1
     return "\n".join(output + lines[position:])
+
+
+def _is_bug(line: str) -> bool:
+    return line.lstrip().startswith(BUG)
 
 
 def _in_function(source: str, line: int) -> bool:
@@ -391,8 +401,9 @@ def _code_of_role(notebook: Any, cell_role: str) -> str:
 
 
 def without_markers(source: str) -> str:
-    """Return a solved cell's code without the lines that mark its solutions."""
-    return "\n".join(line for line in source.splitlines() if line.strip() not in (BEGIN, END))
+    """Return a solved cell's code without the lines that mark its solutions and bugs."""
+    lines = [line for line in source.splitlines() if not _is_bug(line)]
+    return "\n".join(line for line in lines if line.strip() not in (BEGIN, END))
 
 
 # --- Metadata for nbgrader

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import re
 import sys
 import traceback
@@ -20,7 +21,7 @@ from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.catalog.cells import unwritten
 from labkit.course import sealed
-from labkit.course.definitions import Cell, Definitions
+from labkit.course.definitions import Cell, Definitions, Statement
 from labkit.course.kernel import (
     defining_cell,
     executed_cells,
@@ -39,6 +40,7 @@ from labkit.explore.counterexample_view import ended, sentence, story_html, verd
 from labkit.explore.experiment import Plan
 from labkit.explore.guide import guide_html
 from labkit.explore.output import is_worth_repeating, output_note, run_aloud
+from labkit.message import Message
 from labkit.view import Replay
 
 # The notebook's global variable that maps the name of each unfinished step to its `_Attempt`.
@@ -229,14 +231,24 @@ def _is_unwritten(check: StepCheck, notebook: Mapping[str, Any]) -> bool:
 def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, Any]:
     """Run a step's reference code, and copy all of its definitions into the notebook.
 
-    All of them are needed, because the reference nodes know only their own message classes.
+    All of them are needed, because the reference nodes know only their own message classes. But a
+    message class that the notebook defines in the same way is shared, so that the learner's nodes
+    still work when `debug` repeats their run.
 
     Returns:
         The reference versions of what the learner writes, by name. The result is empty if the code
         fails, which it does if the learner has not run the cells above.
     """
     namespace = dict(notebook)
-    code = sealed.step(check.name).code
+    reference_cell = Cell.parse("", sealed.step(check.name).code)
+    definitions = Definitions(executed_cells(notebook))
+    code = reference_cell.only(
+        [
+            statement
+            for statement in reference_cell.statements
+            if not _is_shared_message(statement, definitions, notebook)
+        ]
+    )
     try:
         exec(compile(code, "the reference code", "exec", dont_inherit=True), namespace)
     except Exception:
@@ -246,6 +258,19 @@ def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, 
     }
     notebook.update(new_definitions)
     return {name: new_definitions[name] for name in check.writes if name in new_definitions}
+
+
+def _is_shared_message(
+    statement: Statement, definitions: Definitions, notebook: Mapping[str, Any]
+) -> bool:
+    """Return whether a statement defines a message class exactly as the notebook has done."""
+    if not isinstance(statement.code, ast.ClassDef):
+        return False
+    value = notebook.get(statement.code.name)
+    own_definition = definitions.last(statement.code.name)
+    if own_definition is None or not (isinstance(value, type) and issubclass(value, Message)):
+        return False
+    return ast.dump(own_definition.code) == ast.dump(statement.code)
 
 
 # --- Judging

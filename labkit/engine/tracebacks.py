@@ -92,9 +92,12 @@ def label_of(file: str) -> str:
     path = PurePath(file)
     if path.name.endswith(".ipynb.py"):  # the module that is made of a solved notebook
         return f"the reference solution to {path.name.removesuffix('.ipynb.py')}"
-    if path.is_absolute():
-        return f"{path.parent.name}/{path.name}"
-    return file
+    if not path.is_absolute():
+        return file
+    # The whole path would tell a reader of the saved notebook about its author's computer.
+    if path.is_relative_to(os.getcwd()):
+        return path.relative_to(os.getcwd()).as_posix()
+    return f"{path.parent.name}/{path.name}"
 
 
 def program_stack(error: BaseException) -> list[Place]:

@@ -16,7 +16,7 @@ from labkit.tracing.recording import (
     Sent,
     Source,
 )
-from labkit.tracing.sources import GIVEN_LABEL, is_program_code, label_of
+from labkit.tracing.sources import GIVEN_LABEL, is_program_code
 from labkit.tracing.step_list import detailed_events
 
 __all__ = [
@@ -32,6 +32,5 @@ __all__ = [
     "StepFinder",
     "detailed_events",
     "is_program_code",
-    "label_of",
     "recording_of",
 ]

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import linecache
 import os
-import sys
 from collections.abc import Mapping
 from pathlib import PurePath
 from types import FrameType
 from typing import Any, Literal
 
+from labkit.engine.tracebacks import label_of
 from labkit.node import Node
 from labkit.tracing.accesses import accesses_by_line
 from labkit.tracing.recording import Source
@@ -92,22 +92,6 @@ def _defines_nodes(namespace: Mapping[str, Any]) -> bool:
     return any(
         issubclass(kind, Node) and kind.__module__ == namespace["__name__"] for kind in classes
     )
-
-
-def label_of(filename: str) -> str:
-    """Return what a reader calls some code: "In [3]" for a cell, and a short path for a file."""
-    # IPython compiles a cell under a name such as /tmp/ipykernel_7/123.py, and knows its number.
-    shell = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)()
-    cell_numbers = getattr(getattr(shell, "compile", None), "_filename_map", {})
-    if filename in cell_numbers:
-        return f"In [{cell_numbers[filename]}]"
-    path = PurePath(filename)
-    if not path.is_absolute():
-        return filename
-    # The whole path would tell a reader of the saved notebook about its author's computer.
-    if path.is_relative_to(os.getcwd()):
-        return path.relative_to(os.getcwd()).as_posix()
-    return f"{path.parent.name}/{path.name}"
 
 
 def _source_label(filename: str, namespace: Mapping[str, Any]) -> str:

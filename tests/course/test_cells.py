@@ -26,6 +26,12 @@ def test_a_solution_in_a_function_becomes_raise_not_implemented() -> None:
     )
 
 
+def test_a_solution_with_a_bug_becomes_the_faulty_code() -> None:
+    text = "def f(x):\n    # BEGIN SOLUTION\n    # BUG: return x\n    return -x\n    # END SOLUTION"
+    assert stub(text) == "def f(x):\n    return x"
+    assert cells.without_markers(text) == "def f(x):\n    return -x"
+
+
 def test_code_around_a_solution_is_kept() -> None:
     text = (
         "def f(x):\n    y = x\n    # BEGIN SOLUTION\n    y += 1\n    # END SOLUTION\n    return y"

@@ -133,7 +133,11 @@ def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(
 ) -> None:
     for name, stub in tasks(session, unit):
         session.run(stub)
-        assert session.run(f"step({name!r})").text.startswith("Your turn"), name
+        card = session.run(f"step({name!r})")
+        if cells.unwritten(stub):
+            assert card.text.startswith("Your turn"), name
+        else:  # The task is to find a bug, so the step shows a failing run with its evidence.
+            assert card.counterexample.violation.evidence, name
         attempt(session, f"{stub}\n  x = (")
         card = session.run(f"step({name!r})")
         assert (

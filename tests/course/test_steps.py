@@ -115,6 +115,16 @@ def test_the_reference_code_stands_in_until_the_step_passes(notebook, source):
     assert check_step(ASK, names).text == "It heard the echo."
 
 
+def test_a_failing_run_can_be_repeated_after_the_reference_code_stands_in(notebook, monkeypatch):
+    names, cell = notebook
+    message = "class Hello(Message):\n    pass\n"
+    monkeypatch.setattr(sealed, "step", lambda name: sealed.SealedStep((), message + CORRECT))
+    greeting = "\n        self.send(self.id, Hello())\n    @on(Hello)\n    def hello(*_): pass"
+    cell(message + SILENT + greeting)
+    counterexample = check_step(ASK, names).counterexample
+    assert counterexample.replay().violation == counterexample.violation
+
+
 def test_an_untouched_stub_is_not_shown_as_a_failure(notebook):
     names, cell = notebook
     cell(STUB)

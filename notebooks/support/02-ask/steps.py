@@ -1,6 +1,6 @@
 """Checks for the tasks of the unit "Ask, and maybe get an answer".
 
-The tasks: retries, and deduplication.
+The tasks: finding a bug in retries, and deduplication.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from collections import Counter
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Part, Past, Rule, Scenario, StepCheck, Violation
+from labkit.authoring import Evidence, Part, Past, Rule, Scenario, StepCheck, Violation, cite
 
 YEAR_SECONDS = 60.0  # the length of a run, in seconds
 ORDERS = 100  # the number of coffees that Ann orders
@@ -39,6 +39,23 @@ every_cup = Rule(
 )
 
 
+def _abandoned_order(past: Past) -> list[Evidence]:
+    """Cite the first order whose coffee never arrived, and what Ann did about it."""
+    served = {coffee["number"] for coffee in past.received("ann")}
+    orders = list(past.sent("ann"))
+    number = next((order["number"] for order in orders if order["number"] not in served), None)
+    if number is None:
+        return []
+
+    last_attempt = [order for order in orders if order["number"] == number][-1]
+    evidence = [cite(last_attempt, f"Ann orders coffee {number}, which never arrives")]
+    next_order = next((order for order in orders if order.seq > last_attempt.seq), None)
+    if next_order is not None and next_order.step is not None:
+        text = f"Ann goes on to coffee {next_order['number']}, and never asks for {number} again"
+        evidence.insert(0, cite(next_order.step, text, attribute="cups"))
+    return evidence
+
+
 @every_cup.on_end
 def _wrong_cups(past: Past) -> Violation | None:
     cups = _cups_received(past)
@@ -62,8 +79,8 @@ def _wrong_cups(past: Past) -> Violation | None:
         return Violation(
             f"Ann got {cups} of {ORDERS} coffees",
             ["ann"],
-            hint="Retry until a reply arrives",
             diagnosis="gives-up",
+            evidence=_abandoned_order(past),
         )
     if cups > ORDERS:
         text = f"Ann ordered {ORDERS} coffees and counted {cups} cups"
