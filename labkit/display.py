@@ -116,6 +116,8 @@ _RULES = [
         ),
     ),
     (".labkit-result .next", "margin:.5em 0;padding-top:.4em;border-top:1px solid #8884"),
+    (".labkit-result .tip", "font-size:13px"),
+    (".labkit-result .tip code", "white-space:nowrap"),
     (".labkit-result .guide h2", "font-size:1.05em;margin:.8em 0 .3em"),
     (".labkit-verdict[class][class] :is(th,td:first-child)", "white-space:nowrap"),
     (f"{_REPORT_OR_STILL_SELECTOR} .more", "font-size:13px;margin:.2em 0"),

@@ -164,7 +164,7 @@ def _failure_html(part: PartResult, result: ExerciseResult, footer: str) -> str:
         details = "".join([*map(_remark_html, remarks), guide, footer])
         return f'<div class="said {css_class}"><strong>{message}</strong>{details}</div>'
     call = _call_for_part(part, result)
-    after_edit = f"After an edit, run the edited cell and then `{call}`."
+    after_edit = f"After an edit, run the edited cell, then `{call}`."
     return story_html(
         part.counterexample, label=part.name, remarks=remarks, after_edit=after_edit, footer=footer
     )

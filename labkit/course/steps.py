@@ -417,7 +417,7 @@ def _card(
 
     hints = _hints_html(check, verdict)
     if verdict.counterexample is not None:
-        after_edit = "After an edit, run the edited cell and then this one."
+        after_edit = "After an edit, run the edited cell, then this one."
         body = story_html(
             verdict.counterexample,
             remarks=verdict.remarks,

@@ -22,7 +22,10 @@ _STORY_TEMPLATE = """
   {{ evidence|safe }}
   {% for remark in remarks %}<div class="why">{{ remark|safe }}</div>{% endfor %}
   {{ folded_hints|safe }}
-  <div class="next"><strong>Next:</strong> {{ advice|safe }} {{ guide|safe }}</div>
+  <div class="next">
+    <div><strong>Next:</strong> {{ advice }} {{ guide|safe }}</div>
+    {% for tip in tips %}<div class="tip">{{ tip|safe }}</div>{% endfor %}
+  </div>
   {{ replay|safe }}
   <details>
     <summary>The rule, the steps as a list, and this run as a test</summary>
@@ -70,6 +73,8 @@ _EVIDENCE_TEMPLATE = """
 _VERDICT_TEMPLATE = """
 <div class="labkit-result"><style>{{ style|safe }}</style>{{ body|safe }}{{ script|safe }}</div>
 """
+
+_ADVICE = "Find the first step below that does not do what you meant."
 
 # More evidence would push the next thing to do off the screen. The replay lists the rest.
 MAX_SHOWN_EVIDENCE = 6
@@ -175,7 +180,8 @@ def story_html(
         evidence=evidence_html(counterexample),
         remarks=[with_code(remark) for remark in all_remarks],
         folded_hints=folded_hints,
-        advice=with_code(f"{_advice(counterexample)} {after_edit}".strip()),
+        advice=_ADVICE,
+        tips=[with_code(tip) for tip in (_debugging_tip(counterexample), after_edit) if tip],
         guide=guide_html(),
         replay=replay_html(counterexample),
         rule=violation.property,
@@ -213,20 +219,16 @@ def _facts(counterexample: Counterexample) -> list[_Fact]:
     return sorted(facts, key=lambda fact: fact.step or 0)
 
 
-def _advice(counterexample: Counterexample) -> str:
-    """Say how to look for the faulty line."""
-    advice = "Go through the steps below, and find the first that does not do what you meant."
+def _debugging_tip(counterexample: Counterexample) -> str:
+    """Say what `debug` can do with this run, if it can open it."""
     if not isinstance(counterexample.run, Run):
-        return advice  # `debug` needs the program, and a cluster that runs it.
-    if hasattr(sys.modules["__main__"], "debug"):
-        advice += " In a new cell, "
-    else:
-        advice += " After `from labkit.debugger import debug`, "
-    advice += "`debug()` opens this run as a live cluster"
-    step = _step_to_debug(counterexample)
-    if step is None:
-        return f"{advice}."
-    return f"{advice}, and `debug(step={step})` stops in that step's code."
+        return ""
+    tip = "`debug()` opens this run as a live cluster."
+    if step := _step_to_debug(counterexample):
+        tip += f" `debug(step={step})` stops in the code of step {step}."
+    if not hasattr(sys.modules["__main__"], "debug"):
+        tip += " Import it from `labkit.debugger`."
+    return tip
 
 
 def _step_to_debug(counterexample: Counterexample) -> int | None:

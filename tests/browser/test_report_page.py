@@ -1,0 +1,57 @@
+"""A failure's report in its host page: the height of its replay, its evidence, and scrolling."""
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from labkit import Node
+from labkit.explore import explore
+from labkit.explore.counterexample_view import counterexample_html
+
+pytestmark = pytest.mark.slow
+
+# As much of JupyterLab as a report looks at. The cell begins at the lower edge of the window.
+NOTEBOOK = """<!DOCTYPE html>
+<div class="jp-WindowedPanel-outer" style="height:600px;overflow:auto">
+  <div style="height:580px"></div>
+  <div class="jp-CodeCell"><div class="jp-InputPrompt">{prompt}</div>{report}</div>
+</div>
+"""
+
+
+class Fragile(Node):
+    def start(self):
+        self.after(0.1, self.tick, 3)
+
+    def tick(self, left):
+        self.share = 1 / left
+        self.after(0.1, self.tick, left - 1)
+
+
+@pytest.fixture(scope="module")
+def report() -> str:
+    counterexample = explore(Fragile, runs=1, workers=1, progress=False).counterexample
+    return counterexample_html(counterexample)
+
+
+def test_the_frame_grows_and_shrinks_with_the_views_and_keeps_the_theme(page: Page, report) -> None:
+    page.set_content(f'<!DOCTYPE html><body data-jp-theme-light="false">{report}</body>')
+    frame = page.locator("iframe")
+    player = page.frame_locator("iframe")
+    fits = "() => Math.abs(innerHeight - document.querySelector('.labkit-view').scrollHeight) < 15"
+    heights = []
+    for _ in range(3):
+        player.locator(".lk-node").first.wait_for()
+        page.frames[1].wait_for_function(fits)
+        heights.append(frame.bounding_box()["height"])
+        player.get_by_role("button", name="Every variable").click()
+
+    closed, opened, closed_again = heights
+    assert closed == closed_again < opened
+    expect(player.locator(".labkit-view")).to_have_css("color-scheme", "dark")
+
+
+@pytest.mark.parametrize(("prompt", "scrolls"), [("[*]:", True), ("[3]:", False)])
+def test_a_new_report_scrolls_into_view_and_a_saved_one_does_not(page, report, prompt, scrolls):
+    page.set_content(NOTEBOOK.format(prompt=prompt, report=report))
+    distance = page.locator(".jp-WindowedPanel-outer").evaluate("element => element.scrollTop")
+    assert (distance > 0) is scrolls

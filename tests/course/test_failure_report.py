@@ -1,0 +1,49 @@
+"""What the report of a failure holds, and how large it is."""
+
+import json
+from html import escape
+
+import pytest
+
+from labkit.authoring.result import ExerciseResult
+from labkit.authoring.result_view import result_html, result_text
+from labkit.explore.guide import PAGE, guide_html, guide_reference
+from tests.harness.suites import COURSE, lab_suite
+
+MAX_BYTES_IN_NOTEBOOK = 200_000
+
+
+@pytest.fixture(scope="module")
+def result() -> ExerciseResult:
+    suite = lab_suite("raft-election")
+    source = suite.solution.replace('self.disk["voted_for"] = voted_for', "pass")
+    return suite.only(["memory"]).evaluate(suite.build(source), range(20))
+
+
+def test_a_failure_adds_at_most_200_kb_to_the_saved_notebook(result: ExerciseResult) -> None:
+    saved = json.dumps(result._repr_mimebundle_(), ensure_ascii=False)
+    assert "labkit-replay" in saved
+    assert len(saved.encode()) <= MAX_BYTES_IN_NOTEBOOK
+
+
+def test_the_evidence_and_the_next_steps_come_before_the_replay(result: ExerciseResult) -> None:
+    violation = result.counterexample.violation
+    fact = violation.evidence[0].text
+    above_replay = result_html(result).partition('class="labkit-replay"')[0]
+    assert above_replay.count(escape(violation.message)) == 1
+    for expected in (escape(fact), 'data-step="', "debug()", "debug(step=", "When a check fails"):
+        assert expected in above_replay
+    assert fact in result_text(result)
+
+
+def test_in_a_course_a_failure_links_to_the_guide(monkeypatch) -> None:
+    monkeypatch.chdir(COURSE.lab("rpc").folder)
+    assert 'href="../../docs/when-a-check-fails.md"' in guide_html()
+    assert guide_reference().endswith(": ../../docs/when-a-check-fails.md")
+    assert PAGE.as_posix() in COURSE.include
+
+
+def test_elsewhere_a_failure_brings_the_guide_along(monkeypatch, tmp_path) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert "<h2>Is it fixed?</h2>" in guide_html()
+    assert "href" not in guide_html()
