@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Literal, NamedTuple
 
-# How an expression uses the value at its end. "size" is `len(value)`.
-Use = Literal["whole", "size", "nothing"]
+# How an expression uses the value at its end. "size" is `len(value)`, and "method" a call of one
+# of its methods.
+Use = Literal["whole", "size", "method"]
 
 # A line's number, and whether the code is in a lambda, which runs in its own frame at another time.
 Position = tuple[int, bool]
@@ -46,13 +47,11 @@ class Access(NamedTuple):
         variable: The variable's name.
         hops: The attributes and keys that follow it.
         use: What is read of the value that they lead to.
-        is_method_call: Whether a method of that value is called.
     """
 
     variable: str
     hops: tuple[Hop, ...]
     use: Use
-    is_method_call: bool = False
 
 
 @lru_cache(maxsize=64)
@@ -83,8 +82,7 @@ def accesses_by_line(source: str) -> dict[Position, list[Access]]:
                 line = ancestor.lineno  # Its own lines are not traced.
                 for clause in ancestor.generators:
                     inner_names |= _names_in(clause.target)
-        if variable.id not in inner_names:
-            access = _access(variable, parents, inner_names)
+        if variable.id not in inner_names and (access := _access(variable, parents, inner_names)):
             accesses.setdefault((line, is_in_lambda), []).append(access)
     return accesses
 
@@ -99,7 +97,11 @@ def _names_in(expression: ast.expr) -> set[str]:
     return {node.id for node in ast.walk(expression) if isinstance(node, ast.Name)}
 
 
-def _access(variable: ast.Name, parents: dict[ast.AST, ast.AST], inner_names: set[str]) -> Access:
+def _access(
+    variable: ast.Name, parents: dict[ast.AST, ast.AST], inner_names: set[str]
+) -> Access | None:
+    """Return the access that begins at a variable, or None if the expression only writes."""
+
     def key_hop(key: ast.expr, is_membership: bool = False) -> Hop:
         is_known = inner_names.isdisjoint(_names_in(key))
         return Hop(key if is_known else _UNKNOWN_KEY, is_membership)
@@ -117,12 +119,15 @@ def _access(variable: ast.Name, parents: dict[ast.AST, ast.AST], inner_names: se
             hops.pop()
             if method in _KEYED_METHODS and arguments:
                 return Access(variable.id, (*hops, key_hop(arguments[0])), "whole")
-            use: Use = "nothing" if method in _WRITING_METHODS else "whole"
-            return Access(variable.id, tuple(hops), use, is_method_call=True)
+            if method in _WRITING_METHODS:
+                return None
+            return Access(variable.id, tuple(hops), "method")
+        case ast.Call() if outer.func is end:
+            return None
         case ast.Call(func=ast.Name(id="len")):
             return Access(variable.id, tuple(hops), "size")
         case ast.Compare(ops=[ast.In() | ast.NotIn()], left=key) if key is not end:
             return Access(variable.id, (*hops, key_hop(key, is_membership=True)), "whole")
     if isinstance(end.ctx, ast.Store | ast.Del) and not isinstance(outer, ast.AugAssign):
-        return Access(variable.id, tuple(hops[:-1]), "nothing")
+        return None
     return Access(variable.id, tuple(hops), "whole")

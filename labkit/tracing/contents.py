@@ -10,7 +10,6 @@ from __future__ import annotations
 import sys
 from collections import deque
 from collections.abc import Iterator
-from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
 from types import FunctionType, MemberDescriptorType, SimpleNamespace
@@ -95,6 +94,8 @@ def is_mutable(value: Any) -> bool:
 
 @lru_cache(maxsize=1024)
 def _slots(kind: type) -> dict[str, MemberDescriptorType]:
+    if issubclass(kind, Node):  # A node's slots belong to the engine.
+        return {}
     slots = {
         name: member
         for base in reversed(kind.__mro__)
@@ -110,12 +111,15 @@ def attributes_of(value: Any) -> dict[str, Any]:
     """Return what an object stores. The caller must not change the result."""
     kind: type = type(value)
     stored = object.__getattribute__(value, "__dict__") if kind.__dictoffset__ else {}
-    if issubclass(kind, Node) or not _slots(kind):  # A node's slots belong to the engine.
+    slots = _slots(kind)
+    if not slots:
         return stored
     attributes = dict(stored)
-    for name, slot in _slots(kind).items():
-        with suppress(AttributeError):  # The slot is empty.
+    for name, slot in slots.items():
+        try:
             attributes[name] = slot.__get__(value)
+        except AttributeError:  # The slot is empty.
+            continue
     return attributes
 
 

@@ -8,6 +8,7 @@ import traceback
 from types import CodeType, FrameType
 from typing import Any
 
+from labkit.tracing.contents import ATOMS
 from labkit.tracing.reads import Reads
 from labkit.tracing.recording import Line, RecordedStep, Source
 from labkit.tracing.sources import TracedFile, origin_of
@@ -15,6 +16,8 @@ from labkit.tracing.sources import TracedFile, origin_of
 # From Python 3.12 on, most comprehensions have no frame. Skipping theirs gives the same result.
 _COMPREHENSIONS = frozenset({"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"})
 _RESUMABLE = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
+
+_Position = tuple[str, int | None]  # the name of a file, and the number of a line
 
 
 class Files:
@@ -28,6 +31,7 @@ class Files:
         self.sources: list[Source] = []
         self.by_name: dict[str, TracedFile | None] = {}  # None if its code is not followed
         self._source_indices: dict[str, int] = {}
+        self._paths: dict[tuple[_Position, ...], tuple[Line, ...]] = {}
 
     def add(self, frame: FrameType) -> TracedFile | None:
         """Register the file of a frame, and return it if its code is followed."""
@@ -39,6 +43,13 @@ class Files:
             self._source_indices[filename] = len(self.sources)
             self.sources.append(file.source)
         return file
+
+    def path(self, positions: tuple[_Position, ...]) -> tuple[Line, ...]:
+        """Return those of some lines that are shown. Most steps take one of a few paths."""
+        if positions not in self._paths:
+            lines = (self.line(*position) for position in positions)
+            self._paths[positions] = tuple(filter(None, lines))
+        return self._paths[positions]
 
     def line(self, filename: str, number: int | None) -> Line | None:
         """Return a line as a recording refers to it, or None if it is not shown."""
@@ -67,7 +78,7 @@ class LineTracer:
         self._files = files
         self._reads = reads
         self._allowance = allowance
-        self._positions: dict[tuple[str, int | None], None] = {}  # an ordered set
+        self._positions: dict[_Position, None] = {}  # an ordered set
         self._outer_trace_function: Any = None
         self._is_tracing = False
         self.executed = 0
@@ -91,13 +102,13 @@ class LineTracer:
 
     def lines(self, error: BaseException | None) -> tuple[Line, ...]:
         """Return the lines that ran. The one that raised the `error` is the last."""
-        lines = [self._files.line(*position) for position in self._positions]
+        lines = self._files.path(tuple(self._positions))
         if error is not None:
             frames = traceback.walk_tb(error.__traceback__)
             stack = [self._files.line(frame.f_code.co_filename, number) for frame, number in frames]
             if raising_line := next(filter(None, reversed(stack)), None):
-                lines = [*(line for line in lines if line != raising_line), raising_line]
-        return tuple(filter(None, lines))
+                return (*(line for line in lines if line != raising_line), raising_line)
+        return lines
 
     def _on_call(self, frame: FrameType, event: str, argument: Any) -> Any:
         code: CodeType = frame.f_code
@@ -140,5 +151,6 @@ class LineTracer:
         if accesses := file.accesses.get((number, frame.f_code.co_name == "<lambda>")):
             variables = frame.f_locals
             for access in accesses:
-                self._reads.follow(access, variables)
+                if type(variables.get(access.variable)) not in ATOMS:
+                    self._reads.follow(access, variables)
         return None

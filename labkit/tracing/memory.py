@@ -16,6 +16,7 @@ class Memory:
     Attributes:
         process: The process that took that step.
         disk: The place of the whole disk. A part's keys have its prefix, as in the trace.
+        places: The place of each container in the state, by its `id`.
         losses: For each attribute that the last boot did not restore, the steps that a reader of
             it depends on: the crash, and those whose writes were lost.
         boot: The number of that boot, if it was observed.
@@ -27,12 +28,8 @@ class Memory:
         self.losses: dict[str, list[int]] = {}
         self.boot: int | None = None
         self._roots: dict[str, Place] = {}  # of the node and its parts, by path
-        self._places: dict[int, Place] = {}
+        self.places: dict[int, Place] = {}
         self.scan(step=None)
-
-    def place_of(self, value: Any) -> Place | None:
-        """Return the place of a container that was part of the state before the current step."""
-        return self._places.get(id(value))
 
     def disk_contents(self) -> dict[Any, Any]:
         """Return what the node and its parts would read from their disks now."""
@@ -48,7 +45,7 @@ class Memory:
         for path, part in self.process.parts.items():
             scan.visit(self._root(path, step), part.node)
         scan.visit(self.disk, self.disk_contents())
-        self._places = scan.places
+        self.places = scan.places
         return scan
 
     def scan_disk(self, step: int | None, contents: dict[Any, Any]) -> Scan:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from labkit.check.steps import Step, read_steps
 from labkit.engine.trace import Trace
 from labkit.tracing.recording import Change, RecordedStep, Recording
 from labkit.tracing.step_list import StepList, detailed_events
 from labkit.tracing.texts import text_of
+
+if TYPE_CHECKING:
+    from labkit.check.steps import Step
 
 # The trace does not say what a step read. It may have read whatever the node changed last.
 _PREVIOUS_CHANGE_DISTANCE = 2
@@ -24,6 +26,9 @@ def recording_of(trace: Trace, focus: int | None = None) -> Recording:
         trace: The trace.
         focus: The event around which a very long run keeps its details. By default, the last.
     """
+    # The rest of this package also runs in the grader's sandbox, which does not have the checkers.
+    from labkit.check.steps import Step, read_steps
+
     detailed = detailed_events(len(trace), focus)
     steps = StepList(trace, detailed)
     states = {node: _NodeState() for node in trace.nodes}

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from labkit.engine.disk import Disk, stored_key
+from labkit.engine.disk import CorruptDisk, Disk, stored_key
 from labkit.node import Node
 from labkit.tracing.accesses import Access, Hop
 from labkit.tracing.contents import MISSING, item_of, size_of
@@ -21,7 +21,11 @@ from labkit.tracing.texts import text_of
 ITEM_DISTANCE = 3
 MAX_ITEM_WRITERS = 30
 
-_WHOLE = object()  # in place of a key, for a read of a whole container
+# These take the place of a key, for a read of a whole container and for one of its size.
+_WHOLE = object()
+_SIZE = object()
+# `isinstance` is slow for an abstract base class such as that of `Disk`.
+_DISK_TYPES = (Disk, CorruptDisk)
 
 
 class Reads:
@@ -43,27 +47,31 @@ class Reads:
         """Record what an expression reads, given the local variables of its function."""
         container: Any = variables.get(access.variable)
         hops = access.hops
+        disk = None
         if hops and hops[0].key == "disk" and _has_plain_disk(container):
-            container = container.disk
+            disk = container.disk
             hops = hops[1:]
-        if issubclass(type(container), Disk):
-            place: Place | None = self._memory.disk
-            keys = _keys_on_disk(container, hops, variables)
-            container = self._memory.disk_contents()
-        else:
-            place = self._memory.place_of(container)
-            keys = (_key_of(hop, variables) for hop in hops)
-        if place is not None:
+        elif type(container) in _DISK_TYPES:
+            disk = container
+
+        if disk is not None:
+            keys = _keys_on_disk(disk, hops, variables)
+            path = zip(hops, keys, strict=True)
+            self._follow_hops(self._memory.disk, self._memory.disk_contents(), path, access)
+        elif place := self._memory.places.get(id(container)):
+            keys = [_key_of(hop, variables) for hop in hops]
             self._follow_hops(place, container, zip(hops, keys, strict=True), access)
 
     def _follow_hops(
         self, place: Place, container: Any, path: Iterable[tuple[Hop, Any]], access: Access
     ) -> None:
         for hop, key in path:
-            if isinstance(hop.key, str) != (place.shape == "object"):
+            if (type(hop.key) is str) != (place.shape == "object"):
                 return  # The program's own `__getitem__` runs, or a built-in has an attribute.
             if not _selects_one_item(hop, key, place):
                 self._read_whole(place, container)
+                return
+            if (place, key) in self.found and key not in place.children:
                 return
             if place.shape == "sequence" and key < 0:
                 self._need(place.last_writer, place.attribute)
@@ -74,7 +82,7 @@ class Reads:
                 return  # This step has written it.
             child = place.children.get(key)
             if child is None and issubclass(type(value), Node):  # a part, or the node around one
-                child = self._memory.place_of(value)
+                child = self._memory.places.get(id(value))
             if child is None or hop.is_membership:
                 self._read_item(place, key, value)
                 return
@@ -83,11 +91,11 @@ class Reads:
         self._read_container(place, container, access)
 
     def _read_container(self, place: Place, container: Any, access: Access) -> None:
+        if access.use == "size" and place.shape != "object":
+            self._read_size(place, container)
         # The lines of an object's own method show what that reads.
-        if access.use == "nothing" or (place.shape == "object" and access.is_method_call):
-            return
-        if not issubclass(type(container), Node):
-            self._read_whole(place, container, is_size_only=access.use == "size")
+        elif place.shape != "object" or (access.use == "whole" and place.parent is not None):
+            self._read_whole(place, container)
 
     def _read_item(self, place: Place, key: Any, value: Any) -> None:
         is_method_or_property = place.shape == "object" and value is MISSING
@@ -100,15 +108,23 @@ class Reads:
         self._need(writer, place.attribute_of(key))
         self._need(place.shifter, place.attribute)
 
-    def _read_whole(self, place: Place, container: Any, is_size_only: bool = False) -> None:
-        if (place, _WHOLE) not in self.found:
-            read = Read(name=place.name, value=text_of(container), writer=place.last_writer)
-            self.found[place, _WHOLE] = read
-            self._need(place.last_writer, place.attribute)
-        if not is_size_only:
-            for writer in islice(reversed(place.writers.values()), MAX_ITEM_WRITERS):
-                self._step.need(writer, ITEM_DISTANCE)
-            self._step.need(place.creator, ITEM_DISTANCE)
+    def _read_size(self, place: Place, container: Any) -> None:
+        if (place, _SIZE) in self.found:
+            return
+        size = str(size_of(container))
+        writer = place.last_writer
+        self.found[place, _SIZE] = Read(name=f"len({place.name})", value=size, writer=writer)
+        self._need(writer, place.attribute)
+
+    def _read_whole(self, place: Place, container: Any) -> None:
+        if (place, _WHOLE) in self.found:
+            return
+        writer = place.last_writer
+        self.found[place, _WHOLE] = Read(name=place.name, value=text_of(container), writer=writer)
+        self._need(writer, place.attribute)
+        item_writers = islice(reversed(place.writers.values()), MAX_ITEM_WRITERS)
+        for item_writer in (*item_writers, place.creator):
+            self._step.need(item_writer, ITEM_DISTANCE)
 
     def _need(self, writer: int | None, attribute: str) -> None:
         if writer is None:
@@ -130,7 +146,7 @@ def _key_of(hop: Hop, variables: Mapping[str, Any]) -> Any:
     return evaluate_key(hop.key, variables)
 
 
-def _keys_on_disk(disk: Disk, hops: Sequence[Hop], variables: Mapping[str, Any]) -> Iterable[Any]:
+def _keys_on_disk(disk: Disk, hops: Sequence[Hop], variables: Mapping[str, Any]) -> list[Any]:
     keys = [_key_of(hop, variables) for hop in hops]
     if keys and keys[0] is not MISSING:
         keys[0] = stored_key(disk, keys[0])

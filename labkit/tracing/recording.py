@@ -109,7 +109,7 @@ class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
         cause: The step that sent its message, set its timer, or last ran its coroutine.
         lines: The lines that ran, each once, in the order in which they first did.
         printed: What it printed or logged.
-        reads: What it read, in order.
+        reads: The values that its lines refer to, in order, except those that it wrote itself.
         changes: What it changed. Writing the value that was there is no change.
         sent: The messages that it sent.
         error: The exception that ended it, if one did. The last of `lines` raised it.
@@ -136,8 +136,10 @@ class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
 
     def need(self, earlier: int | None, distance: int = 1) -> None:
         """Add a dependence on an earlier step, unless that is None or there is a closer one."""
-        if earlier is not None and earlier < self.number:
-            self.needs[earlier] = min(distance, self.needs.get(earlier, distance))
+        if earlier is None or earlier >= self.number:
+            return
+        if distance <= self.needs.get(earlier, distance):
+            self.needs[earlier] = distance
 
 
 class Recording(msgspec.Struct, kw_only=True, omit_defaults=True):

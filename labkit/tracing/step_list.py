@@ -6,17 +6,16 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from labkit.check.steps import kind_of
 from labkit.engine.descriptions import describe, describe_in_transit
 from labkit.engine.observation import NodeStepKind
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.tracing.contents import is_same
 from labkit.tracing.recording import RecordedStep, Sent, StepKind
-from labkit.tracing.texts import text_of
+from labkit.tracing.texts import class_name_of, text_of
 
 # Tracing this many events takes a few seconds. Most failing runs have a few thousand.
-MAX_DETAILED_EVENTS = 30_000
+MAX_DETAILED_EVENTS = 20_000
 # What follows a violation can matter too, such as the retries of a request that is never answered.
 _DETAILED_EVENTS_AFTER_FOCUS = MAX_DETAILED_EVENTS // 4
 # Enough for a broadcast in any cluster that can be drawn. An endless loop sends far more.
@@ -200,7 +199,7 @@ class StepList:
 
         message = _Message(
             data=event.data,
-            text=kind_of(event.data) if sent is None else text_of(event.data),
+            text=class_name_of(event.data) if sent is None else text_of(event.data),
             link=(event.node, event.peer),
             sender_step=step.number,
         )

@@ -41,6 +41,11 @@ def text_of(value: Any) -> str:
     return text
 
 
+def class_name_of(message: Any) -> str:
+    """Return the shortest text for a message of a trace, which may hold it as a dict."""
+    return str(message.get("$", "a message")) if type(message) is dict else type(message).__name__
+
+
 def _text(value: Any, room: int) -> str:
     kind: type = type(value)
     if kind in ATOMS:
