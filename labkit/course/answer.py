@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import linecache
 import sys
 import traceback
 from collections.abc import Callable, Mapping, Sequence
@@ -16,6 +15,7 @@ from labkit.course.imports import refuse_unavailable_imports
 from labkit.course.kernel import executed_cells, find_failed_cell, find_outdated_class, is_notebook
 from labkit.course.prerequisites import advice_to_pass, is_available, labs_used_by
 from labkit.course.program import Program, assemble
+from labkit.engine.tracebacks import compile_cell
 from labkit.node import Node, as_node, undefined_node
 
 Find = Callable[[str], type[Node]]  # looks up one of a program's node classes by name
@@ -141,10 +141,8 @@ def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
 
     given: dict[str, Any] = {}
     for label, source in program.cells:
-        # Register the source, so that tracebacks and feedback can quote its lines.
-        linecache.cache[label] = len(source), None, source.splitlines(keepends=True), label
         try:
-            exec(compile(source, label, "exec", dont_inherit=True), namespace)
+            exec(compile_cell(label, source), namespace)
         except CourseError:
             raise
         except Exception as error:

@@ -109,8 +109,7 @@ def _source_to_run(cell: Cell, kept_statements: set[Statement], notebook: Sequen
     # In IPython a `__future__` import also applies to all later cells.
     cells_so_far = notebook[: notebook.index(cell) + 1]
     if any(FUTURE_IMPORT in other.source for other in cells_so_far):
-        # The import takes the place of a blank first line if possible, to keep the line numbers.
-        return FUTURE_IMPORT + "\n" + source.removeprefix("\n")
+        return f"{source}\n{FUTURE_IMPORT}"  # `compile_cell` accepts it here.
     return source
 
 

@@ -1,6 +1,7 @@
 """Says where in a program an exception was raised, without the frames of labkit and libraries."""
 
 from __future__ import annotations
+import __future__
 
 import ast
 import asyncio
@@ -78,6 +79,23 @@ def describe_failure(details: Mapping[str, str]) -> str:
     """Describe the exception in the data of an "error" event, with its cell and its line."""
     stack = stack_in(details)
     return f"{details['error']} ({stack[-1] if stack else details['where']})"
+
+
+def compile_cell(label: str, source: str) -> CodeType:
+    """Compile a cell of a program, and register its source so that reports can quote its lines.
+
+    A `__future__` import may stand anywhere. In IPython it also applies to later cells, and adding
+    it at their ends keeps their line numbers.
+    """
+    linecache.cache[label] = (len(source), None, source.splitlines(keepends=True), label)
+    flags = 0
+    module = compile(source, label, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
+    for statement in list(module.body):
+        match statement:
+            case ast.ImportFrom(module="__future__", names=[ast.alias(name="annotations")]):
+                flags = __future__.annotations.compiler_flag
+                module.body.remove(statement)
+    return compile(module, label, "exec", flags, dont_inherit=True)
 
 
 def label_of(file: str) -> str:

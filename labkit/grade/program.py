@@ -2,7 +2,6 @@
 
 import importlib
 import io
-import linecache
 import signal
 import sys
 import traceback
@@ -14,6 +13,7 @@ from typing import Any
 import msgspec
 
 from labkit.engine.quiet import ignore_breakpoints_for_good
+from labkit.engine.tracebacks import compile_cell
 from labkit.engine.watchdog import EndlessLoop
 from labkit.grade import wire
 from labkit.message import Message
@@ -35,11 +35,7 @@ def compiled(program: wire.Program) -> Code:
 
     This runs no code but may take arbitrarily long, so try it in a confined process first.
     """
-    code: Code = []
-    for name, source in program.cells:
-        linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
-        code.append(compile(source, name, "exec", dont_inherit=True))
-    return code
+    return [compile_cell(name, source) for name, source in program.cells]
 
 
 def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[Node]]:

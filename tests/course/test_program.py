@@ -157,6 +157,11 @@ def test_the_assembled_program_keeps_the_line_numbers_of_its_cells() -> None:
     assert source.split("\n").index("class Bully(Elector):") == 5
 
 
+def test_postponed_annotations_do_not_shift_the_lines_of_a_later_cell() -> None:
+    bully = run_program(program("from __future__ import annotations", uses("1")))("Bully")
+    assert bully.value.__code__.co_firstlineno == 2
+
+
 def test_changes_to_given_code_are_noted_and_not_used() -> None:
     assembled = program("T = 5.0", uses("T"))
     assert (
