@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import io
-import logging
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
+
+from labkit.engine.quiet import quietly
 
 # About a screenful. With a bound on each step, the last steps have their output however much the
 # earlier ones printed.
@@ -54,25 +55,6 @@ class Output(io.TextIOBase):
 
     @contextmanager
     def capturing(self) -> Iterator[None]:
-        """Send standard output, standard error and all logs to this stream."""
-        handler = logging.StreamHandler(self)
-        handler.setFormatter(logging.Formatter(logging.BASIC_FORMAT))
-        with redirect_stdout(self), redirect_stderr(self), _only_handler(handler):
+        """Send standard output, standard error and all logs here, and ignore breakpoints."""
+        with quietly(), redirect_stdout(self), redirect_stderr(self):
             yield
-
-
-@contextmanager
-def _only_handler(handler: logging.Handler) -> Iterator[None]:
-    """Let one handler take all log records. Each logger's level applies as usual."""
-    named_loggers = logging.root.manager.loggerDict.values()
-    loggers = [logger for logger in named_loggers if isinstance(logger, logging.Logger)]
-    loggers.append(logging.root)
-    original_handlers = [logger.handlers for logger in loggers]
-    for logger in loggers:
-        is_last_in_chain = logger is logging.root or not logger.propagate
-        logger.handlers = [handler] if is_last_in_chain else []
-    try:
-        yield
-    finally:
-        for logger, handlers in zip(loggers, original_handlers, strict=True):
-            logger.handlers = handlers

@@ -1,0 +1,64 @@
+"""Which code a recording shows, and under which labels and line numbers."""
+
+import json
+
+import pytest
+
+from labkit import Node
+from labkit.engine.tracebacks import compile_cell
+from tests.tracing.recording import code_of, in_steps, record_run, writers_of
+
+BASE = """
+class Base(Node):
+    def start(self):
+        self.count = 0
+        self.after(1.0, self.tick)
+
+    def double(self):
+        self.count *= 2
+"""
+DERIVED = """
+class Derived(Base):
+    def tick(self):
+        self.double()
+"""
+
+
+def derived_class(base_module, base_file):
+    """Return a class from a cell, whose base class comes from a module with this name and file."""
+    namespace = {"__name__": base_module, "__file__": base_file, "Node": Node}
+    exec(compile_cell(base_file, BASE), namespace)
+    cell_namespace = {"__name__": "__main__", "Base": namespace["Base"]}
+    exec(compile_cell("In [7]", DERIVED), cell_namespace)
+    return cell_namespace["Derived"]
+
+
+@pytest.mark.parametrize(
+    ("module", "file", "label", "is_given"),
+    [
+        ("passed.first", "/course/passed/first.py", "passed/first.py", False),
+        ("labkit.labs.first.given", "/course/first/given.py", "first/given.py", True),
+    ],
+)
+def test_a_class_may_span_several_sources(module, file, label, is_given):
+    recording = record_run(derived_class(module, file))
+    sources = [(source.label, source.is_given) for source in recording.sources]
+    assert sources == [(label, is_given), ("In [7]", False)]
+    assert code_of(recording, recording.steps[1]) == ["self.double()", "self.count *= 2"]
+
+
+@pytest.mark.parametrize("module", ["labkit.labs.first.reference", "labkit.labs.first.checks"])
+def test_reference_answers_and_checks_are_followed_but_never_shown(module):
+    recording = record_run(derived_class(module, "/course/hidden.py"))
+    assert [source.label for source in recording.sources] == ["In [7]"]
+    assert writers_of(recording.steps[1]) == {"self.count": 1}
+
+
+def test_the_engine_and_libraries_are_not_the_program():
+    def boot(self):
+        self.text = json.dumps(pytest.approx(1) == 1)
+        self.disk["text"] = self.text
+
+    recording = record_run(in_steps(boot))
+    labels = {source.label for source in recording.sources}
+    assert labels == {"tracing/recording.py", "tracing/test_sources.py"}
