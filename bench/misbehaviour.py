@@ -13,13 +13,13 @@ created, nothing is known.
 """
 
 import inspect
-import io
 import os
 from collections.abc import Callable
-from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from contextlib import contextmanager
 from types import FunctionType
 from typing import Any, NamedTuple
 
+from labkit.engine.quiet import quietly
 from labkit.engine.values import plain
 from labkit.explore import Experiment, Plan
 
@@ -85,7 +85,7 @@ class _Observer:
             yield
 
         try:
-            with redirect_stdout(None), redirect_stderr(io.StringIO()):
+            with quietly():
                 experiment.run(plan, watch=watch)
         except _Finished:
             pass
