@@ -391,7 +391,7 @@ exercise = Exercise(
     parts=(
         Part(
             "quiet",
-            "A fault-free cluster elects one leader and keeps it",
+            "Any two of three servers elect one leader and keep it",
             points=1.5,
             scenario=quiet,
             rules=RULES,
