@@ -12,6 +12,7 @@ faulty code. And where the model answer raises, because it needs an attribute th
 created, nothing is known.
 """
 
+import asyncio
 import inspect
 import os
 from collections.abc import Callable
@@ -49,6 +50,17 @@ class _Finished(BaseException):
     """The run has reached its violation."""
 
 
+@contextmanager
+def _outside_the_simulation():
+    """Allow what a node may not do, such as forking. A child also gets its running loop back."""
+    loop = asyncio._get_running_loop()
+    asyncio._set_running_loop(None)
+    try:
+        yield
+    finally:
+        asyncio._set_running_loop(loop)
+
+
 class _Observer:
     """Computes the outcome of each step up to a time, and reports to two callbacks."""
 
@@ -65,7 +77,8 @@ class _Observer:
         if process.loop.now > self._end:
             raise _Finished
         self._first_seq = len(self._trace)
-        self._before(self._index)
+        with _outside_the_simulation():
+            self._before(self._index)
 
     def end_step(self, process, error):
         events = [(*event[:-1], plain(event.data)) for event in self._trace[self._first_seq :]]
@@ -75,7 +88,8 @@ class _Observer:
             if name.startswith("_")
         }
         outcome = Outcome((process.id, len(self._trace)), repr(events), attributes)
-        self._after(self._index, outcome, error)
+        with _outside_the_simulation():
+            self._after(self._index, outcome, error)
         self._index += 1
 
     def watch_run(self, experiment: Experiment, plan: Plan) -> None:

@@ -269,3 +269,11 @@ def test_the_least_downtime_is_kept_when_messages_are_omitted():
     trace = counterexample_of(experiment, run, model=model, shrinking=50_000).trace
     crash, restart = list(trace.select("crash", "start"))[1:]
     assert restart.time - crash.time >= 0.05 - 1e-9
+
+
+def test_requests_are_omitted_without_a_timetable_if_delays_are_bounded():
+    model = SystemModel(1, (Crashes(),), any_requests=True)
+    run, _ = shrunk("lock")
+    plan = counterexample_of(CASES["lock"][0], run, model=model).run.plan
+    assert plan.schedule is None and plan.is_partial
+    assert [request.message for request in plan.script.requests] == [Acquire(), Acquire()]

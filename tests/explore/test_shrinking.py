@@ -9,7 +9,7 @@ from labkit.check.steps import Step
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.timetable import Timetable
 from labkit.explore import Experiment, Plan, SystemModel
-from labkit.explore.candidates import omit_most
+from labkit.explore.candidates import Candidates, omit_most
 from labkit.explore.causes import CausalPast, first_seq, incoming_message
 from labkit.explore.episodes import episodes, without
 from labkit.explore.shrinking import shrink
@@ -152,3 +152,15 @@ def test_faults_injected_by_the_scenario_are_shrunk_too():
     plan = shrink(experiment, run, model=experiment.model, budget=40_000).run.plan
     assert len(plan.faults) < 4
     assert experiment.run(plan).violation.cause == run.violation.cause
+
+
+def test_a_pass_that_gains_nothing_is_abandoned_before_the_budget_ends():
+    run = first_failing_run()
+    search = Candidates(ELECTION, run, budget=10_000)
+
+    def in_vain(search):
+        for seed in range(1_000):
+            search.fails(Plan(seed, scripted=True))
+
+    assert not search.completes(in_vain)
+    assert search.spent < 5_000

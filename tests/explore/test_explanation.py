@@ -1,0 +1,239 @@
+"""The steps that a report lists, and the debugger's document that shows them."""
+
+import hashlib
+from dataclasses import replace
+from functools import cache
+
+import pytest
+
+from labkit import Cluster, Message, Node, on
+from labkit.authoring.parts import Judge, Part
+from labkit.check import Rule, Violation, cite
+from labkit.engine.trace import Trace
+from labkit.explore import Experiment, Plan, SystemModel, picture
+from labkit.explore.counterexample import counterexample_of
+from labkit.explore.explanation import MAX_LISTED_STEPS
+
+
+class Put(Message):
+    key: str
+
+
+class Get(Message):
+    key: str
+
+
+class Copy(Message):
+    key: str
+
+
+class Answer(Message):
+    has_key: bool
+
+
+class Beat(Message):
+    pass
+
+
+class Replica(Node):
+    """Ignores the copy of the key "tea", amid many heartbeats."""
+
+    def start(self):
+        self.keys = {}
+        self.beats = 0
+        self.every(0.02, self.beat)
+
+    def beat(self):
+        self.broadcast(Beat())
+
+    @on(Beat)
+    def count(self, msg, sender):
+        self.beats += 1
+
+    @on(Put)
+    def put(self, msg, sender):
+        self.keys[msg.key] = True
+        self.broadcast(Copy(key=msg.key))
+        return Answer(has_key=True)
+
+    @on(Copy)
+    def copy(self, msg, sender):
+        if msg.key != "tea":
+            self.keys[msg.key] = True
+
+    @on(Get)
+    def get(self, msg, sender):
+        return Answer(has_key=msg.key in self.keys)
+
+
+def put_and_get(s):
+    for key in ("jam", "tea", "oil"):
+        s.call("c1", "n1", Put(key=key))
+        s.wait(0.2)
+    s.call("c1", "n2", Get(key="jam"))
+    s.call("c1", "n2", Get(key="tea"))
+    s.wait(0.1)
+
+
+def finds_keys(evidence_of):
+    rule = Rule("Found", "A key that was put is found.")
+
+    @rule.on_reply("Get")
+    def check(past, call):
+        if call.reply["has_key"]:
+            return None
+        return Violation("n2 lacks tea", ["n2"], evidence=evidence_of(past, call))
+
+    return rule
+
+
+def the_get(past, call):
+    return [cite(call, "c1 does not find tea")]
+
+
+def the_first_copy(past, call):
+    copy = next(message for message in past.sent("n1") if message.kind == "Copy")
+    return [cite(copy, "n1 copies jam")]
+
+
+@cache
+def counterexample(evidence_of=the_get, is_traced=True, program=Replica):
+    rules = [finds_keys(evidence_of)]
+    experiment = Experiment(program, put_and_get, rules, SystemModel(2), as_written=True)
+    run = experiment.run(Plan(0))
+    return counterexample_of(experiment, run, model=None, shrinking=0, is_traced=is_traced)
+
+
+def reasons(counterexample):
+    return {f"{step.node} {step.text}": step.reason for step in counterexample.steps}
+
+
+@pytest.mark.parametrize("is_traced", [True, False])
+def test_a_cited_call_brings_its_request_and_the_step_that_answered(is_traced):
+    found = counterexample(is_traced=is_traced)
+    reply = found.steps[-1]
+    assert reply.reason == "c1 does not find tea"
+    assert reasons(found)["c1 asks n2: Get(key='tea')"].startswith("Begins the call")
+    assert reasons(found)["n2 receives Get(key='tea') from c1"] == (
+        f"Sends the reply that c1 receives in step {reply.number}"
+    )
+    assert len(found.steps) <= MAX_LISTED_STEPS < found.picture["debugger"]["total"]
+
+
+def test_a_cited_message_brings_its_arrival():
+    listed = reasons(counterexample(the_first_copy))
+    assert listed["n1 receives Put(key='jam') from c1"] == "n1 copies jam"
+    assert listed["n2 receives Copy(key='jam') from n1"].endswith("arrives")
+
+
+@pytest.mark.parametrize("is_traced", [True, False])
+def test_a_step_that_wrongly_did_nothing_is_listed(is_traced):
+    assert "n2 receives Copy(key='tea') from n1" in reasons(counterexample(is_traced=is_traced))
+
+
+def test_a_delivery_that_carries_the_cited_key_is_listed():
+    def the_key(past, call):
+        return [cite(call, "c1 does not find tea", key="jam")]
+
+    listed = reasons(counterexample(the_key))
+    assert listed["n2 receives Copy(key='jam') from n1"] == "The message contains 'jam'"
+
+
+def test_the_writer_of_a_value_that_the_evidence_read_is_listed():
+    def the_earlier_get(past, call):
+        return [cite(past.calls[-2], "c1 finds jam")]
+
+    reason = reasons(counterexample(the_earlier_get))["n2 receives Copy(key='jam') from n1"]
+    assert reason.startswith("Changes `self.keys['jam']`, which step")
+
+
+def test_a_violation_without_evidence_is_explained_from_its_last_step():
+    found = counterexample()
+    listed = reasons(replace(found, violation=replace(found.violation, evidence=())))
+    assert "n2 receives Get(key='tea') from c1" in listed
+    assert "n2 receives Copy(key='tea') from n1" in listed
+
+
+def test_the_text_has_the_same_numbers_as_the_replay():
+    found = counterexample()
+    numbers = [step["number"] for step in found.picture["debugger"]["listed"]]
+    assert numbers == [step.number for step in found.steps]
+    for step in found.steps:
+        assert f"{step.number}  {step.time:.3f} s  {step.node} {step.text}" in found.text()
+
+
+def assert_steps_are_drawn(found):
+    """Check that after each shown step, its event and the node's values are in the picture."""
+    drawn = Trace.from_document(found.picture)
+    for shown in found.picture["debugger"]["steps"]:
+        step = found.recording.steps[shown["number"] - 1]
+        assert drawn[shown["count"] - 1].time == step.time
+        if step.kind == "message":
+            beats = last_beats(found.trace, step.end_seq, step.node)
+            assert last_beats(drawn, shown["count"], step.node) == beats
+
+
+def last_beats(trace, end, node):
+    states = [event.data for event in trace[:end] if event.kind == "state" and event.node == node]
+    return [state["beats"] for state in states if "beats" in state][-1]
+
+
+def test_a_short_run_is_shown_whole():
+    found = counterexample()
+    debugger = found.picture["debugger"]
+    assert len(debugger["steps"]) == debugger["total"] and not debugger["notices"]
+    assert_steps_are_drawn(found)
+
+
+class Hoarder(Replica):
+    """Has a value that does not compress, and changes it with every heartbeat."""
+
+    SIZE = 2
+
+    @on(Beat)
+    def count(self, msg, sender):
+        self.beats += 1
+        seeds = (f"{self.id} {self.beats} {index}" for index in range(self.SIZE))
+        self.hoard = [hashlib.sha256(seed.encode()).hexdigest() for seed in seeds]
+
+
+class GreedyHoarder(Hoarder):
+    SIZE = 30
+
+
+@pytest.mark.parametrize("program", [Replica, Hoarder, GreedyHoarder])
+def test_a_run_that_does_not_fit_keeps_its_listed_steps_and_says_so(program, monkeypatch):
+    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 5_500)
+    found = replace(counterexample(program=program))
+    debugger = found.picture["debugger"]
+    numbers = [step["number"] for step in debugger["steps"]]
+    assert {step.number for step in found.steps} <= set(numbers)
+    assert numbers == sorted(numbers) and len(numbers) < debugger["total"]
+    assert any("has room for" in notice for notice in debugger["notices"])
+    assert picture._size(found.picture) <= 5_500
+    assert_steps_are_drawn(found)
+
+
+def judged(**options):
+    """Return the counterexamples of two parts that fail for different causes."""
+    judge = Judge(lambda **options: Cluster(Replica, **options), ["Replica"], **options)
+    never = Rule("Never", "No run is right.")
+    never.on_reply()(lambda past, call: Violation("this one is not"))
+
+    def scenario(s):
+        s.restart("n2")
+        put_and_get(s)
+
+    parts = [Part("p", "A part", 1, scenario, (rule,), 2) for rule in (finds_keys(the_get), never)]
+    return [part.judge(judge, [0]).counterexample for part in parts]
+
+
+def test_a_check_shrinks_and_traces_only_the_failure_that_it_shows():
+    shown, hidden = judged(is_interactive=True)
+    assert shown.recording and not shown.faults
+    assert hidden.recording is None and hidden.faults
+
+
+def test_an_audit_neither_traces_nor_explains(monkeypatch):
+    monkeypatch.setattr("labkit.explore.account.explain", None)
+    assert [(found.recording, len(found.faults)) for found in judged()] == [(None, 0), (None, 0)]
