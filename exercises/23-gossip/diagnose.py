@@ -14,9 +14,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from labkit.authoring import Call, Past, Step
-
-Cause = tuple[str, str]  # a diagnosis and a hint
+from labkit.authoring import Call, Cause, Envelope, Evidence, Past, Step, cite
 
 
 @dataclass(eq=False)
@@ -34,11 +32,13 @@ class Update:
     bit: int
     observed: int | None = None
 
+    @property
+    def element(self) -> int:
+        element: int = self.call.request["element"]
+        return element
+
     def __str__(self) -> str:
-        return (
-            f"{self.call.kind}({self.call.request['element']}) at {self.call.node} "
-            f"({self.call.time:.2f} s)"
-        )
+        return f"{self.call.kind}({self.element}) at {self.call.node} ({self.call.time:.2f} s)"
 
 
 class Certain(NamedTuple):
@@ -167,6 +167,61 @@ def elements(read: Call) -> list[int]:
     return list(read.reply["value"]) if read.reply else []
 
 
+def cite_read(read: Call, element: int) -> Evidence:
+    """Cite whether a read has returned an element."""
+    outcome = "returns" if element in elements(read) else "lacks"
+    return cite(read, f"{read.client}'s Read at {read.node} {outcome} {element}")
+
+
+def cite_request(update: Update) -> Evidence:
+    """Cite the request for an update."""
+    call = update.call
+    return cite(call, f"{call.client} sends {call.node} {call.kind}({update.element})")
+
+
+def cite_arrival(past: Past, knowledge: Knowledge, update: Update, node: str) -> list[Evidence]:
+    """Cite the first message that may have brought an update to another replica, if any."""
+    if node == update.call.node:
+        return []
+    for step in past.steps(node, update.call.time):
+        message = step.message
+        if message is not None and _may_carry(knowledge, message, update):
+            text = (
+                f"{node} receives {message.sender}'s {message.kind}, which was sent after {update} "
+                f"and mentions {update.element}"
+            )
+            return [cite(step, text)]
+    return []
+
+
+def cite_shown(past: Past, read: Call, element: int) -> list[Evidence]:
+    """Cite the last step before a read that added the element to a public set, or removed it.
+
+    The lab requires no attribute, so any set or list counts whose change agrees with the read.
+    """
+    is_returned = element in elements(read)
+    for step in reversed(past.steps(read.node)):
+        if read.answer and step.first > read.answer.seq:
+            continue
+        for name, new_value in step.changed.items():
+            old_value = step.before.get(name)
+            if not isinstance(new_value, list) or not isinstance(old_value, list):
+                continue
+            is_change = (element in new_value) != (element in old_value)
+            if is_change and (element in new_value) == is_returned:
+                text = f"{read.node}'s `{name}` {'gains' if is_returned else 'loses'} {element}"
+                return [cite(step, text, attribute=name)]
+    return []
+
+
+def _may_carry(knowledge: Knowledge, message: Envelope, update: Update) -> bool:
+    """Return whether a message causally follows an update, and mentions its element."""
+    if not knowledge.possible_at.get(message.step, 0) & update.bit:
+        return False
+    # In a trace, the keys of a dict are strings.
+    return message.contains(update.element) or message.contains(str(update.element))
+
+
 def _blame_restart(past: Past, knowledge: Knowledge, node: str, element: int) -> Cause | None:
     """Blame the disk if a replica has restarted since its last reply that involved an element."""
     updates = knowledge.adds[element] + knowledge.removes[element]
@@ -176,33 +231,30 @@ def _blame_restart(past: Past, knowledge: Knowledge, node: str, element: int) ->
     reply_times = [call.answer.time for call in calls if call.answer]
     if reply_times and max(reply_times) <= past.crashed.get(node, -1.0):
         hint = f"{node} has restarted since. What was on its disk when it last replied?"
-        return "not-durable", hint
+        return Cause("not-durable", hint, [cite(past.boots(node)[-1], f"{node} restarts")])
     return None
 
 
 def why_lost(past: Past, knowledge: Knowledge, read: Call, add: Update) -> Cause:
     """Explain why a read lacks the element of an add that its replica has seen."""
-    element = add.call.request["element"]
-    if cause := _blame_restart(past, knowledge, read.node, element):
+    if cause := _blame_restart(past, knowledge, read.node, add.element):
         return cause
-    removes = knowledge.visible_to(read, knowledge.removes[element])
+    removes = knowledge.visible_to(read, knowledge.removes[add.element])
     if not removes:
-        return "lost", (
-            "No remove of it has reached this replica. Where does it store an add, and what can "
-            "overwrite that?"
-        )
+        return Cause("lost", "No remove of it has reached this replica")
     for remove in removes:
         if not knowledge.may_observe(add, remove):
-            return "concurrent-remove", (
+            hint = (
                 f"{remove} was concurrent with that add. How does a replica tell which adds a "
                 "remove has observed?"
             )
+            return Cause("concurrent-remove", hint, [cite_request(remove)])
     hint = (
         f"{removes[-1]} came before that add. Can a replica tell the new add from all earlier ones"
     )
     if past.crashed.get(add.call.node, past.now) < add.call.time:
         hint += ", even after a restart"
-    return "earlier-remove", f"{hint}?"
+    return Cause("earlier-remove", f"{hint}?", [cite_request(removes[-1])])
 
 
 def why_present(past: Past, knowledge: Knowledge, read: Call, element: int) -> Cause:
@@ -212,23 +264,33 @@ def why_present(past: Past, knowledge: Knowledge, read: Call, element: int) -> C
     previous_read = knowledge.last_read.get(read.node)
     if previous_read and element not in elements(previous_read):
         hint = "Its previous read lacked the element. What if a message brings the old add again?"
-        return "resurrected", hint
-    hint = (
-        "Does a remove cancel every add that its replica has seen, and does that survive a merge?"
-    )
-    return "not-removed", hint
+        return Cause("resurrected", hint, [cite_read(previous_read, element)])
+    return Cause("not-removed")
 
 
-def why_behind(past: Past, read: Call, update: Update) -> Cause:
-    """Explain why a read does not reflect an update after a quiet period."""
+def why_behind(past: Past, knowledge: Knowledge, node: str, update: Update) -> Cause:
+    """Explain why a replica does not reflect an update after a quiet period."""
     origin = update.call.node
-    node = read.node
+    if node == origin or cite_arrival(past, knowledge, update, node):
+        return Cause("not-reflected")
     if not past.connected(origin, node):
-        return "not-relayed", (
-            f"{node} cannot reach {origin}. Does a replica pass on what it has learned from others?"
+        hint = (
+            f"{node} cannot reach {origin}, and no other replica has mentioned {update.element} to "
+            "it since. Does a replica pass on what it has learned from others?"
         )
-    if any(message.dropped for message in past.sent(to=node, since=update.call.time)):
-        hint = f"Messages to {node} were lost. Who sends the update again, how soon, and how often?"
-        return "not-repaired", hint
-    hint = f"Which message should bring the update to {node}, and what does {node} do with it?"
-    return "not-spread", hint
+        return Cause("not-relayed", hint)
+
+    lost_messages = [
+        message
+        for message in past.sent(to=node, since=update.call.time)
+        if message.dropped and _may_carry(knowledge, message, update)
+    ]
+    if not lost_messages:
+        return Cause("not-spread")
+    last_message = lost_messages[-1]
+    hint = (
+        f"Every message to {node} that has mentioned {update.element} since then was lost. Who "
+        "sends the update again, how soon, and how often?"
+    )
+    text = f"{last_message.sender}'s {last_message.kind} to {node} is lost"
+    return Cause("not-repaired", hint, [cite(last_message, text)])

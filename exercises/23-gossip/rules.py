@@ -8,9 +8,33 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from labkit import Event
-from labkit.authoring import Call, Past, Rule, Step, Violation, brief
+from labkit.authoring import (
+    Call,
+    Cause,
+    Evidence,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    brief,
+    cite,
+    cite_stall,
+    cite_traffic,
+)
 
-from .diagnose import Certain, Knowledge, elements, why_behind, why_lost, why_present
+from .diagnose import (
+    Certain,
+    Knowledge,
+    Update,
+    cite_arrival,
+    cite_read,
+    cite_request,
+    cite_shown,
+    elements,
+    why_behind,
+    why_lost,
+    why_present,
+)
 
 REPLY_DEADLINE = 0.1  # seconds in which a replica replies
 SETTLE = 5.0  # seconds without updates and faults, after which replicas agree
@@ -52,11 +76,8 @@ def _expect_reply(past: Past, step: Step) -> None:
             f"{call.node} has not replied to {call.client}'s {call.kind} within "
             f"{REPLY_DEADLINE:g} s"
         )
-        hint = (
-            f"Does the handler return {call.kind}Ok? It must not depend on a reply from another "
-            "replica"
-        )
-        return Violation(text, [call.node], hint, "no-reply")
+        evidence = cite_stall(past, call)
+        return Violation(text, [call.node], diagnosis="no-reply", evidence=evidence)
 
     past.after(REPLY_DEADLINE + 0.03, check_replied)  # by then, a timely reply has arrived
 
@@ -98,9 +119,10 @@ def _check_reply(past: Past, call: Call) -> Violation | None:
     reply = brief(call.answer.message if call.answer else None, 80)
     text = f"{call.node} replies to {call.kind} with {reply}"
     hint = f"Return {expected_kind}"
-    if is_read:
-        hint += ", with each element once"
-    return Violation(text, [call.node], hint, "wrong-reply")
+    if call.reply["$"] == expected_kind:
+        hint = "The value must be a list of integers, with each element once"
+    evidence = [cite(call, f"{call.client}'s {call.kind} gets {reply}")]
+    return Violation(text, [call.node], hint, "wrong-reply", evidence=evidence)
 
 
 add_wins = Rule("Add wins", "An element stays in the set until a remove that has observed its add.")
@@ -116,17 +138,32 @@ convergence = Rule(
 )
 
 
+def _wrong_read(past: Past, read: Call, updates: list[Update], cause: Cause) -> list[Evidence]:
+    """Cite a wrong read, the updates of one element that decide it, and how they arrived."""
+    element = updates[0].element
+    evidence = [
+        cite_read(read, element),
+        *map(cite_request, updates),
+        *cause.evidence,
+        *cite_shown(past, read, element),
+    ]
+    for update in updates:
+        evidence += cite_arrival(past, _knowledge(past), update, read.node)
+    return evidence
+
+
 @add_wins.on_reply("Read")
 def _check_lost_element(past: Past, read: Call) -> Violation | None:
     knowledge = _knowledge(past)
     add = knowledge.missing(read, knowledge.certain_at[read])
     if add is None:
         return None
-    diagnosis, hint = why_lost(past, knowledge, read, add)
+    cause = why_lost(past, knowledge, read, add)
     text = (
         f"{read.node} has seen {add}, which no remove has observed, but its read lacks the element"
     )
-    return Violation(text, [read.node], hint, diagnosis)
+    evidence = _wrong_read(past, read, [add], cause)
+    return Violation(text, [read.node], cause.hint, cause.diagnosis, evidence=evidence)
 
 
 @removal.on_reply("Read")
@@ -135,13 +172,16 @@ def _check_surplus_element(past: Past, read: Call) -> Violation | None:
     element = knowledge.surplus(read, knowledge.certain_at[read])
     if element is None:
         return None
-    if not knowledge.visible_to(read, knowledge.adds[element]):
+    adds = knowledge.visible_to(read, knowledge.adds[element])
+    if not adds:
         text = f"{read.node} returns {element}, but no add of it can have reached {read.node}"
-        return Violation(text, [read.node], "Where does the element come from?", "invented")
-    diagnosis, hint = why_present(past, knowledge, read, element)
+        evidence = [cite_read(read, element), *cite_shown(past, read, element)]
+        return Violation(text, [read.node], diagnosis="invented", evidence=evidence)
+    cause = why_present(past, knowledge, read, element)
     remove = knowledge.visible_to(read, knowledge.removes[element])[-1]
     text = f"{read.node} returns {element} after {remove}, without a new add"
-    return Violation(text, [read.node], hint, diagnosis)
+    evidence = _wrong_read(past, read, [remove, adds[-1]], cause)
+    return Violation(text, [read.node], cause.hint, cause.diagnosis, evidence=evidence)
 
 
 @convergence.on_reply()
@@ -158,7 +198,8 @@ def _check_convergence(past: Past, call: Call) -> Violation | None:
             for node, read in knowledge.last_read.items()
             if node in reachable and _is_settled(past, read)
         ]
-        if finding := _check_up_to_date(past, call, certain) or _check_agreement(call, other_reads):
+        finding = _check_up_to_date(past, call, certain)
+        if finding := finding or _check_agreement(past, call, other_reads):
             return finding
         seen_bits = certain.seen & knowledge.possible_for(call)
         knowledge.certain[call.node] = Certain(seen_bits, certain.removed)
@@ -175,24 +216,26 @@ def _check_up_to_date(past: Past, read: Call, certain: Certain) -> Violation | N
     knowledge = _knowledge(past)
     text = f"after {SETTLE:g} quiet seconds, {read.node} "
     if update := knowledge.missing(read, certain):
-        added_element = update.call.request["element"]
-        text += f"lacks {added_element}, although no remove has observed {update}"
-        if removes := knowledge.visible_to(read, knowledge.removes[added_element]):
-            hint = (
-                f"Has {removes[-1]} cancelled an add that it had not seen, or has the add not "
-                "arrived?"
-            )
-            return Violation(text, [read.node, update.call.node], hint, "add-missing")
+        text += f"lacks {update.element}, although no remove has observed {update}"
+        opposites = knowledge.visible_to(read, knowledge.removes[update.element])
+        # After a remove, the add may as well have been cancelled as not have arrived.
+        cause = (
+            Cause("add-missing") if opposites else why_behind(past, knowledge, read.node, update)
+        )
     elif (element := knowledge.surplus(read, certain)) is not None:
         update = knowledge.removes[element][-1]
         text += f"still returns {element} despite {update}"
+        opposites = knowledge.adds[element]
+        cause = why_behind(past, knowledge, read.node, update)
     else:
         return None
-    diagnosis, hint = why_behind(past, read, update)
-    return Violation(text, [read.node, update.call.node], hint, diagnosis)
+    evidence = _wrong_read(past, read, [update, *opposites[-1:]], cause)
+    nodes = [read.node, update.call.node]
+    return Violation(text, nodes, cause.hint, cause.diagnosis, evidence=evidence)
 
 
-def _check_agreement(read: Call, other_reads: list[Call]) -> Violation | None:
+def _check_agreement(past: Past, read: Call, other_reads: list[Call]) -> Violation | None:
+    knowledge = _knowledge(past)
     for other in other_reads:
         disputed_elements = set(elements(read)) ^ set(elements(other))
         if not disputed_elements:
@@ -204,13 +247,16 @@ def _check_agreement(read: Call, other_reads: list[Call]) -> Violation | None:
             f"after {SETTLE:g} quiet seconds, {read_with_element.node} returns {element}, but "
             f"{read_without_element.node} does not"
         )
-        hint = (
-            "Does every stored update reach every replica, and is the result independent of their "
-            "order?"
-        )
-        return Violation(
-            text, [read_with_element.node, read_without_element.node], hint, "diverged"
-        )
+        updates = knowledge.adds[element][-1:] + knowledge.removes[element][-1:]
+        evidence = [
+            cite_read(read_with_element, element),
+            cite_read(read_without_element, element),
+            *map(cite_request, updates),
+            *cite_shown(past, read_with_element, element),
+            *cite_shown(past, read_without_element, element),
+        ]
+        nodes = [read_with_element.node, read_without_element.node]
+        return Violation(text, nodes, diagnosis="diverged", evidence=evidence)
     return None
 
 
@@ -294,11 +340,13 @@ def efficiency(target: Cost) -> Rule:
                 f"the replicas send {messages:.1f} messages per operation; the target is under "
                 f"{target.messages:g}"
             )
-            hint = (
-                "How many messages does one add cause, and how many does each timer? Can updates "
-                "share a message?"
+            last_call = _load_calls(past)[-1]
+            evidence = cite_traffic(
+                message
+                for message in past.sent()
+                if message.receiver in past.nodes and message.time <= last_call.time
             )
-            return Violation(text, [], hint, "messages", at=_load_calls(past)[-1])
+            return Violation(text, diagnosis="messages", evidence=evidence, at=last_call)
         median, longest = _median_and_longest_delay(past)
         finding = _check_delay("median", median, target.median)
         finding = finding or _check_delay("maximum", longest, target.maximum)
@@ -312,7 +360,8 @@ def _check_idle_rate(past: Past, target: Cost) -> Violation | None:
     since = past.now - IDLE_SECONDS
     if not past.crashed or past.stable_for < IDLE_SECONDS or past.calls[-1].time > since:
         return None
-    rate = sum(message.receiver in past.nodes for message in past.sent(since=since)) / IDLE_SECONDS
+    messages = [message for message in past.sent(since=since) if message.receiver in past.nodes]
+    rate = len(messages) / IDLE_SECONDS
     limit = target.messages * LOAD_RATE
     if rate < limit:
         return None
@@ -320,8 +369,10 @@ def _check_idle_rate(past: Past, target: Cost) -> Violation | None:
         f"after the faults, the idle replicas agree but send {rate:,.0f} messages per second; even "
         f"under load, the target is under {limit:,.0f}"
     )
-    hint = "One replica is down for good. How much is sent to it, and for how long?"
-    return Violation(text, [], hint, "idle-messages")
+    hint = ""
+    if sum(message.receiver not in past.up for message in messages) > len(messages) / 2:
+        hint = "Most of them go to a replica that is down. For how long is it sent so much?"
+    return Violation(text, [], hint, "idle-messages", evidence=cite_traffic(messages))
 
 
 def _check_delay(statistic: str, delay: Delay, limit: float) -> Violation | None:
@@ -332,7 +383,9 @@ def _check_delay(statistic: str, delay: Delay, limit: float) -> Violation | None
         f"{read.node} still lacks {add.request['element']}, {seconds:.2f} s after it was added at "
         f"{add.node}. This add has the {statistic} latency, which must be under {limit:g} s"
     )
-    hint = (
-        "How many hops does an element take to the last replica, and how long does it wait at each?"
-    )
-    return Violation(text, [read.node, add.node], hint, statistic, at=read)
+    element = add.request["element"]
+    evidence = [
+        cite_read(read, element),
+        cite(add, f"{add.client} sends {add.node} Add({element})"),
+    ]
+    return Violation(text, [read.node, add.node], diagnosis=statistic, evidence=evidence, at=read)

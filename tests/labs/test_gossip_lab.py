@@ -127,3 +127,14 @@ def test_saving_a_class_that_no_cell_defines_is_refused(tmp_path: Path) -> None:
     with pytest.raises(LabkitError, match="not a class that a cell defines"):
         run_cells(UNIT.solved, then=code)
     assert not list(tmp_path.iterdir())
+
+
+def test_a_remove_that_overtakes_its_add_is_cited_with_the_add_and_the_read():
+    suite = lab_suite("gossip")
+    mutant = suite.mutants["ignores-a-remove-that-overtakes-its-add"]
+    seed = suite.known_seed(mutant, "adversary")
+    violation = suite.run(mutant.program, "adversary", seed).violation
+    read, remove, add, gain, remove_arrival, _ = violation.evidence
+    assert "Read" in read.text and "Remove" in remove.text and "Add" in add.text
+    assert gain.attribute == "elements" and remove_arrival.seq < gain.seq
+    assert not violation.hint, "the remove has arrived, so no lost message is to blame"
