@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Collection
 from typing import NamedTuple
 
-from labkit.authoring import Call, Envelope, Past, Step
+from labkit.authoring import Call, Cause, Envelope, Evidence, Past, Step, brief, cite
 from labkit.authoring.key_value import Anomaly, describe
 
 SERVER = "server"
 GAVE_UP = 3.0  # seconds without an attempt, after which a client has stopped retrying
-Explanation = tuple[str, str] | None  # a diagnosis and a hint, or None if the cause is unknown
 
 
 class RequestId(NamedTuple):
@@ -62,24 +62,52 @@ def arrivals(past: Past, call: Call, server: str = SERVER) -> list[Step]:
     ]
 
 
-def _restarted_between(past: Past, node: str, first_seq: int, last_seq: int) -> bool:
-    return any(first_seq < boot.seq < last_seq for boot in past.boots(node))
+def cite_request(request: Envelope) -> Evidence:
+    """Cite the sending of a Request."""
+    return cite(request, f"{request.sender} sends Request {request['number']}")
 
 
-def _highest_received(past: Past, client: str, field: str, before: float = math.inf) -> int:
-    """Return the highest value of `field` in the messages from a client to the server.
+def cite_arrival(step: Step) -> Evidence:
+    """Cite a step in which the server received a Request, with its reaction."""
+    assert step.message is not None
+    text = f"The server receives {step.message.sender}'s Request {step.message['number']}"
+    replies = [message for message in step.sent if message.kind == "Reply"]
+    if replies:
+        text += f", and answers {brief(repr(replies[0]['answer']))}"
+    elif step.interrupted:
+        text += ", and crashes"
+    else:
+        text += ", and sends no Reply"
+    return cite(step, text, attribute="store.data" if "store.data" in step.changed else "")
+
+
+def _restart_between(past: Past, node: str, first_seq: int, last_seq: int) -> list[Evidence]:
+    """Cite a node's first restart between two events, if there is one."""
+    boots = [boot for boot in past.boots(node) if first_seq < boot.seq < last_seq]
+    return [cite(boot, f"{node} restarts") for boot in boots[:1]]
+
+
+def _first_reaching(
+    past: Past, client: str, field: str, least: int, before: float = math.inf
+) -> Envelope | None:
+    """Return the first message from a client to the server in which `field` is at least `least`.
 
     Only the messages that arrived before the event with the sequence number `before` count.
     """
-    values = [
-        step.message[field]
-        for step in past.steps(SERVER)
-        if step.seq < before and step.message and step.message.sender == client
-    ]
-    return max((value for value in values if type(value) is int), default=0)
+    for step in past.steps(SERVER):
+        message = step.message
+        if step.seq >= before or message is None or message.sender != client:
+            continue
+        if type(message[field]) is int and message[field] >= least:
+            return message
+    return None
 
 
-def _why_number_reused(past: Past, call: Call) -> Explanation:
+def _cite_done(request: Envelope) -> Evidence:
+    return cite(request, f"{request.sender} sends done={request['done']}")
+
+
+def _why_number_reused(past: Past, call: Call) -> Cause | None:
     """Detect that the call's number is one that its client has used before."""
     sent_attempts = attempts(past, call)
     if not sent_attempts:
@@ -96,79 +124,89 @@ def _why_number_reused(past: Past, call: Call) -> Explanation:
         return None
 
     fact = f"{call.node} already used the number {first_attempt['number']} for an earlier request"
-    if _restarted_between(past, call.node, earlier_uses[-1].seq, first_attempt.seq):
+    evidence = [cite_request(first_attempt), cite_request(earlier_uses[0])]
+    if restart := _restart_between(past, call.node, earlier_uses[-1].seq, first_attempt.seq):
         hint = f"{fact}, before it restarted. Numbers must stay unique across a crash"
-        return "number-not-durable", hint
-    return "number-reused", f"{fact}. The server can tell requests apart only by client and number"
+        return Cause("number-not-durable", hint, evidence + restart)
+    hint = f"{fact}. The server can tell requests apart only by client and number"
+    return Cause("number-reused", hint, evidence)
 
 
-def why_unanswered(past: Past, call: Call) -> Explanation:
+def why_unanswered(past: Past, call: Call) -> Cause | None:
     """Explain why a request has no reply, although the network is stable."""
     client = call.node
     if not past.sent(client, to=SERVER, since=call.time):
         hint = f"{client} has sent the server nothing since then. What is it waiting for?"
-        return "not-sent", hint
+        return Cause("not-sent", hint)
 
     sent = attempts(past, call)
     if not sent:
         return None
-    if explanation := _why_number_reused(past, call):
-        return explanation
+    if cause := _why_number_reused(past, call):
+        return cause
 
     arrival_steps = arrivals(past, call)
-    if any(reply.delivered for step in arrival_steps for reply in step.sent):
-        return "reply-ignored", f"A reply did reach {client}. Had its timeout already expired?"
+    for step in arrival_steps:
+        for reply in step.sent:
+            if reply.delivered:
+                evidence = [cite(reply, f"The server's {reply.kind} reaches {reply.receiver}")]
+                return Cause("reply-ignored", f"A reply did reach {reply.receiver}", evidence)
 
     last_attempt = sent[-1]
     if past.now > last_attempt.time + GAVE_UP:
         advice = f"last at {last_attempt.time:.3f} s. Keep retrying, at least every 2 s"
+        evidence = [cite_request(last_attempt)]
         if len(sent) == 1:
-            return "no-retry", f"{client} sent it once, {advice}"
-        return "gave-up", f"{client} sent it {len(sent)} times, {advice}"
+            return Cause("no-retry", f"{client} sent it once, {advice}", evidence)
+        return Cause("gave-up", f"{client} sent it {len(sent)} times, {advice}", evidence)
 
     if arrival_steps and not arrival_steps[-1].sent:
         return _why_server_is_silent(past, request_id(last_attempt), arrival_steps)
     return None
 
 
-def _why_server_is_silent(past: Past, id: RequestId, arrival_steps: list[Step]) -> Explanation:
+def _why_server_is_silent(past: Past, id: RequestId, arrival_steps: list[Step]) -> Cause:
     """Explain why the server did not reply in the last of the steps in which a request arrived."""
     client, number = id
-    highest_done = _highest_received(past, client, "done")
-    if highest_done >= number:
-        return "done-too-high", (
-            f"{client} sent done={highest_done} while its request {number} was pending. "
+    silence = cite_arrival(arrival_steps[-1])
+    if release := _first_reaching(past, client, "done", number):
+        hint = (
+            f"{client} sent done={release['done']} while its request {number} was pending. "
             "`done` may include a number only when all requests up to that number are complete"
         )
-    if any(step.sent for step in arrival_steps):
-        return "silent-on-retry", (
+        return Cause("done-too-high", hint, [_cite_done(release), silence])
+    if answering_steps := [step for step in arrival_steps if step.sent]:
+        hint = (
             f"The server's reply to Request {number} was lost, "
             "and it does not reply to the retries. Resend the saved reply"
         )
-    if _highest_received(past, client, "number", before=arrival_steps[0].seq) > number:
-        return "overtaken", (
+        return Cause("silent-on-retry", hint, [silence, cite_arrival(answering_steps[0])])
+    if later := _first_reaching(past, client, "number", number + 1, before=arrival_steps[0].seq):
+        hint = (
             f"Request {number} arrived after one with a higher number, and the server has never "
             "replied to it. Does it assume that requests arrive in order?"
         )
-    hint = f"The server receives Request {number} but does not reply. Which condition rejects it?"
-    return "server-silent", hint
+        return Cause("overtaken", hint, [cite_arrival(arrival_steps[0]), cite_request(later)])
+    hint = f"The server receives Request {number} but does not reply"
+    return Cause("server-silent", hint, [silence, cite_arrival(arrival_steps[0])])
 
 
-def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
+def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
     """Explain why a reply is not linearizable."""
     call = anomaly.call
     write = anomaly.write
     assert call.reply is not None and call.end_seq is not None
     to_server = past.sent(call.node, to=SERVER, since=call.time)
     if not any(message.seq < call.end_seq for message in to_server):
-        return "answered-locally", (
+        hint = (
             f"{call.node} replied without contacting the server, but other clients may have "
             "written since"
         )
+        return Cause("answered-locally", hint)
     if anomaly.kind == "applied-twice" and write is not None:
         return _why_executed_again(past, write)
-    if explanation := _why_number_reused(past, call) or _why_reply_mismatched(past, anomaly):
-        return explanation
+    if cause := _why_number_reused(past, call) or _why_reply_mismatched(past, anomaly):
+        return cause
 
     # A Put that is executed twice makes no value appear twice, but it undoes the writes in between.
     # So look for any write to this key that was repeated.
@@ -176,18 +214,21 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
         writes_same_key = other.kind != "Get" and other.request["key"] == call.request["key"]
         if not writes_same_key or other.seq >= call.end_seq:
             continue
-        if explanation := _why_executed_again(past, other):
-            return explanation
+        if cause := _why_executed_again(past, other):
+            return cause
 
-    if write is None:
-        return None
-    arrival_steps = arrivals(past, write)
-    if arrival_steps and _restarted_between(past, SERVER, arrival_steps[0].seq, call.end_seq):
-        return "lost-in-crash", (
-            f"The server restarted after receiving {describe(write)}. "
-            "Do its effect and its saved reply reach the disk in one write, before the reply?"
-        )
-    return None
+    write_arrivals = arrivals(past, write)[:1] if write else []
+    evidence = [cite_arrival(step) for step in write_arrivals + arrivals(past, call)[:1]]
+    if write is None or not write_arrivals:
+        return Cause(anomaly.kind, evidence=evidence)
+    restart = _restart_between(past, SERVER, write_arrivals[0].seq, call.end_seq)
+    if not restart:
+        return Cause(anomaly.kind, evidence=evidence)
+    hint = (
+        f"The server restarted after receiving {describe(write)}. "
+        "Do its effect and its saved reply reach the disk in one write, before the reply?"
+    )
+    return Cause("lost-in-crash", hint, evidence + restart)
 
 
 def _changes_data(past: Past, step: Step) -> bool:
@@ -201,38 +242,42 @@ def _changes_data(past: Past, step: Step) -> bool:
     return bool(step.before["store.data"] != state_after["store.data"])
 
 
-def _why_executed_again(past: Past, write: Call) -> Explanation:
+def _why_executed_again(past: Past, write: Call) -> Cause | None:
     """Detect that two copies of a write changed the data, and say in which circumstances."""
     executions = [step for step in arrivals(past, write) if _changes_data(past, step)]
     if len(executions) < 2:
         return None
     first, second = executions[:2]
     assert first.message is not None and second.message is not None
+    evidence = [cite_arrival(second), cite_arrival(first)]
 
     number = first.message["number"]
     second_number = second.message["number"]
     if number != second_number:
-        return "new-number", (
+        hint = (
             f"{write.node} sent {describe(write)} as Request {number} and {second_number}. "
             "A retry must keep the same number"
         )
+        return Cause("new-number", hint, [cite_request(second.message), *evidence])
 
     fact = (
         f"The server executed {describe(write)} again when a copy of Request {number} arrived at "
         f"{second.time:.3f} s"
     )
-    highest_done = _highest_received(past, write.node, "done", before=second.seq)
-    if highest_done >= number:
+    restart = _restart_between(past, SERVER, first.seq, second.seq)
+    if release := _first_reaching(past, write.node, "done", number, before=second.seq):
         question = "Does it reject a request whose reply it has discarded?"
-        return "late-duplicate", f"{fact}, after done={highest_done}. {question}"
-    if _restarted_between(past, SERVER, first.seq, second.seq):
+        hint = f"{fact}, after done={release['done']}. {question}"
+        return Cause("late-duplicate", hint, [*evidence, _cite_done(release), *restart])
+    if restart:
         question = "Are the effect and the saved reply stored in a single disk write?"
-        return "duplicate-after-crash", f"{fact}, after a restart. {question}"
+        hint = f"{fact}, after a restart. {question}"
+        return Cause("duplicate-after-crash", hint, evidence + restart)
     advice = "Recognize a duplicate by client and number, and send the saved reply"
-    return "duplicate-executed", f"{fact}. {advice}"
+    return Cause("duplicate-executed", f"{fact}. {advice}", evidence)
 
 
-def _why_reply_mismatched(past: Past, anomaly: Anomaly) -> Explanation:
+def _why_reply_mismatched(past: Past, anomaly: Anomaly) -> Cause | None:
     """Detect that a user got something other than the server's first reply to its request."""
     call = anomaly.call
     sent = attempts(past, call)
@@ -247,28 +292,37 @@ def _why_reply_mismatched(past: Past, anomaly: Anomaly) -> Explanation:
         request = server_reply.cause
         if request is not None and request["command"] != call.request:
             fact = f"{call.node} returned the reply to a different request"
-            return "reply-mismatched", f"{fact}. Match replies by their number"
+            text = f"The server sends {call.node} the Reply to Request {request['number']}"
+            evidence = [cite(server_reply, text), cite_request(sent[-1])]
+            return Cause("reply-mismatched", f"{fact}. Match replies by their number", evidence)
 
-    replies = [message for step in arrivals(past, call) for message in step.sent]
-    answers = [str(reply["answer"]) for reply in replies if reply.kind == "Reply"]
+    arrival_steps = arrivals(past, call)
+    replies = [reply for step in arrival_steps for reply in step.sent if reply.kind == "Reply"]
+    answers = [str(reply["answer"]) for reply in replies]
     if answer in answers[1:] and answer != answers[0]:
-        return "reply-changed", (
+        hint = (
             f"The server replied differently to two copies of Request {number}. "
             "A duplicate must get the saved reply, and must not be executed again"
         )
+        differing_replies = (replies[answers.index(answer)], replies[0])
+        evidence = [cite_arrival(reply.step) for reply in differing_replies if reply.step]
+        return Cause("reply-changed", hint, evidence)
 
     if not answer and anomaly.kind != "wrong-reply":
         return None  # two clients can get an empty answer by coincidence
     for reply in past.sent(SERVER, "Reply"):
         if reply.receiver != call.node and (reply["number"], reply["answer"]) == (number, answer):
-            return "ignores-client", (
+            hint = (
                 f"{reply.receiver} got the same answer to its own Request {number}. "
                 "Does the server identify a request by both client and number?"
             )
+            evidence = [cite_arrival(step) for step in arrival_steps[:1]]
+            evidence.append(cite(reply, f"The server sends {reply.receiver} that answer"))
+            return Cause("ignores-client", hint, evidence)
     return None
 
 
-def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -> tuple[str, str]:
+def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -> Cause:
     """Explain why the latest request got a wrong answer, in a part without a Client.
 
     Args:
@@ -276,45 +330,67 @@ def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -
         answer: The wrong answer.
         expected: The correct answer to each request.
     """
+    earlier_steps = [step for step in past.steps(SERVER) if step.message][:-1]
     requests = past.received(SERVER)
     *earlier_ids, latest_id = [request_id(request) for request in requests]
-    words = str(answer).split()
-    restarted = len(past.boots(SERVER)) > 1
-    if len(set(words)) < len(words):
-        return _why_value_appears_twice(earlier_ids, restarted)
 
-    written_words = set(requests[-1]["command"].get("value", "").split())
+    def cite_arrivals(id: RequestId) -> list[Evidence]:
+        """Cite the first and the last earlier arrival of a request."""
+        steps = [step for step in earlier_steps if step.message and request_id(step.message) == id]
+        return [cite_arrival(step) for step in dict.fromkeys(steps[:1] + steps[-1:])]
+
+    def cite_writes(words: Collection[str]) -> list[Evidence]:
+        """Cite the earlier arrivals of the first request that wrote one of these words."""
+        for request in requests:
+            if any(word in words for word in _written_words(request)):
+                return cite_arrivals(request_id(request))
+        return []
+
+    words = str(answer).split()
+    restart = [cite(boot, "The server restarts") for boot in past.boots(SERVER)[1:][-1:]]
+    if repeated_words := [word for word in words if words.count(word) > 1]:
+        cause = _why_value_appears_twice(earlier_ids, restarted=bool(restart))
+        return cause._replace(evidence=cite_writes(repeated_words) + restart)
+
     missing_words = set(expected[latest_id].split()) - set(words)
-    if restarted and written_words <= set(words) and missing_words:
-        return "lost-in-crash", (
+    if restart and set(_written_words(requests[-1])) <= set(words) and missing_words:
+        hint = (
             "The server has restarted, and a value is missing. "
             "Is the whole store saved in one write before the reply, and loaded in `start`?"
         )
+        return Cause("lost-in-crash", hint, cite_writes(missing_words) + restart)
     if latest_id in earlier_ids:
         hint = "This request is a retry. Does it get the same reply as the first time?"
-        return "reply-changed", hint
+        return Cause("reply-changed", hint, cite_arrivals(latest_id))
     for other, other_answer in expected.items():
         if other != latest_id and other.number == latest_id.number and other_answer == answer:
-            return "ignores-client", (
+            hint = (
                 f"That is the answer to another client's Request {latest_id.number}. "
                 "Does the store identify a request by both client and number?"
             )
-    hint = "Is the answer the key's value just after the command? An unwritten key has the value ''"
-    return "wrong-reply", hint
+            return Cause("ignores-client", hint, cite_arrivals(other))
+    return Cause("wrong-reply", evidence=cite_writes(missing_words))
 
 
-def _why_value_appears_twice(earlier_ids: list[RequestId], restarted: bool) -> tuple[str, str]:
+def _written_words(request: Envelope) -> list[str]:
+    return str(request["command"].get("value", "")).split()
+
+
+def _why_value_appears_twice(earlier_ids: list[RequestId], restarted: bool) -> Cause:
     """Explain a repeated value by the requests that arrived before the latest one."""
     if earlier_ids:
         previous_id = earlier_ids[-1]
         if RequestId(previous_id.client, previous_id.number + 1) in earlier_ids:
-            return "late-duplicate", (
+            hint = (
                 "A late duplicate arrived, and a value now appears twice. "
                 "Does the store reject a request whose reply it has discarded?"
             )
+            return Cause("late-duplicate", hint)
     if restarted:
-        return "duplicate-after-crash", (
+        hint = (
             "A value appears twice after a restart. "
             "Do the data and the saved replies reach the disk in one write?"
         )
-    return "duplicate-executed", "A value appears twice. How does the store recognize a retry?"
+        return Cause("duplicate-after-crash", hint)
+    hint = "A value appears twice. How does the store recognize a retry?"
+    return Cause("duplicate-executed", hint)

@@ -15,12 +15,21 @@ from labkit.authoring import (
     Past,
     Rule,
     Violation,
+    cite,
     disk_limit,
     key_value,
     requests_answered,
 )
 
-from .diagnose import SERVER, RequestId, request_id, why_unanswered, why_unexpected, why_wrong
+from .diagnose import (
+    SERVER,
+    RequestId,
+    cite_arrival,
+    request_id,
+    why_unanswered,
+    why_unexpected,
+    why_wrong,
+)
 
 PROGRESS = 5.0  # seconds of a stable period within which a request is answered
 DISK_LIMIT = 1_000  # bytes; the reference answer needs about 250
@@ -32,9 +41,6 @@ DISK_STATEMENT = (
     "With four short values and at most four pending requests, a disk holds at most "
     f"{DISK_LIMIT:,} bytes."
 )
-DISK_HINT = (
-    "Does it keep state for every request? `done` tells the server which requests it may forget"
-)
 # A client may always send IDLE_RATE messages per second, and RATE_PER_REQUEST more for each request
 # that it handles. For comparison, retrying every 0.2 s takes 5 messages per second.
 IDLE_RATE = 10
@@ -44,7 +50,7 @@ linearizability = key_value.linearizability(why_wrong)
 progress = requests_answered(
     PROGRESS, able=lambda past, call: past.connected(call.node, SERVER), explain=why_unanswered
 )
-bounded_state = disk_limit(DISK_LIMIT, statement=DISK_STATEMENT, hint=DISK_HINT)
+bounded_state = disk_limit(DISK_LIMIT, statement=DISK_STATEMENT)
 # The same limit, for runs in which values grow long and are overwritten in the end.
 state_shrinks = Rule("Disk limit", DISK_STATEMENT, "cost")
 
@@ -78,7 +84,10 @@ def _still_large(past: Past, call: Call) -> Violation | None:
                 f"all values are short again and no request is pending, but {node}'s disk holds "
                 f"{size:,} bytes, and only {DISK_LIMIT:,} are allowed"
             )
-            return Violation(text, [node], DISK_HINT, "too-large")
+            last_write = next(step for step in reversed(past.steps(node)) if step.written)
+            keys = ", ".join(map(repr, last_write.written))
+            evidence = [cite(last_write, f"{node} last writes {keys} to its disk")]
+            return Violation(text, [node], diagnosis="too-large", evidence=evidence)
     return None
 
 
@@ -110,15 +119,17 @@ def _too_many_messages(past: Past, message: Envelope) -> Violation | None:
         return None
 
     text = f"{client} sent {len(send_times)} messages within a second"
+    evidence = [
+        cite(sent, f"{client} sends {sent.kind} to {sent.receiver}")
+        for sent in reversed(past.sent(client, since=window_start)[-2:])
+    ]
     if not request_count:
+        text += ", with no request pending"
         hint = "Stop retrying once the reply has arrived"
-        return Violation(f"{text}, with no request pending", [client], hint, "idle")
+        return Violation(text, [client], hint, "idle", evidence=evidence)
     noun = "request" if request_count == 1 else "requests"
-    hint = (
-        "Does it wait for a whole round trip before it retries, and stop once the reply has "
-        "arrived?"
-    )
-    return Violation(f"{text}, for {request_count} {noun}", [client], hint, "too-frequent")
+    text += f", for {request_count} {noun}"
+    return Violation(text, [client], diagnosis="too-frequent", evidence=evidence)
 
 
 # The rules of the parts without a Client. Their scenarios send a new request only after the last
@@ -180,17 +191,21 @@ def _wrong_reply(past: Past, reply: Envelope) -> Violation | None:
         # This happens in a shrunk run. The unanswered request may or may not have been executed.
         return None
 
+    is_repeated_read = request["command"]["$"] == "Get" and id in answered_ids
+    is_right_answer = reply["answer"] == expected[id] or is_repeated_read
+    if reply["number"] == id.number and is_right_answer:
+        return None
+
     nodes = [SERVER, id.client]
+    fact = f"The server answers {reply['answer']!r} to {_describe_request(request)}"
+    evidence = [cite(reply, fact)]
     if reply["number"] != id.number:
         text = f"the reply to {_describe_request(request)}, has the number {reply['number']!r}"
-        return Violation(text, nodes, "Give the Reply the number of its Request", "wrong-number")
-
-    is_repeated_read = request["command"]["$"] == "Get" and id in answered_ids
-    if reply["answer"] == expected[id] or is_repeated_read:
-        return None
-    diagnosis, hint = why_unexpected(past, reply["answer"], expected)
+        hint = "Give the Reply the number of its Request"
+        return Violation(text, nodes, hint, "wrong-number", evidence=evidence)
+    cause = why_unexpected(past, reply["answer"], expected)
     text = f"{_describe_request(request)}, returned {reply['answer']!r} instead of {expected[id]!r}"
-    return Violation(text, nodes, hint, diagnosis)
+    return cause.violation(text, nodes, evidence)
 
 
 @all_replied.on_end
@@ -212,8 +227,13 @@ def _no_reply(past: Past) -> Violation | None:
     oldest_id = next(iter(pending))
     text = f"{_describe_request(pending[oldest_id])}, got no reply"
     nodes = [SERVER, oldest_id.client]
+    arrival_steps = [
+        step
+        for step in past.steps(SERVER)
+        if step.message and request_id(step.message) == oldest_id
+    ]
+    evidence = [cite_arrival(step) for step in dict.fromkeys((arrival_steps[-1], arrival_steps[0]))]
     if oldest_id in answered_ids:
         hint = "A client retries when a reply is lost. Resend the saved reply"
-        return Violation(f"a retry of {text}", nodes, hint, "silent-on-retry")
-    hint = "Does `apply` return a Reply, and does the handler pass it on?"
-    return Violation(text, nodes, hint, "no-reply")
+        return Violation(f"a retry of {text}", nodes, hint, "silent-on-retry", evidence=evidence)
+    return Violation(text, nodes, diagnosis="no-reply", evidence=evidence)
