@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import NamedTuple
 
-from labkit.authoring import Call, Envelope, Past
+from labkit.authoring import Call, Cause, Envelope, Evidence, Past, Step, cite, id_list
 from labkit.authoring.key_value import Anomaly, describe
 
-from ..rpc.diagnose import GAVE_UP, Explanation, arrivals, attempts
+from ..rpc.diagnose import GAVE_UP, arrivals, attempts
 
 SERVICE = "views"
 # A longer gap between two pings, in seconds, means that one is missing. The view service may then
@@ -26,7 +27,7 @@ class View:
     """A view that the view service has announced.
 
     Attributes:
-        time: When it was first announced.
+        announcement: The message that first announced it.
         boots: Each member's boot number when it joined. If it has booted since, its data is lost.
         acknowledged: Whether a ping of the primary has acknowledged the view.
         confirmed: Whether such a ping came from the primary's latest known boot, so that the view
@@ -36,10 +37,14 @@ class View:
     number: int
     primary: str
     backup: str | None
-    time: float
+    announcement: Envelope
     boots: dict[str, int]
     acknowledged: bool = False
     confirmed: bool = False
+
+    @property
+    def time(self) -> float:
+        return self.announcement.time
 
     @property
     def members(self) -> list[str]:
@@ -129,7 +134,7 @@ class Views:
         if old_view is not None and primary in old_view.boots and self.ever_acknowledged:
             # The primary has the data only if it has not restarted since the previous view.
             boots[primary] = old_view.boots[primary]
-        self.current = View(number, primary, backup, time=message.time, boots=boots)
+        self.current = View(number, primary, backup, announcement=message, boots=boots)
         return self.current
 
     def is_suspect(self, server: str, view: View, now: float) -> bool:
@@ -139,7 +144,99 @@ class Views:
         return is_silent or was_irregular or self.boots[server] > view.boots[server]
 
 
-def why_unanswered(past: Past, call: Call) -> Explanation:
+def cite_view(view: View) -> Evidence:
+    return cite(view.announcement, f"The view service announces {view}")
+
+
+def cite_last_ping(past: Past, server: str | None = None) -> list[Evidence]:
+    """Cite the last Ping that has reached the view service from a server, or from any."""
+    return [
+        cite(ping, f"{ping.sender} pings with boot={ping['boot']!r} and view={ping['view']!r}")
+        for ping in past.received(SERVICE, "Ping", server)[-1:]
+    ]
+
+
+def _is_from_peer(past: Past, message: Envelope) -> bool:
+    """Return whether a message comes from a server other than its receiver."""
+    sender = message.sender
+    return sender != message.receiver and sender in past.nodes and is_server(sender)
+
+
+class Handover(NamedTuple):
+    """The steps in which another server changed a server's attributes, and that stand out.
+
+    Attributes:
+        first: The first since it last became a backup, which is usually the state transfer.
+        odd: The last whose message is from another view, or repeats that of the first.
+    """
+
+    first: Step | None
+    odd: Step | None
+
+
+def _handover(past: Past, server: str, before: int) -> Handover:
+    """Find a server's handover as of the event with this sequence number."""
+    first_message: Envelope | None = None
+    first_change: Step | None = None
+    odd_change: Step | None = None
+    for step in past.steps(server):
+        if step.seq > before:
+            break
+        if step.cause == "boot":
+            odd_change = None
+        if step.cause == "boot" or ("view" in step.changed and step.after["role"] == "backup"):
+            first_message = None
+            first_change = None
+
+        message = step.message
+        if not (message and step.changed and _is_from_peer(past, message)):
+            continue
+        is_repetition = first_message is not None and message.fields == first_message.fields
+        if is_repetition or _view_of_sender(message) != step.before["view"]:
+            odd_change = step
+        first_message = first_message or message
+        first_change = first_change or step
+    return Handover(first=first_change, odd=odd_change)
+
+
+def cite_handover(past: Past, server: str, before: int) -> list[Evidence]:
+    """Cite where a server's data may have come from, as of the event with this sequence number."""
+    handover = _handover(past, server, before)
+    steps = [handover.odd, handover.first]
+    if handover.first and (transfer := handover.first.message):
+        # The data may have been wrong at the sender already.
+        steps.append(_handover(past, transfer.sender, before=transfer.seq).odd)
+    return [_cite_change(step) for step in dict.fromkeys(steps) if step is not None]
+
+
+def _view_of_sender(message: Envelope) -> object:
+    return message.step.after["view"] if message.step else None
+
+
+def _cite_change(step: Step) -> Evidence:
+    """Cite a step in which a message from another server changed a server's attributes."""
+    message = step.message
+    assert message is not None
+    text = (
+        f"{step.node}, in view {step.before['view']}, changes {id_list(list(step.changed))} on the "
+        f"{message.kind} that {message.sender} sent in view {_view_of_sender(message)}"
+    )
+    return cite(step, text, attribute="view")
+
+
+def cite_replication(past: Past, view: View) -> list[Evidence]:
+    """Cite a primary's last message to its backup, and where their data came from."""
+    evidence = []
+    if view.backup in past.nodes:
+        for message in past.sent(view.primary, to=view.backup)[-1:]:
+            text = f"{view.primary}'s last message to its backup {view.backup} is {message.kind}"
+            evidence.append(cite(message, text))
+    for server in reversed(view.members):
+        evidence += cite_handover(past, server, before=past.seq)
+    return evidence
+
+
+def why_unanswered(past: Past, call: Call) -> Cause | None:
     """Explain why a request has no reply, although a server has the data and no fault occurs."""
     view = Views.of(past).current
     if view is None or view.primary not in past.nodes:
@@ -149,34 +246,32 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     since = past.now - GAVE_UP
     if not any(is_server(message.receiver) for message in past.sent(clerk, since=since)):
         hint = f"{clerk} has sent the servers nothing for {GAVE_UP:g} s. What is it waiting for?"
-        return "not-retrying", hint
+        return Cause("not-retrying", hint)
 
     down_members = [id for id in view.members if id not in past.up]
     if down_members:
-        hint = f"{down_members[0]} is down, and the view service has not replaced {view}."
+        hint = f"{down_members[0]} is down, and the view service has not replaced {view}"
         if not view.acknowledged:
-            hint += " Is it waiting for an acknowledgement that cannot arrive?"
-        return "not-replaced", hint
+            hint += ". Is it waiting for an acknowledgement that cannot arrive?"
+        return Cause("not-replaced", hint, [cite_view(view), *cite_last_ping(past, view.primary)])
 
     retries = [request for request in attempts(past, call) if request.time > since]
     if not retries:
         return None
     if all(request.receiver != view.primary for request in retries):
-        return "old-primary", (
+        hint = (
             f"{clerk} is still sending requests to {retries[-1].receiver} in {view}. "
             "When does it look up the view again?"
         )
+        return Cause("old-primary", hint, [cite_view(view)])
 
     numbers = [request["number"] for request in retries]
-    if any(reply["number"] in numbers for reply in past.received(clerk, "Reply", since=since)):
-        return "reply-too-late", (
-            f"Replies do reach {clerk}. "
-            "Has its timeout already expired because retries are queuing up?"
-        )
-    return "primary-silent", (
-        f"{view.primary} is the primary but does not reply. "
-        "Is it, or its backup, waiting for a message that was lost?"
-    )
+    for reply in reversed(past.received(clerk, "Reply", since=since)):
+        if reply["number"] in numbers:
+            evidence = [cite(reply, f"{reply.sender} replies to Request {reply['number']}")]
+            return Cause("reply-too-late", f"Replies to that request do reach {clerk}", evidence)
+    hint = f"{view.primary} is the primary but does not reply"
+    return Cause("primary-silent", hint, cite_replication(past, view))
 
 
 def _server_reply(past: Past, call: Call | None) -> Envelope | None:
@@ -207,9 +302,8 @@ def _confirmations(past: Past, call: Call, reply: Envelope) -> list[Envelope] | 
         message = step.message
         if message is None or message.seq <= arrival.seq or step.seq > reply.step.seq:
             continue
-        sender = message.sender
-        is_from_peer = sender != server and sender in past.nodes and is_server(sender)
-        if is_from_peer and (message.cause is None or message.cause.sender == server):
+        is_prompted_by_server = message.cause is None or message.cause.sender == server
+        if _is_from_peer(past, message) and is_prompted_by_server:
             confirmations.append(message)
     return confirmations
 
@@ -228,7 +322,16 @@ def _was_promoted_after_restart(past: Past, reply: Envelope) -> bool:
     return roles[:2] == ["idle", "primary"] and roles.count("primary") == 1
 
 
-def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: bool) -> Explanation:
+def _cite_reply(call: Call, reply: Envelope) -> Evidence:
+    assert reply.step is not None
+    state = reply.step.after
+    text = f"{reply.sender} answers {describe(call)} as {state['role']} in view {state['view']}"
+    return cite(reply.step, text, attribute="role")
+
+
+def _unsafe_reply(
+    past: Past, call: Call, reply: Envelope, must_be_replicated: bool
+) -> Cause | None:
     """Detect that a server was in no position to send this reply.
 
     Args:
@@ -240,85 +343,134 @@ def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: b
     assert reply.step is not None
     server = reply.sender
     fact = f"{server} answered {describe(call)}"
+    evidence = [_cite_reply(call, reply)]
     if _was_promoted_after_restart(past, reply):
-        return "restarted-primary", (
+        hint = (
             f"{fact}, having become the primary right after a restart. "
             "Where did its data come from?"
         )
+        boots = [boot for boot in past.boots(server) if boot.seq < reply.seq]
+        return Cause("restarted-primary", hint, [*evidence, cite(boots[-1], f"{server} restarts")])
 
     role = reply.step.after["role"]
     confirmations = _confirmations(past, call, reply)
     if role in ("idle", "backup") and not confirmations:
         advice = "Check the view before and after every wait"
-        return "not-primary", f"{fact} while its role was {role}. {advice}"
+        return Cause("not-primary", f"{fact} while its role was {role}. {advice}", evidence)
     if confirmations is None:
         return None
 
     announced_views = [view for view in past.sent(SERVICE, "View") if view.seq < reply.seq]
     is_deposed = bool(announced_views) and announced_views[-1]["primary"] != server
+    if is_deposed:
+        latest = announced_views[-1]
+        first = next(view for view in announced_views if view["number"] == latest["number"])
+        text = f"The view service makes {first['primary']} the primary of view {first['number']}"
+        evidence.append(cite(first, text))
     if not confirmations:
         diagnosis = "unconfirmed-read" if call.kind == "Get" else "unconfirmed-write"
         fact += " without hearing from its backup after the request arrived"
         if is_deposed:
-            return diagnosis, f"{fact}. Only the backup can confirm that it is still the primary"
+            hint = f"{fact}. Only the backup can confirm that it is still the primary"
+            return Cause(diagnosis, hint, evidence)
         if must_be_replicated:
-            return diagnosis, f"{fact}. Wait for the backup's acknowledgement"
+            return Cause(diagnosis, f"{fact}. Wait for the backup's acknowledgement", evidence)
         return None
 
-    last_confirmation = confirmations[-1]
+    confirmation = confirmations[-1]
     if (
         is_deposed
-        and last_confirmation.step
-        and last_confirmation.cause
-        and last_confirmation.step.after["role"] == "primary"
+        and confirmation.step
+        and confirmation.cause
+        and confirmation.step.after["role"] == "primary"
     ):
-        return "old-view-confirmed", (
-            f"{fact} after hearing from {last_confirmation.sender}, which was already the primary. "
+        hint = (
+            f"{fact} after hearing from {confirmation.sender}, which was already the primary. "
             "Does it reject an older view?"
         )
+        text = f"{confirmation.sender}, as the primary, sends {server} {confirmation.kind}"
+        return Cause("old-view-confirmed", hint, [cite(confirmation, text), *evidence])
     return None
 
 
-def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
+def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
     """Explain why a reply is not linearizable."""
     reply = _server_reply(past, anomaly.call)
     if reply is None:
         return None
-    server = reply.sender
+    write = anomaly.write
     if anomaly.kind == "applied-twice":
-        roles = [step.after["role"] for step in past.steps(server) if step.seq < reply.seq]
-        if "backup" not in roles:
-            return None
-        hint = f"{server} has been a backup. Did it get the saved replies as well as the data?"
-        return "repeated-after-failover", hint
+        cause = _why_repeated(past, write, reply) if write else None
+    else:
+        cause = _unsafe_reply(past, anomaly.call, reply, must_be_replicated=False)
+        if cause is None and write is not None:
+            cause = _why_write_is_missing(past, write, reply)
+    if cause is not None:
+        return cause
+    handover = cite_handover(past, reply.sender, before=reply.seq)
+    return Cause(anomaly.kind, evidence=[_cite_reply(anomaly.call, reply), *handover])
 
-    if explanation := _unsafe_reply(past, anomaly.call, reply, must_be_replicated=False):
-        return explanation
-    if anomaly.write is None:
+
+def _why_repeated(past: Past, write: Call, reply: Envelope) -> Cause | None:
+    """Detect that a server executed a write again that predates its copy of the data."""
+    server = reply.sender
+    transfer = _handover(past, server, before=reply.seq).first
+    if transfer is None or transfer.message is None:
         return None
-    return _why_write_is_missing(past, anomaly.write, reply)
+    earlier_receipts = [
+        step
+        for step in arrivals(past, write, transfer.message.sender)
+        if step.seq < transfer.message.seq
+    ]
+    repetitions = [
+        step
+        for step in past.steps(server, transfer.time)
+        if transfer.seq < step.seq
+        and step.first < reply.seq
+        and step.message
+        and step.message.contains(write.request)
+    ]
+    if not earlier_receipts or not repetitions:
+        return None
+    hint = (
+        f"{transfer.message.sender} had received that write before it sent {server} its data, and "
+        f"{server} then received it too. Did it get the saved replies as well as the data?"
+    )
+    evidence = [
+        cite(step, f"{step.node} receives {describe(write)}")
+        for step in (repetitions[0], earlier_receipts[0])
+    ]
+    return Cause("repeated-after-failover", hint, [*evidence, _cite_change(transfer)])
 
 
-def _why_write_is_missing(past: Past, write: Call, reply: Envelope) -> Explanation:
+def _why_write_is_missing(past: Past, write: Call, reply: Envelope) -> Cause | None:
     """Explain why a server's reply does not reflect an earlier write."""
     write_reply = _server_reply(past, write)
     if write_reply is None or write_reply.step is None:
         return None
     server = reply.sender
     writer = write_reply.sender
-    if explanation := _unsafe_reply(past, write, write_reply, must_be_replicated=writer != server):
-        return explanation
+    if cause := _unsafe_reply(past, write, write_reply, must_be_replicated=writer != server):
+        return cause
+
+    evidence = [_cite_reply(write, write_reply), *cite_handover(past, server, before=reply.seq)]
+    backup = write_reply.step.after["backup"]
+    forwards = [
+        message
+        for message in past.sent(writer, since=write.time)
+        if message.receiver == backup and message.seq < write_reply.seq
+    ]
+    for message in reversed(forwards):
+        if message.contains(write.request):
+            evidence.append(cite(message, f"{writer} sends that write to its backup {backup}"))
+            break
 
     restarted = any(write_reply.seq < boot.seq < reply.seq for boot in past.boots(server))
-    if write_reply.step.after["backup"] == server and not restarted:
-        return "backup-diverged", (
-            f"{server} was the backup when {writer} acknowledged that write. "
-            "Does it apply each request once and in order, and ignore a stale copy?"
-        )
+    if backup == server and not restarted:
+        hint = f"{server} was the backup when {writer} acknowledged that write"
+        return Cause("backup-diverged", hint, evidence)
     if writer != server or restarted:
         event = "restarted" if restarted else "taken over"
-        return "lost-in-failover", (
-            f"Since {writer} acknowledged that write, {server} has {event}. "
-            "Did each backup get an up-to-date copy, and apply all later requests in order?"
-        )
+        hint = f"Since {writer} acknowledged that write, {server} has {event}"
+        return Cause("lost-in-failover", hint, evidence)
     return None

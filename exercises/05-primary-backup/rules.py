@@ -9,16 +9,28 @@ import msgspec
 
 from labkit.authoring import (
     Call,
+    Cause,
     Envelope,
     Past,
     Rule,
     Step,
     Violation,
+    cite,
     key_value,
     requests_answered,
 )
 
-from .diagnose import SERVICE, View, Views, is_server, why_unanswered, why_wrong
+from .diagnose import (
+    SERVICE,
+    View,
+    Views,
+    cite_last_ping,
+    cite_replication,
+    cite_view,
+    is_server,
+    why_unanswered,
+    why_wrong,
+)
 
 FAILOVER = 3.0  # seconds of a stable period after which a new view is complete and acknowledged
 PROGRESS = 5.0  # seconds of a stable period within which a request is answered
@@ -39,6 +51,7 @@ class WrongChange(NamedTuple):
     diagnosis: str
     text: str
     hint: str
+    server: str | None = None  # the server whose pings show it
 
 
 view_changes = Rule(
@@ -70,7 +83,11 @@ def _wrong_boot(past: Past, message: Envelope) -> Violation | None:
         return None
     text = f"{server} pings with boot={boot!r}, but its boot number is {completed_boots}"
     hint = "`Member` counts the boots. Does the server change that count?"
-    return Violation(text, [server], hint, "wrong-boot")
+    evidence = [
+        cite(message, f"{server} pings with boot={boot!r}", attribute="boot"),
+        past.cite(server, "boot", f"{server}'s `boot` is {past.state[server]['boot']!r}"),
+    ]
+    return Violation(text, [server], hint, "wrong-boot", evidence=evidence)
 
 
 @view_changes.on_send("View")
@@ -85,7 +102,10 @@ def _wrong_view(past: Past, message: Envelope) -> Violation | None:
     if flaw is None:
         return None
     members = [id for id in new_view.members if id in past.nodes]
-    return Violation(flaw.text, [SERVICE, *members], flaw.hint, flaw.diagnosis)
+    evidence = [cite_view(view) for view in (new_view, old_view) if view is not None]
+    if flaw.server is not None:
+        evidence += cite_last_ping(past, flaw.server)
+    return Violation(flaw.text, [SERVICE, *members], flaw.hint, flaw.diagnosis, evidence=evidence)
 
 
 def _wrong_change(
@@ -121,11 +141,11 @@ def _primary_lacks_data(
     if known_boots.get(primary, 0) > old_view.boots[primary]:
         text = f"{fact}, although the view service knows that it restarted"
         hint = "A ping with a higher boot number means that the server has lost its data"
-        return WrongChange("restarted", text, hint)
+        return WrongChange("restarted", text, hint, server=primary)
     if primary != old_view.primary and not old_view.acknowledged:
         text = f"{fact}, although {old_view.primary} has not acknowledged view {old_view.number}"
         hint = "Until the primary acknowledges a view, its backup may not have all the data"
-        return WrongChange("unacknowledged", text, hint)
+        return WrongChange("unacknowledged", text, hint, server=old_view.primary)
     return None
 
 
@@ -148,7 +168,7 @@ def _needless_change(views: Views, old_view: View, new_view: View) -> WrongChang
             hint = (
                 "Start a new view only when one of its servers fails or a vacant role can be filled"
             )
-            return WrongChange("needless", text, hint)
+            return WrongChange("needless", text, hint, server=id)
     return None
 
 
@@ -188,13 +208,13 @@ def _incomplete_view(past: Past) -> Violation | None:
     view = views.current
     time_phrase = f"after {FAILOVER:g} s without a fault"
     if view is None:
-        hint = "Does the view service reply to every Ping?"
-        return Violation(f"there is no view {time_phrase}", [SERVICE], hint, "no-view")
+        text = f"there is no view {time_phrase}"
+        return Violation(text, [SERVICE], diagnosis="no-view", evidence=cite_last_ping(past))
 
     for id in view.members:
         if id in running and _has_survived(past, id, view):
             continue
-        hint = "When does the view service give up on a server?"
+        hint = ""
         if id == view.backup and not view.acknowledged:
             hint = (
                 f"{view.primary} has not acknowledged this view. "
@@ -202,36 +222,40 @@ def _incomplete_view(past: Past) -> Violation | None:
             )
         fate = "has restarted" if id in running else "is down"
         text = f"{id} {fate}, and is still in {view} {time_phrase}"
-        return Violation(text, [SERVICE], hint, "not-replaced")
+        evidence = [*cite_last_ping(past, id), cite_view(view)]
+        return Violation(text, [SERVICE], hint, "not-replaced", evidence=evidence)
 
     if view.backup is None:
         text = f"{view.primary} has no backup {time_phrase}"
         hint = "Give the primary a backup as soon as a server is free"
-        return Violation(text, [SERVICE, view.primary], hint, "no-backup")
+        free_server = next(id for id in running if id != view.primary)
+        evidence = [*cite_last_ping(past, free_server), cite_view(view)]
+        return Violation(text, [SERVICE, view.primary], hint, "no-backup", evidence=evidence)
     if not view.acknowledged:
-        diagnosis, hint = _why_unacknowledged(past, view)
+        cause = _why_unacknowledged(past, view)
         text = f"{view.primary} has not acknowledged {view} {time_phrase}"
-        return Violation(text, view.members, hint, diagnosis)
+        evidence = [*cause.evidence, cite_view(view), *cite_last_ping(past, view.primary)]
+        return Violation(text, view.members, cause.hint, cause.diagnosis, evidence=evidence)
     return None
 
 
-def _why_unacknowledged(past: Past, view: View) -> tuple[str, str]:
-    """Return a diagnosis and a hint for a primary that does not acknowledge its view."""
+def _why_unacknowledged(past: Past, view: View) -> Cause:
+    """Explain why a primary does not acknowledge its view."""
     if view.time > past.now - NEW_VIEW_AGE:
-        hint = "That view has only just begun. Why do the views keep changing?"
-        return "views-keep-changing", hint
+        return Cause("views-keep-changing", "That view has only just begun, without a new fault")
 
     steps = past.steps(view.primary)
-    became_backup_times = [step.time for step in steps if step.changed.get("role") == "backup"]
-    if past.calls and became_backup_times:
-        received = past.received(view.primary, since=became_backup_times[-1])
+    demotions = [step for step in steps if step.changed.get("role") == "backup"]
+    if past.calls and demotions:
+        received = past.received(view.primary, since=demotions[-1].time)
         if not any(is_server(message.sender) for message in received):
-            return "acknowledged-too-early", (
+            hint = (
                 f"{view.primary} has not heard from any server since it became the backup. "
                 "Acknowledge a view only when the backup has the data"
             )
-    hint = "Does it have the data, and does it resend it until the backup acknowledges it?"
-    return "unacknowledged", hint
+            evidence = [cite(demotions[-1], f"{view.primary} becomes the backup", attribute="role")]
+            return Cause("acknowledged-too-early", hint, evidence)
+    return Cause("unacknowledged", evidence=cite_replication(past, view))
 
 
 def _can_be_answered(past: Past, call: Call) -> bool:
@@ -266,8 +290,14 @@ def _too_much_traffic(past: Past, message: Envelope) -> Violation | None:
         f"the view service has sent and received {len(sizes)} distinct messages, {total_bytes:,} "
         "bytes in total"
     )
-    hint = "The view service only assigns roles. Do requests or data pass through it?"
-    return Violation(text, [message.sender, message.receiver], hint, "too-much")
+    exchanged = past.sent(SERVICE) + past.sent(to=SERVICE)
+    largest = max(exchanged, key=lambda envelope: envelope.size)
+    evidence = [
+        cite(largest, f"The largest of them, {largest.kind}, has {largest.size:,} bytes"),
+        cite(message, f"{message.sender}'s {message.kind} exceeds the limit"),
+    ]
+    nodes = [message.sender, message.receiver]
+    return Violation(text, nodes, diagnosis="too-much", evidence=evidence)
 
 
 few_lookups = Rule(
@@ -298,4 +328,8 @@ def _too_many_lookups(past: Past, call: Call) -> Violation | None:
         f"{request_count} to servers"
     )
     hint = "Cache the primary, and look it up only a few times a second"
-    return Violation(text, [clerk, SERVICE], hint, "too-many")
+    evidence = [
+        cite(lookup, f"{clerk} sends the view service {lookup.kind}")
+        for lookup in past.sent(clerk, to=SERVICE, since=since)[-2:]
+    ]
+    return Violation(text, [clerk, SERVICE], hint, "too-many", evidence=evidence)

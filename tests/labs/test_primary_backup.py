@@ -1,5 +1,7 @@
 """The lab primary-backup: its scenarios are fair to every timeout of the view service."""
 
+import re
+
 import pytest
 
 from tests.harness.suites import lab_suite
@@ -21,3 +23,13 @@ def test_a_view_service_may_give_up_on_the_primary_just_as_its_partition_heals(s
         assert program.count(old) == 1
         program = program.replace(old, new)
     assert PRIMARY_BACKUP.run(program, "views", seed).violation is None
+
+
+def test_a_stall_cites_the_state_transfer_from_another_view_and_blames_no_lost_message():
+    mutant = PRIMARY_BACKUP.mutants["takes-a-state-transfer-of-another-view"]
+    seed = PRIMARY_BACKUP.known_seed(mutant, "restarts")
+    violation = PRIMARY_BACKUP.run(mutant.program, "restarts", seed).violation
+    changes = [fact.text for fact in violation.evidence if fact.attribute == "view"]
+    own_view, senders_view = re.findall(r"in view (\d+)", changes[0])
+    assert "Copy" in changes[0] and own_view != senders_view
+    assert "lost" not in violation.hint
