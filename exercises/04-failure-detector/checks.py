@@ -30,6 +30,9 @@ from .rules import (
     detected,
     detection_time,
     few_mistakes,
+    hint_to_adapt,
+    hint_to_ask,
+    hint_to_compare,
     load,
     mistakes,
     shows_suspects,
@@ -228,20 +231,9 @@ def adversary(s: Scenario) -> None:
 
 
 DETECTS_CRASHES = (shows_suspects, detected(DETECTION_TIME))
-ADAPTS = few_mistakes(
-    most=2,
-    hint=(
-        "The stalls all have the same length. "
-        "By how much do you increase the timeout after a false suspicion?"
-    ),
-    stalls=STALLS_TO_ADAPT,
-)
-ASKS_OTHERS = few_mistakes(
-    most=2, hint="Only one link is cut. Do you ask other members before you suspect one?"
-)
-NEWEST_WINS = few_mistakes(
-    most=3, hint="One link delays messages. How does a node tell which of two reports is newer?"
-)
+ADAPTS = few_mistakes(most=2, explain=hint_to_adapt, stalls=STALLS_TO_ADAPT)
+ASKS_OTHERS = few_mistakes(most=2, explain=hint_to_ask)
+NEWEST_WINS = few_mistakes(most=3, explain=hint_to_compare)
 SLOW_RULES = (
     shows_suspects,
     detected(DETECTION_BEFORE_STALLS, until=STALLS_BEGIN),

@@ -11,11 +11,12 @@ from __future__ import annotations
 
 import math
 from collections import Counter
+from collections.abc import Callable
 from functools import partial
 from statistics import fmean
 
 from labkit import Event, Trace
-from labkit.authoring import Past, Rule, Step, Violation
+from labkit.authoring import Cause, Evidence, Past, Rule, Step, Violation, cite
 from labkit.protocols.failure_detector.invariants import suspects, suspicions
 
 MAX_LATENCY = 0.05  # seconds that a message may take on a healthy link
@@ -23,6 +24,7 @@ CALM_TIME = 2.5  # seconds in which news may still be repeated
 # Messages per node and second. That is more than earns any points in the part "few".
 MAX_CALM_LOAD = 30
 SLACK = 1e-9  # seconds; keeps a rounding error from hiding that a deadline has passed
+ASKING_TIME = 1.0  # seconds before a suspicion in which a node would have asked others about it
 
 shows_suspects = Rule(
     "Required attributes",
@@ -38,10 +40,13 @@ def _not_a_set(past: Past, step: Step) -> Violation | None:
     if step.interrupted or (isinstance(value, list) and all(id in past.nodes for id in value)):
         return None
     if "suspects" not in step.after:
+        text = f"{node} has no attribute suspects"
         hint = "Set self.suspects = set() in start"
-        return Violation(f"{node} has no attribute suspects", [node], hint, "missing")
+        return Violation(text, [node], hint, "missing", evidence=[cite(step, text)])
+    text = f"{node}.suspects is {value!r}"
     hint = f"Make it a set of ids, such as {{'{past.nodes[-1]}'}}"
-    return Violation(f"{node}.suspects is {value!r}", [node], hint, "wrong-type")
+    evidence = [cite(step, text, attribute="suspects")]
+    return Violation(text, [node], hint, "wrong-type", evidence=evidence)
 
 
 def _new_suspects(step: Step) -> list[str]:
@@ -55,11 +60,25 @@ def _new_mistakes(past: Past, step: Step) -> list[str]:
     return [node for node in _new_suspects(step) if node in past.up or node not in past.crashed]
 
 
+def _cite_opinion(past: Past, node: str, other: str) -> Evidence:
+    """Cite the step since which a node has suspected another, or trusted it."""
+    verb = "suspects" if other in suspects(past.state[node]) else "trusts"
+    return past.cite(node, "suspects", f"{node} {verb} {other} from this step on", element=other)
+
+
+def _cite_last_message(past: Past, sender: str, receiver: str) -> list[Evidence]:
+    """Cite the last message that has reached a node from another, if there is one."""
+    return [
+        cite(message, f"The last message that {receiver} has from {sender} is {message.kind}")
+        for message in past.received(receiver, sender=sender)[-1:]
+    ]
+
+
 # --- completeness
 
 
-def why_unnoticed(past: Past, node: str, crashed_node: str) -> tuple[str, str]:
-    """Return a diagnosis and a hint for a node that does not suspect a crashed one."""
+def why_unnoticed(past: Past, node: str, crashed_node: str) -> Cause:
+    """Explain why a node does not suspect a crashed one."""
     since = max(past.up[node], past.crashed.get(crashed_node, 0))
     suspecting_steps = [
         step
@@ -68,23 +87,25 @@ def why_unnoticed(past: Past, node: str, crashed_node: str) -> tuple[str, str]:
     ]
     if suspecting_steps:
         last_step = suspecting_steps[-1]
-        fact = f"{node} suspected it until {last_step.time:.2f} s"
+        hint = f"{node} suspected it until {last_step.time:.2f} s"
         if last_step.message:
-            fact += (
+            hint += (
                 f", when it received a {last_step.message.kind} that {last_step.message.sender} "
-                f"had sent at {last_step.message.time:.2f} s"
+                f"had sent at {last_step.message.time:.2f} s. Which messages show that a node is "
+                "alive, and how old may they be?"
             )
-        question = "Which messages show that a node is alive, and how old may they be?"
-        return "trusts-again", f"{fact}. {question}"
+        return Cause("trusts-again", hint)
 
     informed_nodes = [other for other in past.up if crashed_node in suspects(past.state[other])]
     if informed_nodes:
-        fact = f"It is suspected by {', '.join(informed_nodes)}"
-        return "not-spread", f"{fact}. How does that information reach {node}?"
-    return "unnoticed", (
-        "No node suspects it. Silence is the only sign of a crash: "
-        f"which node waits for a message from {crashed_node}, and for how long?"
-    )
+        informant = informed_nodes[0]
+        evidence = [
+            _cite_opinion(past, informant, crashed_node),
+            *_cite_last_message(past, informant, node),
+        ]
+        return Cause("not-spread", f"It is suspected by {', '.join(informed_nodes)}", evidence)
+    hint = "No node suspects it. Silence is the only sign of a crash"
+    return Cause("unnoticed", hint, _cite_last_message(past, crashed_node, node))
 
 
 def detected(within: float, until: float = math.inf) -> Rule:
@@ -106,12 +127,14 @@ def detected(within: float, until: float = math.inf) -> Rule:
             for node, boot_time in past.up.items():
                 deadline = max(crash_time, boot_time) + within
                 if past.now + SLACK >= deadline and crashed_node not in suspects(past.state[node]):
-                    diagnosis, hint = why_unnoticed(past, node, crashed_node)
+                    cause = why_unnoticed(past, node, crashed_node)
                     text = (
                         f"{crashed_node} crashed at {crash_time:.2f} s, and "
                         f"{past.now - crash_time:.1f} s later {node} still trusts it"
                     )
-                    return Violation(text, [node, crashed_node], hint, diagnosis)
+                    evidence = [_cite_opinion(past, node, crashed_node)]
+                    nodes = [node, crashed_node]
+                    return cause.violation(text, nodes, evidence)
         return None
 
     @rule.on_boot
@@ -150,32 +173,39 @@ def _false_suspicion(past: Past, step: Step) -> Violation | None:
         return None
     if node in wrongly_suspected:
         hint = "A node must not be in its own set of suspects"
-        return Violation(f"{node} suspects itself", [node], hint, "itself")
+        evidence = [_cite_opinion(past, node, node)]
+        return Violation(f"{node} suspects itself", [node], hint, "itself", evidence=evidence)
 
     other = wrongly_suspected[0]
     text = f"{node} suspects {other}, which is up, although no message has been lost or late"
+    evidence = [_cite_opinion(past, node, other), *_cite_last_message(past, other, node)]
     if past.now < MAX_LATENCY:
         hint = "Its first message may still be in flight. Start by trusting it"
-        return Violation(text, [node, other], hint, "at-boot")
-    hint = f"A message may take {MAX_LATENCY:g} s. How long can the gap between two heartbeats be?"
-    return Violation(text, [node, other], hint, "impatient")
+        return Violation(text, [node, other], hint, "at-boot", evidence=evidence)
+
+    hint = ""
+    in_flight = [message for message in past.sent(other, to=node) if message.delivered is None]
+    if in_flight and step.message is None:
+        hint = f"A message may take {MAX_LATENCY:g} s, and one from {other} is still on its way"
+        evidence.append(cite(in_flight[0], f"{other} sends {node} {in_flight[0].kind}"))
+    return Violation(text, [node, other], hint, "impatient", evidence=evidence)
 
 
-def why_still_suspected(past: Past, node: str, other: str) -> tuple[str, str]:
-    """Return a diagnosis and a hint for a node that keeps suspecting a running one."""
+def why_still_suspected(past: Past, node: str, other: str) -> Cause:
+    """Explain why a node keeps suspecting a running one."""
+    evidence = _cite_last_message(past, other, node)
     if other in past.crashed:
-        return "after-restart", (
-            f"{other} restarted at {past.up[other]:.2f} s. How does {node} learn that, and how "
-            "does it tell new reports from stale ones?"
-        )
+        evidence.append(cite(past.boots(other)[-1], f"{other} restarts"))
+        return Cause("after-restart", f"{other} restarted at {past.up[other]:.2f} s", evidence)
     trusting_nodes = [id for id in past.up if id != other and other not in suspects(past.state[id])]
     if trusting_nodes:
-        fact = f"It is trusted by {', '.join(trusting_nodes)}"
-        return "others-trust", f"{fact}. How could {node} learn that it is alive?"
-    return "not-refuted", (
-        f"How does {other} learn that it is suspected, and how do the others learn that it is "
-        "alive?"
+        evidence += _cite_last_message(past, trusting_nodes[0], node)
+        return Cause("others-trust", f"It is trusted by {', '.join(trusting_nodes)}", evidence)
+    hint = (
+        f"All other nodes suspect it. How does {other} learn that it is suspected, and how do they "
+        "learn that it is alive?"
     )
+    return Cause("not-refuted", hint, evidence + _cite_last_message(past, node, other))
 
 
 def withdrawn(within: float) -> Rule:
@@ -194,12 +224,14 @@ def withdrawn(within: float) -> Rule:
                     continue
                 wrong_since = max(past.memory[node, other], past.up[other])
                 if past.now + SLACK >= wrong_since + within:
-                    diagnosis, hint = why_still_suspected(past, node, other)
+                    cause = why_still_suspected(past, node, other)
                     text = (
                         f"{node} has suspected {other} for {within:g} s, although {other} was up "
                         "all that time"
                     )
-                    return Violation(text, [node, other], hint, diagnosis)
+                    evidence = [_cite_opinion(past, node, other)]
+                    nodes = [node, other]
+                    return cause.violation(text, nodes, evidence)
         return None
 
     @rule.on_change("suspects")
@@ -215,12 +247,43 @@ def withdrawn(within: float) -> Rule:
     return rule
 
 
-def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
+def hint_to_adapt(past: Past, step: Step, other: str) -> str:
+    """Return the hint for a timeout that expires in yet another stall, if the step is one."""
+    if step.message is not None:
+        return ""
+    return (
+        "The stalls all have the same length. "
+        "By how much do you increase the timeout after a false suspicion?"
+    )
+
+
+def hint_to_ask(past: Past, step: Step, other: str) -> str:
+    """Return the hint for a node that has not asked a third one about its suspect, if so."""
+    sent = past.sent(step.node, since=step.time - ASKING_TIME)
+    earlier = [message for message in sent if message.step is not step]
+    if step.message or any(
+        message.receiver != other and other in message.fields.values() for message in earlier
+    ):
+        return ""
+    return "Only one link is cut. Do you ask other members before you suspect one?"
+
+
+def hint_to_compare(past: Past, step: Step, other: str) -> str:
+    """Return the hint for a suspicion that a delayed message has caused, if this is one."""
+    if step.message is None or step.message.time >= step.time - MAX_LATENCY:
+        return ""
+    return (
+        f"It believed a {step.message.kind} that was delayed. "
+        "How does a node tell which of two reports is newer?"
+    )
+
+
+def few_mistakes(most: int, explain: Callable[[Past, Step, str], str], stalls: int = 0) -> Rule:
     """Make the rule that no node wrongly suspects the same node too often.
 
     Args:
         most: How many such mistakes are allowed.
-        hint: A question that fits the scenario.
+        explain: `explain(past, step, suspect)` returns a hint for the last mistake, or "".
         stalls: Mistakes count only after the network has stalled this many times.
     """
     subject = f"After {stalls} network stalls, no node" if stalls else "No node"
@@ -249,13 +312,20 @@ def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
             text = f"{node} has wrongly suspected {other} {most + 1} times"
             if stalls:
                 text += f" since network stall number {stalls}"
+            mistaken_steps = [own for own in past.steps(node) if other in _new_suspects(own)]
+            evidence = [
+                cite(own, f"{node} begins to suspect {other}", attribute="suspects", key=other)
+                for own in reversed(mistaken_steps[-2:])
+            ]
+            evidence += _cite_last_message(past, other, node)
             if step.message and step.message.time < past.up.get(other, 0.0):
-                stale_hint = (
+                hint = (
                     f"It believed a {step.message.kind} that was sent before {other} restarted. "
                     "How can it tell which report is newer?"
                 )
-                return Violation(text, [node, other], stale_hint, "stale-news")
-            return Violation(text, [node, other], hint, "repeated")
+                return Violation(text, [node, other], hint, "stale-news", evidence=evidence)
+            hint = explain(past, step, other)
+            return Violation(text, [node, other], hint, "repeated", evidence=evidence)
         return None
 
     return rule
@@ -289,8 +359,9 @@ def _still_busy(past: Past) -> Violation | None:
         f"nothing has changed for {window + CALM_TIME:g} s, but each node still sends {rate:.0f} "
         f"messages per second, most often {kind}"
     )
-    hint = "Does every timer or repetition that a suspicion starts also end?"
-    return Violation(text, list(past.up), hint, "still-busy")
+    examples = [message for message in messages if message.kind == kind][-2:]
+    evidence = [cite(message, f"{message.sender} still sends {kind}") for message in examples]
+    return Violation(text, list(past.up), diagnosis="still-busy", evidence=evidence)
 
 
 # --- metrics
