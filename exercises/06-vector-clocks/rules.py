@@ -11,7 +11,19 @@ from collections import Counter
 from functools import partial
 from typing import Any, NamedTuple
 
-from labkit.authoring import Call, Envelope, Fields, Past, Rule, Step, Violation
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    brief,
+    cite,
+)
 
 DELIVERY_TIME = 3.0  # seconds of a stable period in which a text must be on every screen
 LOCAL_DELIVERY_TIME = 0.001  # seconds in which a member must show its own text
@@ -46,6 +58,24 @@ def _causes(past: Past, line: Line) -> list[Line]:
     return lines[: lines.index(line)] if line in lines else []
 
 
+def _cite_shown(past: Past, node: str, line: Line) -> list[Evidence]:
+    """Cite each step in which a member added a message to its screen."""
+    return [
+        cite(step, f"{node} shows {line.author}'s {line.text!r}", attribute="shown")
+        for step in past.steps(node)
+        if "shown" in step.changed and line in _added_lines(step)
+    ]
+
+
+def _cite_arrivals(past: Past, node: str, text: str) -> list[Evidence]:
+    """Cite the first two steps in which a member received a text from another member."""
+    return [
+        cite(step, f"{node} receives {text!r} with the timestamp {step.message['vt']}")
+        for step in past.steps(node)
+        if step.message and step.message.sender in past.nodes and step.message["text"] == text
+    ][:2]
+
+
 valid_screen = Rule(
     "Integrity",
     "A screen is append-only, and shows only texts that were typed, each under its author's name.",
@@ -71,20 +101,25 @@ def _invalid_screen(past: Past, step: Step) -> Violation | None:
     node = step.node
     shown = step.after["shown"]
     if not isinstance(shown, list) or not all(_is_chat_message(value) for value in shown):
+        text = f"{node}.shown is not a list of Said messages"
         hint = "Call super().start() in start, and pass each Said to self.show"
-        return Violation(f"{node}.shown is not a list of Said messages", [node], hint, "wrong-type")
+        evidence = [cite(step, f"{node}'s `shown` is {brief(repr(shown))}", attribute="shown")]
+        return Violation(text, [node], hint, "wrong-type", evidence=evidence)
 
     old_screen = screen(step.before)
     if screen(step.after)[: len(old_screen)] != old_screen:
         text = f"{node} removed or moved a message on its screen"
         hint = "Change the screen only with self.show, which appends to it and saves it to disk"
-        return Violation(text, [node], hint, "rewritten")
+        fact = f"{node}'s screen no longer begins with the {len(old_screen)} messages that it had"
+        evidence = [cite(step, fact, attribute="shown")]
+        return Violation(text, [node], hint, "rewritten", evidence=evidence)
 
     for line in _added_lines(step):
         if line not in past.memory:
             text = f"{node} shows {line.text!r} from {line.author}, who did not send it"
             hint = "A message's origin is the member at which its text was typed"
-            return Violation(text, [node], hint, "invented")
+            evidence = _cite_shown(past, node, line) + _cite_arrivals(past, node, line.text)
+            return Violation(text, [node], hint, "invented", evidence=evidence)
     return None
 
 
@@ -103,7 +138,7 @@ def _expect_local_delivery(past: Past, step: Step) -> None:
         if line in screen(past.state[node]):
             return None
         text = f"{line.text!r} was typed at {node}, which did not show it"
-        return Violation(text, [node], "Does `say` call self.show?")
+        return Violation(text, [node], evidence=[cite(step, text, attribute="shown")])
 
     past.after(LOCAL_DELIVERY_TIME, not_shown)
 
@@ -127,31 +162,38 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Violation | None:
 
     id = wrong_ids[0]
     entry = entries.get(id, 0)
+    # The entry may have gone wrong at the last message that it counts, or at the last of all.
+    counted_lines = [cause for cause in _causes(past, line) if cause.author == id]
+    evidence = _cite_shown(past, author, line)
+    if counted_lines:
+        evidence += _cite_shown(past, author, counted_lines[-1])
+
+    hint = ""
     if not isinstance(entry, int) or not isinstance(stamp, dict):
         diagnosis = "wrong-type"
         hint = "A timestamp maps each member's id to an integer"
-    elif past.up[author] > 0:
+    elif len(past.boots(author)) > 1:
         diagnosis = "after-restart"
         hint = f"{author} has restarted. Does its clock still count exactly what it shows?"
+        evidence.append(cite(past.boots(author)[-1], f"{author} restarts"))
     elif id != author and entry < expected[id]:
         diagnosis = "entry-too-low"
         hint = "When you show a message, do you take the maximum of each entry?"
     elif id != author:
         diagnosis = "entry-too-high"
-        hint = "Does the clock count only what is shown, and not what has merely arrived?"
+        hint = "A clock counts only what is shown, and not what has merely arrived"
     elif entry < expected[id]:
         diagnosis = "own-too-low"
-        hint = (
-            "Do you increment your own entry before you timestamp the message? "
-            "Can a merge lower it?"
-        )
     else:
         diagnosis = "own-too-high"
         hint = (
             "A member's own entry counts only the messages that it sends. What else increments it?"
         )
+    for previous_line in _causes(past, line)[-1:]:
+        if previous_line not in counted_lines:
+            evidence += _cite_shown(past, author, previous_line)
     fact = f"{author}'s message {text!r} carries {stamp}, but should carry {expected}"
-    return Violation(fact, [author], hint, diagnosis)
+    return Violation(fact, [author], hint, diagnosis, evidence=evidence)
 
 
 @exact_stamps.on_send("Said")
@@ -207,7 +249,9 @@ def _wrong_comparison(call: Call) -> Violation | None:
         f"{call.node} compared {first} with {second} "
         f"and returned {answer!r} instead of {expected!r}"
     )
-    return Violation(text, [call.node], RELATION_HINTS[expected], diagnosis=expected, at=call)
+    evidence = [cite(call, f"{call.node} is asked to compare {first} with {second}")]
+    hint = RELATION_HINTS[expected]
+    return Violation(text, [call.node], hint, diagnosis=expected, evidence=evidence, at=call)
 
 
 @right_comparisons.on_receive("Compare")
@@ -235,14 +279,22 @@ def _shown_too_early(past: Past, step: Step) -> Violation | None:
         cause = missing_causes[0]
         nodes = [step.node, line.author]
         fact = f"{step.node} shows {line.text!r} before {cause.text!r}, which {line.author} had"
-        if cause.author == line.author:
-            hint = (
-                "Do you show only the next message from each author? "
-                "The timestamp tells you which one that is"
-            )
-            return Violation(f"{fact} sent earlier", nodes, hint, "same-author")
-        hint = "Does a message wait until everything that its timestamp counts is on the screen?"
-        return Violation(f"{fact} read before sending it", nodes, hint, "other-author")
+        evidence = [
+            *_cite_shown(past, step.node, line),
+            *_cite_shown(past, line.author, line),
+            *_cite_shown(past, line.author, cause),
+            *_cite_arrivals(past, step.node, cause.text)[:1],
+        ]
+        is_same_author = cause.author == line.author
+        text = f"{fact} sent earlier" if is_same_author else f"{fact} read before sending it"
+        # With a wrong timestamp, the member that shows the message may have done nothing wrong.
+        stamp = step.after["shown"][position].get("vt")
+        if _wrong_stamp(past, line, stamp):
+            hint = f"Its timestamp {stamp} does not count what {line.author} had shown"
+        else:
+            hint = f"Its timestamp {stamp} counts a message that is not on the screen yet"
+        diagnosis = "same-author" if is_same_author else "other-author"
+        return Violation(text, nodes, hint, diagnosis, evidence=evidence)
     return None
 
 
@@ -253,22 +305,21 @@ shown_once = Rule("No duplication", "A screen shows each message at most once.")
 def _shown_twice(past: Past, step: Step) -> Violation | None:
     node = step.node
     lines = screen(step.after)
-    repeated_texts = [line.text for line in _added_lines(step) if lines.count(line) > 1]
-    if not repeated_texts:
+    repeated_lines = [line for line in _added_lines(step) if lines.count(line) > 1]
+    if not repeated_lines:
         return None
 
-    fact = f"{node} shows {repeated_texts[0]!r} twice"
-    copies = [
-        message for message in past.received(node, "Said") if message["text"] == repeated_texts[0]
-    ]
-    if len(copies) > 1:
+    line = repeated_lines[0]
+    fact = f"{node} shows {line.text!r} twice"
+    arrivals = _cite_arrivals(past, node, line.text)
+    evidence = _cite_shown(past, node, line) + arrivals
+    if len(arrivals) > 1:
         hint = (
             "It arrived more than once. "
             "How can you tell that a message is already shown, or already waiting?"
         )
-        return Violation(fact, [node], hint, "duplicate")
-    hint = "Is a message removed from the buffer once it is shown, including on disk?"
-    return Violation(fact, [node], hint, "shown-again")
+        return Violation(fact, [node], hint, "duplicate", evidence=evidence)
+    return Violation(fact, [node], diagnosis="shown-again", evidence=evidence)
 
 
 all_shown = Rule(
@@ -293,39 +344,44 @@ def _not_shown_everywhere(past: Past, line: Line) -> Violation | None:
         # Blame the earliest missing cause. The member is right to hold back the later messages.
         while missing_causes := [cause for cause in _causes(past, line) if cause not in shown]:
             line = missing_causes[0]
-        diagnosis, hint = _why_not_shown(past, node, line)
+        reason = _why_not_shown(past, node, line)
         text = (
             f"{node} has not shown {line.author}'s message {line.text!r}, "
             "although it shows all of its causes"
         )
-        return Violation(text, [node, line.author], hint, diagnosis)
+        evidence = [
+            *_cite_arrivals(past, node, line.text),
+            *reason.evidence,
+            *_cite_shown(past, line.author, line),
+        ]
+        nodes = [node, line.author]
+        return Violation(text, nodes, reason.hint, reason.diagnosis, evidence=evidence)
     return None
 
 
-def _why_not_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
-    """Return a diagnosis and a hint for a missing message whose causes are all shown."""
+def _why_not_shown(past: Past, node: str, line: Line) -> Cause:
+    """Explain why a message is missing although its causes are all shown."""
     copies = [message for message in past.received(node) if message["text"] == line.text]
     if not copies:
-        question = "Does `say` send it to all other members?"
-        return "not-sent", f"No message with that text has reached {node}. {question}"
+        return Cause("not-sent", f"No message with that text has reached {node}")
 
     stamp = copies[-1]["vt"]
     arrival = copies[-1].delivered or 0.0
     fact = f"It arrived at {arrival:.3f} s"
     if _wrong_stamp(past, line, stamp):
         hint = f"{fact}, but its timestamp {stamp} does not count what {line.author} had shown"
-        return "wrong-stamp", hint
+        return Cause("wrong-stamp", hint)
+    restart = [cite(boot, f"{node} restarts") for boot in past.boots(node)[-1:]]
     if past.up[node] > arrival:
         question = "Do waiting messages and the clock survive a restart?"
-        return "before-restart", f"{fact}, before {node} restarted. {question}"
+        return Cause("before-restart", f"{fact}, before {node} restarted. {question}", restart)
     if past.up[node] > 0:
-        question = "Does its clock still count what is on its screen?"
-        return "after-restart", f"{fact}, after {node} restarted. {question}"
+        return Cause("after-restart", f"{fact}, after {node} restarted", restart)
 
     causes = set(_causes(past, line))
-    later_steps = [step for step in past.steps(node, arrival) if step.time > arrival]
-    if any(causes.intersection(_added_lines(step)) for step in later_steps):
-        question = "Do you recheck all waiting messages each time you show one?"
-        return "still-waiting", f"{fact}, before one of its causes. {question}"
-    question = "What is it waiting for? A message is not its own cause"
-    return "refused", f"{fact}, after all of its causes. {question}"
+    for step in reversed(past.steps(node, arrival)):
+        late_causes = [cause for cause in _added_lines(step) if cause in causes]
+        if step.time > arrival and late_causes:
+            hint = f"{fact}, before one of its causes"
+            return Cause("still-waiting", hint, _cite_shown(past, node, late_causes[-1]))
+    return Cause("refused", f"{fact}, after all of its causes. What is it waiting for?")
