@@ -756,7 +756,6 @@ COST_AFTER_FAULTS = steady_state_cost(
     unit="messages per decision",
     clients=[METERED_CLIENT],
     requests=METERED_SLOTS,
-    hint="Which messages are still being sent because of the earlier faults, and what stops them?",
 )
 FIVE_SERVERS = dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "Paxos")
 PUZZLES = (  # name, title and points

@@ -12,10 +12,13 @@ from typing import Any, NamedTuple
 from labkit import Trace
 from labkit.authoring import (
     Call,
+    Cause,
     Envelope,
+    Evidence,
     Past,
     Rule,
     Violation,
+    cite,
     encoded_size,
     hash_key,
     id_list,
@@ -118,9 +121,35 @@ def _quorum(past: Past) -> int:
     return len(past.nodes) // 2 + 1
 
 
-def _restarted_since(past: Past, message: Envelope) -> bool:
-    """Return whether a message's sender has restarted since it sent it."""
-    return any(boot.seq > message.seq for boot in past.boots(message.sender, message.time))
+def _restart_since(past: Past, message: Envelope) -> list[Evidence]:
+    """Cite the first restart of a message's sender after it sent it, if there is one."""
+    boots = [boot for boot in past.boots(message.sender, message.time) if boot.seq > message.seq]
+    return [cite(boot, f"{boot.node} restarts") for boot in boots[:1]]
+
+
+def _cite_accept(accept: Envelope) -> Evidence:
+    text = (
+        f"{accept.sender} proposes {_abbreviate(accept['value'])} for slot {accept['slot']} with "
+        f"number {accept['n']}"
+    )
+    return cite(accept, text)
+
+
+def _cite_vote(message: Envelope, slot: int, n: int) -> Evidence:
+    """Cite the Accepted or the Promise that shows a vote."""
+    text = (
+        f"{message.sender} tells {message.receiver} that it has accepted proposal {n} for slot "
+        f"{slot}"
+    )
+    return cite(message, text)
+
+
+def _cite_promise(message: Envelope) -> Evidence:
+    """Cite a Promise, or the Accept of a proposer that counted its own promise."""
+    node = message.sender
+    if message.kind == "Accept":
+        return cite(message, f"{node} proposes with number {message['n']}, using its own promise")
+    return cite(message, f"{node} promises number {message['n']} to {message.receiver}")
 
 
 invariants = Rule(
@@ -158,27 +187,30 @@ def _wrong_proposal(past: Past, accept: Envelope) -> Violation | None:
         f"{first_accept.sender} proposed {_abbreviate(first_accept['value'])} for slot {slot} with "
         f"number {n}, and {node} proposes {_abbreviate(value)} with the same number"
     )
+    evidence = [_cite_accept(accept), _cite_accept(first_accept)]
     if first_accept.sender != node:
         hint = "No two servers may use the same proposal number"
-        return Violation(text, [node, first_accept.sender], hint, "shared-number")
-    if _restarted_since(past, first_accept):
+        nodes = [node, first_accept.sender]
+        return Violation(text, nodes, hint, "shared-number", evidence=evidence)
+    if restart := _restart_since(past, first_accept):
         hint = "It has restarted. How does it know which numbers it has used?"
-        return Violation(text, [node], hint, "reused-number")
+        return Violation(text, [node], hint, "reused-number", evidence=evidence + restart)
     hint = "Some acceptors may have accepted the first value. What stops the value from changing?"
-    return Violation(text, [node], hint, "changed-value")
+    return Violation(text, [node], hint, "changed-value", evidence=evidence)
 
 
-def _highest_reported(past: Past, accept: Envelope) -> dict[str, int]:
-    """Return, for each acceptor that has promised a proposal, its last vote in that slot or 0."""
-    highest_by_acceptor = {}
-    # If an acceptor has repeated its promise, the first one counts.
-    for promise in reversed(past.received(accept.sender, "Promise")):
+def _promises_for(past: Past, accept: Envelope) -> dict[str, Envelope]:
+    """Return each acceptor's first Promise that has reached a proposer for its number."""
+    promises: dict[str, Envelope] = {}
+    for promise in past.received(accept.sender, "Promise"):
         if promise["n"] == accept["n"]:
-            reported_numbers = [
-                report.n for report in _reports(promise) if report.slot == accept["slot"]
-            ]
-            highest_by_acceptor[promise.sender] = max(reported_numbers, default=0)
-    return highest_by_acceptor
+            promises.setdefault(promise.sender, promise)
+    return promises
+
+
+def _highest_reported(promise: Envelope, slot: int) -> int:
+    """Return the number of the last vote in a slot that a Promise lists, or 0."""
+    return max((report.n for report in _reports(promise) if report.slot == slot), default=0)
 
 
 def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
@@ -197,7 +229,8 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
     quorum = _quorum(past)
 
     # The proposer may have promised without a message.
-    last_vote = _highest_reported(past, accept)
+    promises = _promises_for(past, accept)
+    last_vote = {sender: _highest_reported(promise, slot) for sender, promise in promises.items()}
     needs_own_promise = node not in last_vote and len(last_vote) < quorum
     own_votes = [number for number in earlier_numbers if node in ballots.votes[slot, number]]
     last_vote.setdefault(node, max(own_votes, default=0))
@@ -208,7 +241,8 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
             return None  # the lowest number needs no promises
         text = f"{fact}, but has promises only from {id_list(list(last_vote))}"
         hint = f"Phase 1 needs {quorum} promises for this number"
-        return Violation(text, [node], hint, "too-few-promises")
+        evidence = [_cite_accept(accept), *map(_cite_promise, promises.values())]
+        return Violation(text, [node], hint, "too-few-promises", evidence=evidence)
 
     # Assume the majority that suits the proposer best: the one with the oldest votes.
     majority = sorted(last_vote, key=lambda acceptor: last_vote[acceptor])[:quorum]
@@ -232,9 +266,13 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
         "That value may already be chosen. "
         "Which of the accepted values, including its own, must a proposer adopt?"
     )
-    return Violation(
-        text, [node, witness], hint, "older-value" if adopted_number else "ignores-accepted"
-    )
+    # A witness without a Promise is the proposer itself.
+    vote = promises.get(witness) or ballots.votes[slot, newest_vote][witness]
+    evidence = [_cite_accept(accept), _cite_vote(vote, slot, newest_vote)]
+    if earlier_accept := ballots.proposed.get((slot, newest_vote)):
+        evidence.append(_cite_accept(earlier_accept))
+    diagnosis = "older-value" if adopted_number else "ignores-accepted"
+    return Violation(text, [node, witness], hint, diagnosis, evidence=evidence)
 
 
 def _has_only_given_fields(promise: Envelope) -> bool:
@@ -272,26 +310,29 @@ def _incomplete_promise(past: Past, message: Envelope) -> Violation | None:
                 f"{node} accepted proposal {n} for slot {slot}, "
                 f"but its Promise to {message.receiver} omits it"
             )
-            diagnosis, hint = _why_vote_omitted(past, voters[node], slot, reported.get(slot, 0))
-            return Violation(text, [node], hint, diagnosis)
+            cause = _why_vote_omitted(past, voters[node], slot, reported.get(slot, 0))
+            evidence = [
+                cite(message, f"{node}'s Promise for number {promise.n} omits proposal {n}"),
+                _cite_vote(voters[node], slot, n),
+                *cause.evidence,
+            ]
+            return Violation(text, [node], cause.hint, cause.diagnosis, evidence=evidence)
     return None
 
 
-def _why_vote_omitted(
-    past: Past, vote: Envelope, slot: int, reported_number: int
-) -> tuple[str, str]:
+def _why_vote_omitted(past: Past, vote: Envelope, slot: int, reported_number: int) -> Cause:
     """Explain why an acceptor has reported a lower number for a slot than that of its vote."""
-    later_messages = [message for message in past.sent(vote.sender) if message.seq > vote.seq]
-    if any(
-        message["slot"] == slot and message["n"] == reported_number for message in later_messages
-    ):
-        return "accepted-lower", (
-            f"It later accepted proposal {reported_number}. "
-            "Is that safe once it has accepted a higher-numbered proposal?"
-        )
-    if _restarted_since(past, vote):
-        return "vote-lost", "It has restarted. Was its vote on disk?"
-    return "vote-not-reported", "What must a proposer learn from a promise?"
+    for message in past.sent(vote.sender):
+        if message.seq > vote.seq and message["slot"] == slot and message["n"] == reported_number:
+            hint = (
+                f"It later accepted proposal {reported_number}. "
+                "Is that safe once it has accepted a higher-numbered proposal?"
+            )
+            text = f"{vote.sender} then sends {message.kind} for proposal {reported_number}"
+            return Cause("accepted-lower", hint, [cite(message, text), *_restart_since(past, vote)])
+    if restart := _restart_since(past, vote):
+        return Cause("vote-lost", "It has restarted. Was its vote on disk?", restart)
+    return Cause("vote-not-reported")
 
 
 @invariants.on_send("Accepted")
@@ -313,10 +354,11 @@ def _broken_promise(past: Past, vote: Envelope) -> Violation | None:
         f"{node} promised number {promise.n} to {proposer}, "
         f"and then accepted proposal {n} for slot {slot}"
     )
-    if _restarted_since(past, promise.message):
-        return Violation(text, [node], "It has restarted. Was its promise on disk?", "promise-lost")
-    hint = "Which proposals may an acceptor accept after a promise?"
-    return Violation(text, [node], hint, "promise-broken")
+    evidence = [_cite_vote(vote, slot, n), _cite_promise(promise.message)]
+    if restart := _restart_since(past, promise.message):
+        hint = "It has restarted. Was its promise on disk?"
+        return Violation(text, [node], hint, "promise-lost", evidence=evidence + restart)
+    return Violation(text, [node], diagnosis="promise-broken", evidence=evidence)
 
 
 def _silent_voters(past: Past, learner: str, slot: int, n: int) -> set[str]:
@@ -345,8 +387,8 @@ def _chosen_without_majority(past: Past, chosen: Envelope) -> Violation | None:
     fact = f"{node} tells {chosen.receiver} that {_abbreviate(value)} is chosen for slot {slot}"
     proposal_numbers = [n for n, proposed in ballots.values[slot].items() if proposed == value]
     if not proposal_numbers:
-        hint = "Where does this value come from? A value is chosen when a majority has accepted it"
-        return Violation(f"{fact}, but no Accept has proposed it", [node], hint, "never-proposed")
+        text = f"{fact}, but no Accept has proposed it"
+        return Violation(text, [node], diagnosis="never-proposed", evidence=[cite(chosen, fact)])
 
     most_votes = 0
     # The proposals that lack only the node's own vote, which one of its promises rules out.
@@ -368,22 +410,30 @@ def _chosen_without_majority(past: Past, chosen: Envelope) -> Violation | None:
         f"{fact}, but at most {most_votes} of {len(past.nodes)} servers have accepted "
         "any single proposal with that value"
     )
+    votes = [vote for vote in past.received(node, "Accepted") if vote["slot"] == slot]
     if lacking_own_vote:
         n = lacking_own_vote[0]
         hint = f"{node} has promised a number above {n}. Does it still count itself?"
-        return Violation(text, [node], hint, "own-promise")
-    diagnosis, hint = _why_miscounted(past, node, slot)
-    return Violation(text, [node], hint, diagnosis)
+        promise = ballots.promises_against(node, slot, n)[0]
+        cause = Cause("own-promise", hint, [_cite_promise(promise.message)])
+    else:
+        cause = _why_miscounted(votes)
+    evidence = [cite(chosen, fact), *cause.evidence]
+    evidence += [_cite_vote(vote, slot, vote["n"]) for vote in votes[-_quorum(past) :]]
+    return Violation(text, [node], cause.hint, cause.diagnosis, evidence=evidence)
 
 
-def _why_miscounted(past: Past, node: str, slot: int) -> tuple[str, str]:
+def _why_miscounted(votes: list[Envelope]) -> Cause:
     """Explain a false majority by the votes that a server has received."""
-    votes = [vote for vote in past.received(node, "Accepted") if vote["slot"] == slot]
+    has_duplicate = len({(vote.sender, hash_key(vote["n"])) for vote in votes}) < len(votes)
     if any(vote["n"] != votes[0]["n"] for vote in votes):
-        return "mixed-numbers", "It has votes for different proposal numbers. Does it add them up?"
-    if len({vote.sender for vote in votes}) < len(votes):
-        return "duplicate-vote", "It has received the same vote twice. Does it count the duplicate?"
-    return "too-few-votes", f"A quorum is {_quorum(past)} votes. Which votes did it count?"
+        hint = "It has votes for different proposal numbers"
+        hint += ", and has received one vote twice" if has_duplicate else ". Does it add them up?"
+        return Cause("mixed-numbers", hint)
+    if has_duplicate:
+        hint = "It has received the same vote twice. Does it count the duplicate?"
+        return Cause("duplicate-vote", hint)
+    return Cause("too-few-votes")
 
 
 # --- what clients see
@@ -408,16 +458,16 @@ def _wrong_decision(past: Past, call: Call) -> Violation | None:
             f"{call.client} asked {node} for slot {slot}, "
             "but the reply is not a Chosen for that slot"
         )
-        hint = "Does each reply reach the request that it answers?"
-        return Violation(text, [node], hint, "wrong-reply")
+        evidence = [cite(call, f"{call.client}'s Propose gets {show(call.reply)}")]
+        return Violation(text, [node], diagnosis="wrong-reply", evidence=evidence)
 
     fact = f"{node} told {call.client} that {_abbreviate(value)} is chosen for slot {slot}"
     proposed_values = [
         other.request["value"] for other in past.calls if other.request["slot"] == slot
     ]
     if value not in proposed_values:
-        hint = "Where does this value come from?"
-        return Violation(f"{fact}, which no client proposed", [node], hint, "validity")
+        text = f"{fact}, which no client proposed"
+        return Violation(text, [node], diagnosis="validity", evidence=[_cite_decision(call)])
 
     first_call = past.memory.setdefault(slot, call)
     if first_call.reply["value"] == value:
@@ -426,28 +476,38 @@ def _wrong_decision(past: Past, call: Call) -> Violation | None:
         f"{fact}, after {first_call.node} had told {first_call.client} "
         f"that the value was {_abbreviate(first_call.reply['value'])}"
     )
-    if any(boot.time > first_call.time for boot in past.boots()):
-        hint = "A server has restarted since. Did the first value survive that?"
-        return Violation(text, [node, first_call.node], hint, "agreement-after-restart")
-    hint = "What should have forced the second value to match the first?"
-    return Violation(text, [node, first_call.node], hint, "agreement")
+    evidence = [_cite_decision(call), _cite_decision(first_call)]
+    restarts = [boot for boot in past.boots() if boot.time > first_call.time]
+    evidence += [cite(boot, f"{boot.node} restarts") for boot in restarts[: _quorum(past)]]
+    diagnosis = "agreement-after-restart" if restarts else "agreement"
+    return Violation(text, [node, first_call.node], diagnosis=diagnosis, evidence=evidence)
 
 
-def _why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
+def _cite_decision(call: Call) -> Evidence:
+    assert call.reply is not None
+    text = (
+        f"{call.client} proposes {_abbreviate(call.request['value'])} to {call.node}, and is told "
+        f"that {_abbreviate(call.reply['value'])} is chosen"
+    )
+    return cite(call, text)
+
+
+def _why_unanswered(past: Past, call: Call) -> Cause | None:
     if call.kind == "Forget":
-        return "forget", "Does the Forget handler return Forgotten?"
+        return Cause("forget")
     if len(past.nodes) == 1:
-        hint = "A single server is a majority. Is it waiting for a message from another server?"
-        return "alone", hint
+        return Cause("alone", "A single server is a majority, and no other server can reply to it")
 
     prepares = past.sent(call.node, "Prepare", since=past.now - PROGRESS)
     round_count = len({hash_key(prepare["n"]) for prepare in prepares})
     if round_count > LIVELOCK_ROUNDS:
         question = "Does it wait long enough, and for a random time?"
-        return "livelock", f"It started phase 1 {round_count} times. {question}"
+        hint = f"It started phase 1 {round_count} times. {question}"
+        text = f"{call.node} starts phase 1 again, with number {prepares[-1]['n']}"
+        return Cause("livelock", hint, [cite(prepares[-1], text)])
     if not past.sent(call.node, since=past.now - PROGRESS / 2):
-        hint = "It has stopped sending. A message may be lost or rejected: when does it retry?"
-        return "no-retry", hint
+        hint = f"It has sent nothing for {PROGRESS / 2:g} s. What makes it try again?"
+        return Cause("no-retry", hint)
     return None
 
 
@@ -482,8 +542,14 @@ def _keeps_forgotten_slots(past: Past, call: Call) -> Violation | None:
                 f"{node} may forget the slots up to {last_forgotten_slot}, "
                 f"but its {storage} holds {size:,} bytes ({limit:,} allowed)"
             )
-            hint = f"The largest item is {largest_item!r}. Does it still hold old slots?"
-            return Violation(text, [node], hint, diagnosis=storage)
+            hint = f"The largest item is {largest_item!r}"
+            evidence = [cite(call, f"{node} is told to forget slot {call.request['slot']}")]
+            if storage == "memory":
+                size_text = (
+                    f"{node}'s `{largest_item}` takes {encoded_size(data[largest_item]):,} bytes"
+                )
+                evidence.append(past.cite(node, largest_item, size_text))
+            return Violation(text, [node], hint, diagnosis=storage, evidence=evidence)
     return None
 
 
