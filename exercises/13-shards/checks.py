@@ -470,7 +470,6 @@ CONTROLLER_TRAFFIC = traffic_limit(
     lambda past: round(TRAFFIC_LIMIT * max(past.now, 1.0)),
     lambda node: node == CONTROLLER,
     statement=f"The controller sends and receives at most {TRAFFIC_LIMIT:,} bytes per second.",
-    hint="Do values pass through the controller, or is it queried too often?",
 )
 RULES = store_rules(REPLY_TIME, MOVE_TIME)
 part = partial(Part, roles=ROLES)

@@ -5,10 +5,10 @@ These functions only explain violations. They cost no points.
 
 from __future__ import annotations
 
-from labkit.authoring import Call, Envelope, Explanation, Past, nested_values
-from labkit.authoring.key_value import Anomaly
+from labkit.authoring import Call, Cause, Envelope, Evidence, Fields, Past, cite, nested_values
+from labkit.authoring.key_value import Anomaly, describe
 
-from .rules import CONTROLLER, SHARDS, is_server, owner, shards_of
+from .rules import CONTROLLER, SHARDS, cite_last_exchange, is_server, owner, shards_of
 
 RECENT_SECONDS = 0.7  # seconds before a missed deadline in which to look for its cause
 
@@ -36,9 +36,22 @@ class Transfers:
             for message in past.sent()
             if is_server(message.sender) and is_server(message.receiver) and message.contains(key)
         ]
-        self._delivered = [
-            message for message in past.received() if (message.original or message) in self.sent
-        ]
+        self._arrival_steps = {
+            step.message: step
+            for step in past.steps()
+            if step.message and (step.message.original or step.message) in self.sent
+        }
+
+    def cite_departure(self, message: Envelope) -> Evidence:
+        text = f"{message.sender} sends {message.receiver} shard {self.shard}"
+        return cite(message, text)
+
+    def cite_arrival(self, message: Envelope) -> Evidence:
+        text = (
+            f"{message.receiver} receives shard {self.shard} as {message.sender} sent it at "
+            f"{message.time:.3f} s"
+        )
+        return cite(self._arrival_steps[message], text, attribute="stores", key=self.shard)
 
     def departures(self, server: str, start: float, end: float) -> list[Envelope]:
         """Return the transfers that a server sent between two times."""
@@ -52,71 +65,82 @@ class Transfers:
         """Return the transfers that a server received between two times, duplicates included."""
         return [
             message
-            for message in self._delivered
+            for message in self._arrival_steps
             if message.receiver == server and start < (message.delivered or 0) < end
         ]
 
 
-def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
+def _cite_reply(call: Call, reply: Envelope) -> Evidence:
+    return cite(reply, f"{reply.sender} answers {describe(call)}")
+
+
+def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
     """Explain a lost or repeated write, by following its shard from server to server."""
     if anomaly.write is None:
         return None
     write_replies = _server_replies(past, anomaly.write)
     if not write_replies:
         return None
+    write = write_replies[0]
+    transfers = Transfers(past, anomaly.call)
 
     if anomaly.kind == "applied-twice":
-        first_server = write_replies[0].sender
-        last_server = write_replies[-1].sender
-        if first_server == last_server:
-            return None
+        retry = write_replies[-1]
+        evidence = [_cite_reply(anomaly.write, retry), _cite_reply(anomaly.write, write)]
+        if write.sender == retry.sender:
+            return Cause(anomaly.kind, evidence=evidence)
         hint = (
-            f"{first_server} executed it, and the retry went to {last_server}. What must move with "
-            "the data?"
+            f"{write.sender} executed it, and the retry went to {retry.sender}. What must move "
+            "with the data?"
         )
-        return "retry-at-new-owner", hint
+        for copy in transfers.arrivals(retry.sender, 0.0, retry.time)[-1:]:
+            evidence += [transfers.cite_departure(copy), transfers.cite_arrival(copy)]
+        return Cause("retry-at-new-owner", hint, evidence)
 
     read_replies = _server_replies(past, anomaly.call)
     if not read_replies:
         return None
-    write = write_replies[0]
     read = read_replies[0]
-    transfers = Transfers(past, anomaly.call)
-    return (
+    last_arrival = transfers.arrivals(read.sender, write.time, read.time)[-1:]
+    cause = (
         _why_not_durable(past, anomaly.write.request["value"], write, read)
         or _served_after_transfer(transfers, write)
         or _served_after_transfer(transfers, read)
         or _wrong_copy(transfers, write, read)
+        or Cause(anomaly.kind, evidence=[transfers.cite_arrival(copy) for copy in last_arrival])
     )
+    replies = [_cite_reply(anomaly.call, read), _cite_reply(anomaly.write, write)]
+    return cause._replace(evidence=[*cause.evidence, *replies])
 
 
-def _why_not_durable(past: Past, value: str, write: Envelope, read: Envelope) -> Explanation:
+def _why_not_durable(past: Past, value: str, write: Envelope, read: Envelope) -> Cause | None:
     """Detect that a server acknowledged `value` without saving it, and restarted before a read."""
     server = write.sender
     steps = [step for step in past.steps(server) if step.time <= write.time]
     saved_data = nested_values([step.written for step in steps])
     was_saved = any(isinstance(data, str) and value in data for data in saved_data)
-    restarted = any(boot.time < read.time for boot in past.boots(server, since=write.time))
-    if value and restarted and not was_saved:
+    restarts = [boot for boot in past.boots(server, since=write.time) if boot.time < read.time]
+    if value and restarts and not was_saved:
         hint = f"{server} replied and then restarted. Was the write on its disk before the reply?"
-        return "not-durable", hint
+        return Cause("not-durable", hint, [cite(restarts[0], f"{server} restarts")])
     return None
 
 
-def _served_after_transfer(transfers: Transfers, reply: Envelope) -> Explanation:
+def _served_after_transfer(transfers: Transfers, reply: Envelope) -> Cause | None:
     """Detect that a reply came from a server that had sent the shard away, and not got it back."""
     server = reply.sender
     departures = transfers.departures(server, 0.0, reply.time)
     if not departures or transfers.arrivals(server, departures[-1].time, reply.time):
         return None
-    return "served-after-transfer", (
+    hint = (
         f"{server} handed off shard {transfers.shard} at {departures[-1].time:.3f} s, "
         f"but served a request for it at {reply.time:.3f} s. "
         "When must an old owner stop serving a shard, even across a restart?"
     )
+    return Cause("served-after-transfer", hint, [transfers.cite_departure(departures[-1])])
 
 
-def _wrong_copy(transfers: Transfers, write: Envelope, read: Envelope) -> Explanation:
+def _wrong_copy(transfers: Transfers, write: Envelope, read: Envelope) -> Cause | None:
     """Detect that the server of a read had an old copy of the shard, or had not received one."""
     server = read.sender
     arrivals = transfers.arrivals(server, write.time, read.time)
@@ -124,26 +148,26 @@ def _wrong_copy(transfers: Transfers, write: Envelope, read: Envelope) -> Explan
     stayed = server == write.sender and not transfers.departures(server, write.time, read.time)
     for copy in arrivals:
         if stayed or copy.time < write.time:
-            return "old-copy", (
+            hint = (
                 f"At {copy.delivered:.3f} s, {server} received a copy of shard {transfers.shard} "
                 "that is older than this write. "
                 "How does it recognize a copy that is late, or a duplicate?"
             )
+            return Cause("old-copy", hint, [transfers.cite_arrival(copy)])
     if server != write.sender and transfers.sent and not arrivals:
-        return "served-before-transfer", (
+        hint = (
             f"{write.sender} executed the write, and {server} replied without having "
             "received that key since then. When may a new owner start serving?"
         )
+        return Cause("served-before-transfer", hint)
     return None
 
 
-def why_unanswered(past: Past, call: Call) -> tuple[str, str]:
+def why_unanswered(past: Past, call: Call) -> Cause:
     """Explain where a request is stuck: at the clerk, in a transfer, or at the owner."""
     if CONTROLLER not in past.up:
-        return "controller-down", (
-            f"The controller is down, but {call.node} has served this shard before. "
-            "Who has the data?"
-        )
+        hint = f"The controller is down, but {call.node} has served this shard before"
+        return Cause("controller-down", hint)
 
     shard = shards_of(call)[0]
     server = owner(past, shard)
@@ -151,14 +175,12 @@ def why_unanswered(past: Past, call: Call) -> tuple[str, str]:
         message.receiver for message in past.sent(call.node, since=past.now - RECENT_SECONDS)
     }
     if server not in asked_nodes:
-        return "owner-not-asked", (
-            f"{server} owns shard {shard}, but {call.node} sends its request elsewhere. "
-            "How would it find the new owner?"
-        )
-    if _holders(past, shard) != [server] and (explanation := unfinished_move(past)):
-        return explanation
-    hint = f"{server} owns shard {shard} and is receiving the request. What is it waiting for?"
-    return "owner-silent", hint
+        hint = f"{server} owns shard {shard}, but {call.node} has not sent it anything lately"
+        return Cause("owner-not-asked", hint)
+    if _holders(past, shard) != [server] and (cause := unfinished_move(past)):
+        return cause
+    hint = f"{server} owns shard {shard}, and {call.node} is sending to it"
+    return Cause("owner-silent", hint, _cite_holding(past, server, shard))
 
 
 def _shown_stores(past: Past) -> dict[str, dict[str, object]]:
@@ -172,7 +194,21 @@ def _holders(past: Past, shard: int) -> list[str]:
     return [node for node, stores in _shown_stores(past).items() if str(shard) in stores]
 
 
-def unfinished_move(past: Past) -> Explanation:
+def _has_shard(state: Fields, shard: int) -> bool:
+    return isinstance(state["stores"], dict) and str(shard) in state["stores"]
+
+
+def _cite_holding(past: Past, server: str | None, shard: int) -> list[Evidence]:
+    """Cite the last step in which a shard entered or left `stores` at a server, or at any."""
+    for step in reversed(past.steps(server)):
+        has_shard = _has_shard(step.after, shard)
+        if "stores" in step.changed and has_shard != _has_shard(step.before, shard):
+            text = f"Shard {shard} {'enters' if has_shard else 'leaves'} {step.node}'s stores"
+            return [cite(step, text, attribute="stores", key=shard)]
+    return []
+
+
+def unfinished_move(past: Past) -> Cause | None:
     """Detect a shard that is nowhere, or else one that has not reached its owner.
 
     Either may hold up all later moves.
@@ -184,14 +220,12 @@ def unfinished_move(past: Past) -> Explanation:
     holders = {shard: _holders(past, shard) for shard in SHARDS}
     for shard in sorted(SHARDS, key=lambda shard: len(holders[shard])):
         if not holders[shard]:
-            return "shard-missing", (
-                f"No server has shard {shard} in its stores. Who creates it, when does an old "
-                "owner delete it, and is it on the new owner's disk by then?"
-            )
+            hint = f"No server has shard {shard} in its stores"
+            return Cause("shard-missing", hint, _cite_holding(past, None, shard))
         server = owner(past, shard)
         if server not in holders[shard]:
-            return "transfer-stuck", (
-                f"Shard {shard} belongs to {server}, but is still in {holders[shard][0]}'s stores. "
-                "What is each waiting for, and who resends it after a loss or a restart?"
-            )
+            holder = holders[shard][0]
+            hint = f"Shard {shard} belongs to {server}, but is still in {holder}'s stores"
+            evidence = _cite_holding(past, holder, shard) + cite_last_exchange(past, holder)
+            return Cause("transfer-stuck", hint, evidence)
     return None

@@ -13,11 +13,17 @@ from typing import Any, NamedTuple
 
 from labkit.authoring import (
     Call,
+    Cause,
     Envelope,
+    Evidence,
     Fields,
     Past,
     Rule,
+    Step,
     Violation,
+    cite,
+    cite_stall,
+    describe_call,
     hash_key,
     id_list,
     nested_values,
@@ -45,7 +51,7 @@ METERED_USERS = ("pam", "tom", "ivy")
 METERED_REQUESTS = 12
 LARGE_VALUE = 20_000  # bytes
 MAX_COPIES = 5  # how often a large value may be on its owner's disk, saved replies included
-Explain = Callable[[Past, Call], tuple[str, str]]  # returns a diagnosis and a hint
+Explain = Callable[[Past, Call], Cause]
 
 
 def shard_of(key: str) -> int:
@@ -81,6 +87,12 @@ def owner(past: Past, shard: int) -> Any:
     return latest_config["owners"][shard]
 
 
+def cite_last_order(past: Past) -> list[Evidence]:
+    """Cite the last order that the controller has answered, if there is one."""
+    answered_orders = [call for call in orders(past) if call.reply]
+    return [cite(call, describe_call(call)) for call in answered_orders[-1:]]
+
+
 # --- the controller
 
 
@@ -90,11 +102,11 @@ class Configurations:
 
     Attributes:
         history: The configurations that the administrator has received, by their numbers.
-        announced: For each number, the owners in the first Config that the controller sent.
+        announced: For each number, the first Config that the controller sent.
     """
 
     history: list[Fields] = field(default_factory=lambda: [NOBODY])
-    announced: dict[Hashable, Any] = field(default_factory=dict)
+    announced: dict[Hashable, Envelope] = field(default_factory=dict)
 
 
 class Flaw(NamedTuple):
@@ -102,7 +114,7 @@ class Flaw(NamedTuple):
 
     text: str  # continues a sentence whose subject is the reply
     diagnosis: str
-    hint: str
+    hint: str = ""
 
 
 configurations = Rule(
@@ -130,7 +142,8 @@ def _redefined(past: Past, message: Envelope) -> Violation | None:
         return None
     number = message["number"]
     owners = message["owners"]
-    first_owners = past.memory.announced.setdefault(hash_key(number), owners)
+    first_message = past.memory.announced.setdefault(hash_key(number), message)
+    first_owners = first_message["owners"]
     if first_owners == owners:
         return None
 
@@ -138,10 +151,18 @@ def _redefined(past: Past, message: Envelope) -> Violation | None:
         f"the controller tells {message.receiver} that configuration {number} is {owners}, "
         f"but it was previously {first_owners}"
     )
-    hint = "Does a new configuration share a list with an old one?"
-    if CONTROLLER in past.crashed:
-        hint = DURABILITY_HINT
-    return Violation(text, [CONTROLLER], hint, "redefined")
+    restart = past.cite_restart(CONTROLLER, after=first_message.step)
+    evidence = [_cite_config(message), _cite_config(first_message), *restart]
+    hint = DURABILITY_HINT if restart else ""
+    return Violation(text, [CONTROLLER], hint, "redefined", evidence=evidence)
+
+
+def _cite_config(message: Envelope) -> Evidence:
+    text = (
+        f"The controller tells {message.receiver} that configuration {message['number']} is "
+        f"{message['owners']}"
+    )
+    return cite(message, text)
 
 
 @configurations.on_reply(*ORDERS, "GetConfig")
@@ -150,7 +171,7 @@ def _wrong_reply(past: Past, call: Call) -> Violation | None:
     reply = Fields(call.reply or {})
     flaw: Flaw | None
     if not is_config(reply):
-        flaw = Flaw("is not a Config with ten owners", "malformed", "What does the handler return?")
+        flaw = Flaw("is not a Config with ten owners", "malformed")
     elif call.kind == "GetConfig":
         flaw = _wrong_lookup(history, call.request["number"], reply)
     else:
@@ -165,7 +186,15 @@ def _wrong_reply(past: Past, call: Call) -> Violation | None:
 
     fields = ", ".join(f"{name}={value!r}" for name, value in call.request.items() if name != "$")
     text = f"the reply to {call.kind}({fields}) {flaw.text}"
-    return Violation(text, [CONTROLLER], flaw.hint, flaw.diagnosis)
+    evidence = [cite(call, describe_call(call))]
+    # The configuration that was asked for, or else the one that the order had to start from.
+    number = call.request["number"] if call.kind == "GetConfig" else None
+    if earlier_message := past.memory.announced.get(hash_key(number or len(history) - 1)):
+        evidence += [
+            _cite_config(earlier_message),
+            *past.cite_restart(CONTROLLER, after=earlier_message.step),
+        ]
+    return Violation(text, [CONTROLLER], flaw.hint, flaw.diagnosis, evidence=evidence)
 
 
 def _wrong_lookup(history: list[Fields], number: int | None, reply: Fields) -> Flaw | None:
@@ -178,8 +207,7 @@ def _wrong_lookup(history: list[Fields], number: int | None, reply: Fields) -> F
     ):
         return None
     text = f"is not configuration {expected['number']}, with the owners {expected['owners']}"
-    hint = "Does the controller keep every configuration, unchanged?"
-    return Flaw(text, "wrong-configuration", hint)
+    return Flaw(text, "wrong-configuration")
 
 
 def _reused_number(past: Past, old_config: Fields, new_config: Fields) -> Flaw | None:
@@ -217,7 +245,7 @@ def _wrong_change(order: Fields, old_config: Fields, new_config: Fields) -> Flaw
         return Flaw(f"has number {new_config['number']} instead of {number}", "wrong-number", hint)
     if sorted(new_config["servers"]) != servers:
         text = f"lists the servers {new_config['servers']} instead of {servers}"
-        return Flaw(text, "wrong-servers", "Which servers have joined and not left?")
+        return Flaw(text, "wrong-servers")
 
     if changes_owners and order["$"] != "Move":
         return _wrong_balance(servers, before=old_config["owners"], after=new_config["owners"])
@@ -283,10 +311,7 @@ few_queries = steady_state_cost(
     clients=METERED_USERS,
     requests=METERED_REQUESTS,
     title="Cached configuration",
-    hint=(
-        "Cache the configuration, and query the controller again only occasionally, "
-        "or when a server does not reply"
-    ),
+    hint="Cache the configuration, and query the controller again only when a server is silent",
 )
 
 
@@ -379,12 +404,12 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
             past.after(POLL_INTERVAL, partial(overdue, past, first_attempt))
             return None
 
-        diagnosis, hint = explain(past, call)
+        cause = Cause(*explain(past, call))
         text = (
             f"{call.client}'s {call.kind} at {first_attempt.time:.3f} s has no reply after "
             f"{within:g} s without a fault"
         )
-        return Violation(text, [call.client, call.node], hint, diagnosis)
+        return cause.violation(text, [call.client, call.node], cite_stall(past, call))
 
     @rule.on_request("Get", "Put", "Append", "Transact")
     def _expect_reply(past: Past, call: Call) -> None:
@@ -408,12 +433,12 @@ def unaffected_shards(explain: Explain) -> Rule:
         shard = shards_of(call)[0]
         if not is_available(past, owner(past, shard)):
             return None
-        diagnosis, hint = explain(past, call)
+        cause = Cause(*explain(past, call))
         text = (
             f"{PROBE} has waited {UNAFFECTED_REPLY_TIME:g} s for shard {shard}, "
             f"which stays with {owner(past, shard)} while others move"
         )
-        return Violation(text, [PROBE, call.node], hint, diagnosis)
+        return cause.violation(text, [PROBE, call.node], cite_stall(past, call))
 
     @rule.on_request()
     def _expect_reply(past: Past, call: Call) -> None:
@@ -423,16 +448,32 @@ def unaffected_shards(explain: Explain) -> Rule:
     return rule
 
 
-def _describe_leftover(past: Past, server: str, owners: list[Any]) -> str | None:
-    """Describe what a server keeps of shards that it does not own, or return None."""
+def _has_key(data: Any, key: str) -> bool:
+    """Return whether a dictionary at any depth of some data has this key."""
+    return any(isinstance(value, dict) and key in value for value in nested_values(data))
+
+
+def _last_write(past: Past, server: str, key: str | None = None) -> Step:
+    """Return the last step in which a server wrote a key of the store to disk, or else anything."""
+    writes = [step for step in past.steps(server) if step.written]
+    writes_of_key = [step for step in writes if key and _has_key(step.written, key)]
+    return (writes_of_key or writes or past.steps(server))[-1]
+
+
+def _find_leftover(past: Past, server: str, owners: list[Any]) -> tuple[str, Evidence] | None:
+    """Describe and cite what a server keeps of shards that it does not own, or return None."""
     foreign_keys = [KEYS[shard] for shard in SHARDS if owners[shard] != server]
     for location, data in (("on its disk", past.disk[server]), ("in memory", past.state[server])):
         dictionaries = [value for value in nested_values(data) if isinstance(value, dict)]
         for key in foreign_keys:
-            if any(key in dictionary for dictionary in dictionaries):
-                return (
-                    f"{server} still has {key!r} {location}, although it no longer owns that shard"
-                )
+            if not any(key in dictionary for dictionary in dictionaries):
+                continue
+            text = f"{server} still has {key!r} {location}, although it no longer owns that shard"
+            for name, value in past.state[server].items():
+                if _has_key(value, key):
+                    return text, past.cite(server, name, f"{server}'s `{name}` holds {key!r}")
+            write = _last_write(past, server, key)
+            return text, cite(write, f"After this step, {server}'s disk holds {key!r}")
 
     # An encoded copy escapes that search, but not the limit on size. The limit includes half the
     # size of a large value for the server's other state.
@@ -440,24 +481,32 @@ def _describe_leftover(past: Past, server: str, owners: list[Any]) -> str | None
     size = past.disk_size(server)
     if size > LARGE_VALUE * (MAX_COPIES * owned_count + 0.5):
         noun = "shards" if owned_count > 1 else "shard"
-        return f"{server} owns {owned_count or 'no'} {noun}, but its disk holds {size:,} bytes"
+        text = f"{server} owns {owned_count or 'no'} {noun}, but its disk holds {size:,} bytes"
+        return text, cite(_last_write(past, server), f"{server} last writes to its disk")
     return None
 
 
-def garbage_collection(settled: float, explain: Callable[[Past], tuple[str, str] | None]) -> Rule:
+def garbage_collection(settled: float, explain: Callable[[Past], Cause | None]) -> Rule:
     """Make the rule that a server deletes a shard within `settled` seconds of its move."""
     rule = Rule(
         "Garbage collection", f"A server deletes a shard within {settled:g} s of its move.", "cost"
     )
-    question = "How does it learn that the new owner has the shard, and what does it delete then?"
 
     def keeps_moved_shard(past: Past) -> Violation | None:
         owners = [owner(past, shard) for shard in SHARDS]
         for server in filter(is_server, past.nodes):
-            if text := _describe_leftover(past, server, owners):
-                diagnosis, hint = explain(past) or ("kept", question)
-                return Violation(text, [server], hint, diagnosis)
+            if leftover := _find_leftover(past, server, owners):
+                text, fact = leftover
+                cause = explain(past) or Cause("kept", evidence=cite_last_exchange(past, server))
+                return cause.violation(text, [server], [fact, *cite_last_order(past)])
         return None
 
     _when_settled(rule, settled, keeps_moved_shard)
     return rule
+
+
+def cite_last_exchange(past: Past, server: str) -> list[Evidence]:
+    """Cite what became of a server's last message to another server, if it has sent one."""
+    messages = [message for message in past.sent(server) if is_server(message.receiver)]
+    settled_messages = [message for message in messages if message.delivered or message.dropped]
+    return cite_stall(past, settled_messages[-1])[:2] if settled_messages else []
