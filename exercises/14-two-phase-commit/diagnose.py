@@ -1,14 +1,12 @@
-"""Find the cause of a violation in the trace. A cause is a diagnosis and a hint."""
+"""Find the cause of a violation in the trace."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from labkit.authoring import Envelope, Past, Step, Violation
+from labkit.authoring import Cause, Envelope, Evidence, Past, Step, Violation, cite
 
 COORDINATOR = "coordinator"
-
-Cause = tuple[str, str]
 
 
 def about(name: str, messages: Iterable[Envelope]) -> list[Envelope]:
@@ -35,10 +33,43 @@ def _decision_origin(past: Past, name: str, step: Step, *, commit: bool) -> Step
     return step
 
 
-def _yes_voters(past: Past, name: str, before: Step) -> set[str]:
-    """Return the banks whose yes vote had reached the coordinator by the step `before`."""
+def _yes_votes(past: Past, name: str, before: Step) -> dict[str, Envelope]:
+    """Return each bank's yes vote that had reached the coordinator by the step `before`."""
     votes = about(name, past.received(COORDINATOR, "Vote"))
-    return {vote.sender for vote in votes if vote["yes"] and (vote.delivered or 0) <= before.time}
+    return {
+        vote.sender: vote for vote in votes if vote["yes"] and (vote.delivered or 0) <= before.time
+    }
+
+
+def cite_vote(vote: Envelope) -> Evidence:
+    answer = "yes" if vote["yes"] else "no"
+    return cite(vote, f"{vote.sender} votes {answer} on transaction {vote['transaction']}")
+
+
+def cite_first_vote(past: Past, bank: str, name: str) -> list[Evidence]:
+    """Cite a bank's first vote on a transaction, if it has voted."""
+    return [cite_vote(vote) for vote in about(name, past.sent(bank, "Vote"))[:1]]
+
+
+def cite_doubt(past: Past, bank: str, name: str) -> Evidence:
+    """Cite the step since which a bank has had a transaction in doubt."""
+    text = f"{bank} has transaction {name} in doubt"
+    if isinstance(past.state[bank]["in_doubt"], dict):
+        return past.cite(bank, "in_doubt", text, key=name)
+    return past.cite(bank, "in_doubt", text, element=name)
+
+
+def cite_outcome(past: Past, name: str, step: Step, *, commit: bool) -> list[Evidence]:
+    """Cite a step that commits or aborts a transaction, and where that decision came from."""
+    verb = "commit" if commit else "abort"
+    attribute = "accounts" if commit else "in_doubt"
+    if step.node == COORDINATOR:
+        attribute = ""
+    evidence = [cite(step, f"{step.node} {verb}s transaction {name}", attribute=attribute)]
+    origin = _decision_origin(past, name, step, commit=commit)
+    if origin is not step:
+        evidence.append(cite(origin, f"The decision to {verb} comes from {origin.node}"))
+    return evidence
 
 
 def contradiction(
@@ -50,19 +81,22 @@ def contradiction(
     """
     commit = _decision_origin(past, name, commit, commit=True)
     if commit.node != COORDINATOR:
-        hint = f"Nobody had told {commit.node} to commit. How can it know the other votes?"
-        return "commits-alone", hint
-    if abort is None or len(_yes_voters(past, name, commit)) < len(banks):
+        hint = f"No Decision had told {commit.node} to commit. How can it know the other votes?"
+        return Cause("commits-alone", hint)
+    yes_votes = _yes_votes(past, name, commit)
+    if abort is None or len(yes_votes) < len(banks):
         hint = (
             "The coordinator commits without a yes vote from every bank. What does it base its "
             "decision on?"
         )
-        return "missing-vote", hint
+        votes = [vote for bank in banks for vote in cite_first_vote(past, bank, name)]
+        return Cause("missing-vote", hint, votes)
 
-    acknowledgements = about(name, past.sent(abort.node, "Acknowledged"))
-    if any(message.step is not abort and message.seq < abort.seq for message in acknowledgements):
-        hint = f"{abort.node} had acknowledged it. Was its commit on the disk by then?"
-        return "acknowledged-early", hint
+    for message in about(name, past.sent(abort.node, "Acknowledged")):
+        if message.step is not abort and message.seq < abort.seq:
+            hint = f"{abort.node} had acknowledged it. Was its commit on the disk by then?"
+            text = f"{abort.node} acknowledges transaction {name}"
+            return Cause("acknowledged-early", hint, [cite(message, text)])
 
     abort = _decision_origin(past, name, abort, commit=False)
     if abort.node == COORDINATOR:
@@ -73,12 +107,13 @@ def contradiction(
 def _why_coordinator_aborted(past: Past, commit: Step, abort: Step) -> Cause:
     if abort.seq < commit.seq:
         hint = "The coordinator sent abort, and later commit. When is a transaction decided?"
-        return "abort-not-final", hint
-    if any(commit.seq < boot.seq <= abort.seq for boot in past.boots(COORDINATOR)):
-        hint = "The coordinator has restarted. Was its commit on the disk before it sent it?"
-        return "coordinator-restarted", hint
+        return Cause("abort-not-final", hint)
+    for boot in past.boots(COORDINATOR):
+        if commit.seq < boot.seq <= abort.seq:
+            hint = "The coordinator has restarted. Was its commit on the disk before it sent it?"
+            return Cause("coordinator-restarted", hint, [cite(boot, "The coordinator restarts")])
     hint = "The coordinator sent commit, and later abort. When may it forget a commit?"
-    return "forgets-early", hint
+    return Cause("forgets-early", hint)
 
 
 def _why_bank_aborted(past: Past, name: str, banks: Collection[str], abort: Step) -> Cause:
@@ -87,21 +122,24 @@ def _why_bank_aborted(past: Past, name: str, banks: Collection[str], abort: Step
         hint = (
             f"The abort comes from {bank}, which is not a participant. Which nodes may a bank ask?"
         )
-        return "asks-outsider", hint
+        return Cause("asks-outsider", hint)
     yes_votes = [vote for vote in about(name, past.sent(bank, "Vote")) if vote["yes"]]
+    first_yes = [cite_vote(vote) for vote in yes_votes[:1]]
     if yes_votes and yes_votes[0].seq > abort.seq:
         hint = (
             f"{bank} replied abort, and then voted yes. Does it remember that, even across a crash?"
         )
-        return "yes-after-abort", hint
+        return Cause("yes-after-abort", hint, first_yes)
     if _earlier_decisions(past, name, abort, commit=True):
         hint = f"{bank} had been told to commit, but now replies abort. Who may still ask it?"
-        return "forgets-outcome", hint
+        decision = decisions(past, bank, name, commit=True)[0]
+        text = f"{decision.sender} tells {bank} to commit transaction {name}"
+        return Cause("forgets-outcome", hint, [cite(decision, text)])
     if abort.cause == "boot":
         hint = f"{bank} has restarted. What must be on its disk before it votes?"
-        return "vote-not-durable", hint
-    hint = f"{bank} had voted yes, and had not been told to abort. Why did it abort?"
-    return "aborts-after-yes", hint
+        return Cause("vote-not-durable", hint, first_yes)
+    hint = f"{bank} had voted yes, and no Decision had told it to abort"
+    return Cause("aborts-after-yes", hint, first_yes)
 
 
 def unexplained(
@@ -113,6 +151,14 @@ def unexplained(
     """
     bank = step.node
     amounts = ", ".join(f"{account} {amount:+}" for account, amount in change.items())
+    evidence = [cite(step, f"{bank}'s accounts change: {amounts}", attribute="accounts")]
+    for earlier_step in reversed(past.steps(bank)[:-1]):
+        accounts = earlier_step.after["accounts"]
+        if accounts != earlier_step.before["accounts"] and not earlier_step.interrupted:
+            text = f"{bank}'s accounts become {accounts}"
+            evidence.append(cite(earlier_step, text, attribute="accounts"))
+            break
+
     repeated_names = [name for name in applied if applied[name] == change]
     if repeated_names:
         name = repeated_names[-1]
@@ -124,9 +170,10 @@ def unexplained(
                     "It restarted with the new balances, but still in doubt. Are both updated in a "
                     "single disk write?"
                 )
-                return Violation(text, [bank], hint, "torn-write")
-        hint = "How does it recognize a transaction that it has applied?"
-        return Violation(text, [bank], hint, "applied-twice")
+                fact = f"{bank} restarts with transaction {name} in doubt"
+                evidence.append(cite(boot, fact, attribute="in_doubt"))
+                return Violation(text, [bank], hint, "torn-write", evidence=evidence)
+        return Violation(text, [bank], diagnosis="applied-twice", evidence=evidence)
 
     if step.cause == "boot" and step.before:
         text = f"{bank}'s accounts change across a restart ({amounts})"
@@ -134,22 +181,30 @@ def unexplained(
             "Is a commit on disk before the bank acknowledges it or permanently removes it from "
             "in_doubt?"
         )
-        return Violation(text, [bank], hint, "commit-not-durable")
+        return Violation(text, [bank], hint, "commit-not-durable", evidence=evidence)
 
     text = f"{bank}'s accounts change ({amounts}), and no transaction explains it"
-    hint = "Do they start as a copy of OPENING, and change only on a commit?"
-    return Violation(text, [bank], hint, "unexplained")
+    hint = "They must start as a copy of OPENING" if step.cause == "boot" else ""
+    return Violation(text, [bank], hint, "unexplained", evidence=evidence)
 
 
 def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> Cause:
     """Explain why a bank remains in doubt although it can reach `other`."""
-    if about(name, past.received(bank, "Decision", since=since)):
-        return "ignores-decision", f"{bank} has received a Decision. Why does it not act on it?"
-    if about(name, past.sent(bank, "DecisionRequest", to=other, since=since)):
-        hint = (
-            f"{bank} asks {other}, which sends no Decision. What can it say, even if it never "
-            "voted?"
-        )
-        return "no-answer", hint
-    hint = f"{bank} has not sent {other} a DecisionRequest recently. Does it keep asking?"
-    return "does-not-ask", hint
+    if received := about(name, past.received(bank, "Decision", since=since)):
+        hint = f"{bank} has received a Decision. Why does it not act on it?"
+        text = f"{received[-1].sender} tells {bank} the decision"
+        return Cause("ignores-decision", hint, [cite(received[-1], text)])
+
+    requests = about(name, past.sent(bank, "DecisionRequest"))
+    recent_requests = [
+        request for request in requests if request.receiver == other and request.time >= since
+    ]
+    evidence = [
+        cite(request, f"{bank} asks {request.receiver} for the decision")
+        for request in (recent_requests or requests)[-1:]
+    ]
+    if recent_requests:
+        hint = f"{bank} asks {other}, which sends no Decision. What can it say?"
+        return Cause("no-answer", hint, evidence)
+    hint = f"{bank} has not sent {other} a DecisionRequest since {since:.2f} s"
+    return Cause("does-not-ask", hint, evidence)

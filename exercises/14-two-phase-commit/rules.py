@@ -17,9 +17,20 @@ from functools import partial
 from itertools import combinations
 
 from labkit import Trace
-from labkit.authoring import Call, Envelope, Fields, Past, Rule, Step, Violation
+from labkit.authoring import Call, Envelope, Evidence, Fields, Past, Rule, Step, Violation, cite
 
-from .diagnose import COORDINATOR, about, contradiction, decisions, unexplained, unresolved
+from .diagnose import (
+    COORDINATOR,
+    about,
+    cite_doubt,
+    cite_first_vote,
+    cite_outcome,
+    cite_vote,
+    contradiction,
+    decisions,
+    unexplained,
+    unresolved,
+)
 
 OPENING = {"ann": 500, "bob": 500, "eve": 500}
 REPLY_DEADLINE = 1.0  # seconds in which the coordinator replies, whatever the banks do
@@ -55,11 +66,15 @@ def _check_attribute_types(past: Past, step: Step) -> Violation | None:
     accounts = step.after["accounts"]
     if not isinstance(accounts, dict) or any(type(value) is not int for value in accounts.values()):
         text = f"{bank}'s accounts are {accounts!r}"
-        return Violation(text, [bank], "Start with a copy of OPENING", "accounts")
+        evidence = [cite(step, text, attribute="accounts")]
+        hint = "They must be a dict of integers, like OPENING"
+        return Violation(text, [bank], hint, "accounts", evidence=evidence)
     names_in_doubt = step.after["in_doubt"]
     if not isinstance(names_in_doubt, dict | list):
         text = f"{bank}'s in_doubt is {names_in_doubt!r}"
-        return Violation(text, [bank], "Make it a dict or a list of names", "in_doubt")
+        evidence = [cite(step, text, attribute="in_doubt")]
+        hint = "Make it a dict or a list of names"
+        return Violation(text, [bank], hint, "in_doubt", evidence=evidence)
     return None
 
 
@@ -73,7 +88,7 @@ class Transaction:
     Attributes:
         name: The id that the coordinator gave it.
         changes: What it adds to each account at each bank.
-        seq: The event number of its first Prepare.
+        prepare: Its first Prepare.
         votes: The banks that have voted yes.
         applied: The banks whose accounts include it.
         dropped: The banks that have aborted it.
@@ -82,7 +97,7 @@ class Transaction:
 
     name: str
     changes: Changes
-    seq: int
+    prepare: Envelope
     votes: set[str] = field(default_factory=set)
     applied: set[str] = field(default_factory=set)
     dropped: set[str] = field(default_factory=set)
@@ -134,6 +149,19 @@ atomicity = Rule(
 )
 
 
+def _cite_prepare(prepare: Envelope) -> Evidence:
+    text = (
+        f"{prepare.sender} asks {prepare.receiver} to prepare transaction "
+        f"{prepare['transaction']}, with the changes {prepare['changes']}"
+    )
+    return cite(prepare, text)
+
+
+def _cite_outcome_told(call: Call) -> Evidence:
+    outcome = "committed" if call.reply and call.reply["committed"] else "aborted"
+    return cite(call, f"{call.client} is told that {call.request['changes']} is {outcome}")
+
+
 @atomicity.on_send("Prepare")
 def _record_transaction(past: Past, prepare: Envelope) -> Violation | None:
     name = str(prepare["transaction"])
@@ -144,15 +172,18 @@ def _record_transaction(past: Past, prepare: Envelope) -> Violation | None:
             sender = prepare.sender
             text = f"{sender} asks {prepare.receiver} about changes that no client has requested"
             hint = "A Prepare carries the changes at all banks"
-            return Violation(text, [sender], hint, "unknown-changes")
-        past.memory.transactions[name] = Transaction(name, changes, prepare.seq)
+            evidence = [_cite_prepare(prepare)]
+            return Violation(text, [sender], hint, "unknown-changes", evidence=evidence)
+        past.memory.transactions[name] = Transaction(name, changes, prepare)
     elif known_txn.changes != changes:
         text = f"two different transfers are both named {name}"
-        if past.boots(COORDINATOR)[-1].seq > known_txn.seq:
+        evidence = [_cite_prepare(prepare), _cite_prepare(known_txn.prepare)]
+        last_boot = past.boots(COORDINATOR)[-1]
+        if last_boot.seq > known_txn.prepare.seq:
             hint = "It has restarted. How does it know which names it has used?"
-            return Violation(text, [COORDINATOR], hint, "name-reused")
-        hint = "How does the coordinator choose a new name?"
-        return Violation(text, [COORDINATOR], hint, "same-name")
+            evidence.append(cite(last_boot, "The coordinator restarts"))
+            return Violation(text, [COORDINATOR], hint, "name-reused", evidence=evidence)
+        return Violation(text, [COORDINATOR], diagnosis="same-name", evidence=evidence)
     return None
 
 
@@ -279,25 +310,38 @@ def _check_decision(past: Past, step: Step, txn: Transaction, *, commit: bool) -
     missing_voters = [bank for bank in txn.changes if bank not in txn.votes]
     if commit and missing_voters:
         text += f", although {missing_voters[0]} has not voted yes"
-        diagnosis, hint = contradiction(past, txn.name, txn.changes, commit=step, abort=None)
-        return Violation(text, [step.node, missing_voters[0]], hint, diagnosis)
+        cause = contradiction(past, txn.name, txn.changes, commit=step, abort=None)
+        evidence = cite_outcome(past, txn.name, step, commit=True)
+        nodes = [step.node, missing_voters[0]]
+        return cause.violation(text, nodes, evidence)
 
     if opposite_step := txn.outcomes.get(not commit):
         opposite_outcome = "aborted" if commit else "committed"
         text += (
             f", although {opposite_step.node} {opposite_outcome} it at {opposite_step.time:.3f} s"
         )
-        diagnosis, hint = contradiction(
+        cause = contradiction(
             past, txn.name, txn.changes, commit=txn.outcomes[True], abort=txn.outcomes[False]
         )
-        return Violation(text, [step.node, opposite_step.node], hint, diagnosis)
+        evidence = [
+            *cite_outcome(past, txn.name, step, commit=commit),
+            *cite_outcome(past, txn.name, opposite_step, commit=not commit),
+            *cause.evidence,
+        ]
+        nodes = [step.node, opposite_step.node]
+        return Violation(text, nodes, cause.hint, cause.diagnosis, evidence=evidence)
 
-    if is_first_commit:
-        attempts = past.memory.attempts(txn.changes)
-        if any(other is not txn and True in other.outcomes for other in attempts):
+    if not is_first_commit:
+        return None
+    for other in past.memory.attempts(txn.changes):
+        if other is not txn and True in other.outcomes:
             text += ", and the same transfer is already committed under another name"
-            hint = "When may the coordinator retry a transfer?"
-            return Violation(text, [step.node], hint, "committed-twice")
+            evidence = [
+                *cite_outcome(past, txn.name, step, commit=True),
+                _cite_prepare(txn.prepare),
+                *cite_outcome(past, other.name, other.outcomes[True], commit=True),
+            ]
+            return Violation(text, [step.node], diagnosis="committed-twice", evidence=evidence)
     return None
 
 
@@ -314,11 +358,15 @@ def _check_unilateral_abort(past: Past, step: Step, txn: Transaction) -> Violati
         f"{bank} has voted yes on transaction {txn.name}, and has neither applied it nor kept it "
         "in doubt"
     )
+    evidence = [
+        *cite_outcome(past, txn.name, step, commit=False),
+        *cite_first_vote(past, bank, txn.name),
+    ]
     if step.cause == "boot":
         hint = "It has restarted. What must be on its disk before it votes?"
-        return Violation(text, [bank], hint, "vote-not-durable")
-    hint = "Nobody has told it to abort. May it abort unilaterally?"
-    return Violation(text, [bank], hint, "aborts-alone")
+        return Violation(text, [bank], hint, "vote-not-durable", evidence=evidence)
+    hint = "Nobody has told it to abort"
+    return Violation(text, [bank], hint, "aborts-alone", evidence=evidence)
 
 
 @atomicity.on_reply("Transfer")
@@ -326,14 +374,16 @@ def _check_reported_outcome(past: Past, call: Call) -> Violation | None:
     assert call.reply is not None and call.answer is not None and call.answer.step is not None
     if call.reply["$"] != "Outcome":
         text = f"the reply to {call.client}'s Transfer is not an Outcome"
-        return Violation(text, [COORDINATOR], diagnosis="wrong-reply")
+        evidence = [cite(call, f"{call.client}'s Transfer gets {call.reply['$']}")]
+        return Violation(text, [COORDINATOR], diagnosis="wrong-reply", evidence=evidence)
 
     attempts = past.memory.attempts(call.request["changes"])
     if not call.reply["committed"]:
         return _check_decisions(past, call.answer.step, attempts, commit=False)
     if not attempts:
         text = f"{call.client} is told that the transfer is committed, although no bank was asked"
-        return Violation(text, [COORDINATOR], "Who must agree before a commit?", "no-prepare")
+        evidence = [_cite_outcome_told(call)]
+        return Violation(text, [COORDINATOR], diagnosis="no-prepare", evidence=evidence)
     return _check_decision(past, call.answer.step, attempts[-1], commit=True)
 
 
@@ -363,7 +413,8 @@ def _check_balances(past: Past, step: Step) -> Violation | None:
     for account, balance in step.after["accounts"].items():
         if balance < 0:
             text = f"{account} has {balance} at {bank}"
-            return Violation(text, [bank], "When is the balance checked?", "negative")
+            evidence = [cite(step, text, attribute="accounts", key=account)]
+            return Violation(text, [bank], diagnosis="negative", evidence=evidence)
         amounts = {
             name: past.memory.get((bank, name), {}).get(account, 0) for name in names_in_doubt
         }
@@ -387,13 +438,15 @@ def _describe_overdraft(past: Past, step: Step, account: str, debits: dict[str, 
         f"{amount} for transaction {name}" for name, amount in debits.items()
     )
     text = f"{account} has {balance} at {bank}, which has promised to withdraw {promised_text}"
+    evidence = [cite_doubt(past, bank, name) for name in reversed(debits)]
+    evidence.append(past.cite(bank, "accounts", f"{account} has {balance} at {bank}", key=account))
     if len(debits) == 1:
-        return Violation(text, [bank], "When is the balance checked?", "not-covered")
+        return Violation(text, [bank], diagnosis="not-covered", evidence=evidence)
     if debits.keys() & in_doubt(past.boots(bank)[-1].after):
         hint = "It restarted in the meantime. Do its locks survive that?"
-        return Violation(text, [bank], hint, "locks-lost")
+        return Violation(text, [bank], hint, "locks-lost", evidence=evidence)
     hint = "All of these may commit. What reserves the money?"
-    return Violation(text, [bank], hint, "promised-twice")
+    return Violation(text, [bank], hint, "promised-twice", evidence=evidence)
 
 
 # --- liveness and cost
@@ -416,10 +469,29 @@ def _expect_reply(past: Past, step: Step) -> None:
             f"{client}'s transfer, which arrived at {step.time:.3f} s, has no reply after "
             f"{REPLY_DEADLINE:g} s"
         )
-        hint = "A vote may never arrive. How long does the coordinator wait?"
-        return Violation(text, [COORDINATOR], hint, "no-reply")
+        evidence = [cite(step, f"The coordinator receives {client}'s Transfer")]
+        unanswered_prepares = _unanswered_prepares(past, step)
+        hint = ""
+        if unanswered_prepares:
+            prepare = unanswered_prepares[0]
+            evidence.append(cite(prepare, f"No vote arrives for the Prepare to {prepare.receiver}"))
+            hint = "A vote has not arrived, and may never. How long does the coordinator wait?"
+        return Violation(text, [COORDINATOR], hint, "no-reply", evidence=evidence)
 
     past.after(REPLY_DEADLINE + 0.05, check_replied)
+
+
+def _unanswered_prepares(past: Past, arrival: Step) -> list[Envelope]:
+    """Return the Prepares for the Transfer of a step whose receivers' votes have not arrived."""
+    assert arrival.message is not None
+    votes = past.received(COORDINATOR, "Vote", since=arrival.time)
+    voted = {(vote.sender, str(vote["transaction"])) for vote in votes}
+    return [
+        prepare
+        for prepare in past.sent(COORDINATOR, "Prepare", since=arrival.time)
+        if prepare["changes"] == arrival.message["changes"]
+        and (prepare.receiver, str(prepare["transaction"])) not in voted
+    ]
 
 
 def _changes_of(past: Past, name: str) -> Changes:
@@ -464,7 +536,8 @@ def _expect_resolution(past: Past, step: Step) -> Violation | None:
         ):
             text = f"{bank} lists transaction {name} in in_doubt without a new Prepare for it"
             hint = "A bank is in doubt only from its yes vote until it learns the decision"
-            return Violation(text, [bank], hint, "false-doubt")
+            evidence = [cite_doubt(past, bank, name), *cite_first_vote(past, bank, name)]
+            return Violation(text, [bank], hint, "false-doubt", evidence=evidence)
         past.memory[bank, name] = past.now
         past.when_stable(RESOLVE_DEADLINE, partial(_check_resolved, past, bank, name, past.now))
     return None
@@ -483,10 +556,9 @@ def _check_resolved(past: Past, bank: str, name: str, since: float) -> Violation
                 f"{bank} is still in doubt about transaction {name}, although it has been able to "
                 f"reach {other}, which can resolve it, for {RESOLVE_DEADLINE:g} s"
             )
-            diagnosis, hint = unresolved(
-                past, bank, other, name, since=past.now - RESOLVE_DEADLINE / 2
-            )
-            return Violation(text, [bank, other], hint, diagnosis)
+            cause = unresolved(past, bank, other, name, since=past.now - RESOLVE_DEADLINE / 2)
+            evidence = [cite_doubt(past, bank, name)]
+            return cause.violation(text, [bank, other], evidence)
 
     # The bank is legitimately blocked for now, so check again later.
     past.when_stable(RESOLVE_DEADLINE, partial(_check_resolved, past, bank, name, since))
@@ -542,9 +614,11 @@ def _check_needless_abort(past: Past, call: Call) -> Violation | None:
     changes = call.request["changes"]
     for vote in past.received(COORDINATOR, "Vote", since=call.time):
         if not vote["yes"] and _changes_of(past, str(vote["transaction"])) == changes:
-            return Violation(text, [vote.sender], f"{vote.sender} voted no. Why?", "voted-no")
-    hint = "No bank voted no. Did the coordinator ask for their votes and wait for them?"
-    return Violation(text, [COORDINATOR], hint, "no-veto")
+            evidence = [cite_vote(vote), _cite_outcome_told(call)]
+            hint = f"{vote.sender} voted no"
+            return Violation(text, [vote.sender], hint, "voted-no", evidence=evidence)
+    evidence = [_cite_outcome_told(call)]
+    return Violation(text, [COORDINATOR], "No bank voted no", "no-veto", evidence=evidence)
 
 
 forgetting = Rule(
@@ -560,8 +634,12 @@ def _check_disk_size(past: Past) -> Violation | None:
     if size <= MAX_IDLE_DISK_BYTES:
         return None
     text = f"after {len(past.calls)} transfers, the coordinator's disk still holds {size:,} bytes"
-    hint = "Can anyone still ask about a decision that all banks have acknowledged?"
-    return Violation(text, [COORDINATOR], hint, "too-large")
+    writes = [step for step in past.steps(COORDINATOR) if step.written]
+    evidence = [
+        cite(step, f"The coordinator writes {', '.join(map(repr, step.written))} to its disk")
+        for step in writes[-2:]
+    ]
+    return Violation(text, [COORDINATOR], diagnosis="too-large", evidence=evidence)
 
 
 def _per_commit(past: Past, count: int) -> float:
