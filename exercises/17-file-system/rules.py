@@ -13,10 +13,17 @@ from typing import Any, Literal
 from labkit import Trace
 from labkit.authoring import (
     Call,
+    Cause,
     Envelope,
+    Evidence,
     Past,
     Rule,
     Violation,
+    cite,
+    cite_stall,
+    cite_traffic,
+    describe_call,
+    describe_value,
     disk_limit,
     encoded_size,
     id_list,
@@ -45,7 +52,6 @@ REUSED_HINT = (
     "The master gave two pieces the same chunk number. Does it remember every number that it has "
     "used?"
 )
-METADATA_HINT = "The master should store only the chunk locations. Does their data pass through it?"
 
 
 def is_server(node: str) -> bool:
@@ -79,6 +85,7 @@ class Piece:
         name: How findings refer to it.
         chunk: Its chunk number, as a string like all keys in a trace.
         text: Its content.
+        store: The acknowledged request.
         stored: When it was acknowledged.
         since: When it last had to be fully replicated.
         copies: How many replicas it had to have then.
@@ -87,6 +94,7 @@ class Piece:
     name: str
     chunk: str
     text: str
+    store: Call
     stored: float
     since: float
     copies: int
@@ -172,6 +180,7 @@ class Ledger:
             name=f"piece {piece_number} of {file!r}",
             chunk=str(store.request["chunk"]),
             text=store.request["text"],
+            store=store,
             stored=past.now,
             since=store.time,
             copies=max(1, min(COPIES, len(known_servers))),
@@ -244,6 +253,46 @@ def _chain(store: Call) -> list[str]:
     return [store.node, *store.request["others"]]
 
 
+def _cite_call(call: Call) -> Evidence:
+    return cite(call, describe_call(call))
+
+
+def _cite_replica(past: Past, server: str, chunk: str) -> Evidence:
+    """Cite the step since which a server has had a chunk with its present text, or lacked it."""
+    text = f"{server} lacks chunk {chunk}"
+    if chunk in chunks_of(past, server):
+        text = f"{server} has chunk {chunk}: {describe_value(chunks_of(past, server)[chunk])}"
+    return past.cite(server, "chunks", text, key=chunk)
+
+
+def _cite_placement(past: Past, store: Call) -> list[Evidence]:
+    """Cite the Place on whose reply a client sent a Store."""
+    earlier_calls = [call for call in past.calls if call.client == store.client]
+    lookups = [call for call in earlier_calls if call.kind == "Place" and call.seq < store.seq]
+    return [_cite_call(lookup) for lookup in lookups[-1:]]
+
+
+def _cite_last_orders(past: Past, chunk: str) -> list[Evidence]:
+    """Cite what became of the master's last message to a server that mentions a chunk."""
+    if not chunk.isdigit():
+        return []
+    orders = [
+        message
+        for message in past.sent(MASTER)
+        if message.receiver in past.nodes and message.contains(int(chunk))
+    ]
+    return cite_stall(past, orders[-1])[:2] if orders else []
+
+
+def _why_reused(past: Past, piece: Piece) -> Cause | None:
+    """Detect that a client was told to store another text under a piece's chunk number."""
+    for store in _store_calls(past):
+        if str(store.request["chunk"]) == piece.chunk and store.request["text"] != piece.text:
+            evidence = _cite_placement(past, store) + _cite_placement(past, piece.store)
+            return Cause("number-reused", REUSED_HINT, evidence)
+    return None
+
+
 @integrity.on_reply("Fetch")
 def _check_text(past: Past, call: Call) -> Violation | None:
     piece = past.memory.piece(call)
@@ -261,12 +310,18 @@ def _check_text(past: Past, call: Call) -> Violation | None:
     chunks_with_text = [
         request["chunk"] for request in requests if request["text"] == returned_text
     ]
-    if call.request["chunk"] in chunks_with_text and piece.chunk == str(call.request["chunk"]):
-        return Violation(text, [call.node, MASTER], REUSED_HINT, "number-reused")
+    evidence = [
+        _cite_call(call),
+        _cite_replica(past, call.node, str(call.request["chunk"])),
+        _cite_call(piece.store),
+    ]
+    is_overwritten = call.request["chunk"] in chunks_with_text
+    is_own_chunk = piece.chunk == str(call.request["chunk"])
+    if is_overwritten and is_own_chunk and (cause := _why_reused(past, piece)):
+        return cause.violation(text, [call.node, MASTER], evidence)
     if not chunks_with_text and call.node in corrupted(past):
-        return Violation(text, [call.node], CHECKSUM_HINT, "corrupt")
-    hint = "Is this the right chunk, and where did the server get its text?"
-    return Violation(text, [call.node], hint, "wrong-text")
+        return Violation(text, [call.node], CHECKSUM_HINT, "corrupt", evidence=evidence)
+    return Violation(text, [call.node], diagnosis="wrong-text", evidence=evidence)
 
 
 @replication.on_reply("Store")
@@ -286,13 +341,12 @@ def _check_acknowledgement(past: Past, call: Call) -> Violation | None:
         f"{id_list(holders) or 'no server'}"
     )
     if len(chain) < piece.copies:
-        hint = (
-            f"The master named only {id_list(sorted(chain))}. "
-            f"Does it know about all servers, and does it choose {COPIES}?"
-        )
-        return Violation(text, [call.node, MASTER], hint, "short-chain")
-    hint = "Does each server wait for the next one, and keep the chunk?"
-    return Violation(text, sorted(chain), hint, "not-stored")
+        hint = f"The master named only {id_list(sorted(chain))}"
+        evidence = [*_cite_placement(past, call), _cite_call(call)]
+        return Violation(text, [call.node, MASTER], hint, "short-chain", evidence=evidence)
+    evidence = [_cite_call(call)]
+    evidence += [_cite_replica(past, node, piece.chunk) for node in past.nodes if node in chain]
+    return Violation(text, sorted(chain), diagnosis="not-stored", evidence=evidence)
 
 
 @replication.on_end
@@ -316,12 +370,19 @@ def _check_audit(past: Past) -> Violation | None:
                 f"with the master down, {returned_count} of the servers returned {piece.name}, but "
                 f"{required_count} must have it"
             )
-            hint = (
-                "Does each server keep the text on its own disk, and serve it without another "
-                "node's help?"
-            )
-            return Violation(text, servers, hint, "audit")
+            evidence = [*_cite_failed_fetch(past, piece, fetches), _cite_call(piece.store)]
+            return Violation(text, servers, diagnosis="audit", evidence=evidence)
     return None
+
+
+def _cite_failed_fetch(past: Past, piece: Piece, fetches: list[Call]) -> list[Evidence]:
+    """Cite a Fetch that failed, if possible at a server that shows the chunk or was given it."""
+    failures = [call for call in fetches if not succeeded(call)]
+    at_holders = [call for call in failures if piece.chunk in chunks_of(past, call.node)]
+    in_chain = [call for call in failures if call.node in _chain(piece.store)]
+    for call in at_holders + in_chain + failures:
+        return [*cite_stall(past, call)[:2], _cite_replica(past, call.node, piece.chunk)]
+    return []
 
 
 def _was_up_during(past: Past, call: Call) -> bool:
@@ -335,15 +396,15 @@ def _was_up_during(past: Past, call: Call) -> bool:
     return not any(boot_time < time <= (call.ended or past.now) for time in crash_times)
 
 
-def _why_missing(past: Past, piece: Piece) -> tuple[str, str] | None:
-    """Return the hint and diagnosis for a piece that lacks replicas, if the trace shows why."""
-    for store in _store_calls(past):
-        if str(store.request["chunk"]) == piece.chunk and store.request["text"] != piece.text:
-            return REUSED_HINT, "number-reused"
+def _why_missing(past: Past, piece: Piece) -> Cause | None:
+    """Explain why a piece lacks replicas, if the trace shows why."""
+    if cause := _why_reused(past, piece):
+        return cause
     for server in running_servers(past):
         has_wrong_text = chunks_of(past, server).get(piece.chunk, piece.text) != piece.text
         if has_wrong_text and server in corrupted(past):
-            return f"{server} has the wrong text. {CHECKSUM_HINT}", "corrupt"
+            hint = f"{server} has the wrong text. {CHECKSUM_HINT}"
+            return Cause("corrupt", hint, [_cite_replica(past, server, piece.chunk)])
     if piece.holders(past):
         return None
 
@@ -351,13 +412,15 @@ def _why_missing(past: Past, piece: Piece) -> tuple[str, str] | None:
         had_chunk = piece.chunk in (step.before["chunks"] or ())
         if not had_chunk or piece.chunk in (step.after["chunks"] or ()):
             continue
+        text = f"{step.node} loses chunk {piece.chunk}"
+        evidence = [cite(step, text, attribute="chunks", key=piece.chunk)]
         if step.cause == "boot" and step.node not in corrupted(past, step.time):
             hint = f"{step.node} no longer had it after a restart. Is it read back from the disk?"
-            return hint, "not-durable"
-        if step.message is not None:
-            kind = step.message.kind
-            hint = f"{step.node} deleted it on receiving {kind}. Why was that message sent?"
-            return hint, "deleted"
+            return Cause("not-durable", hint, evidence)
+        if message := step.message:
+            hint = f"{step.node} deleted it on receiving {message.kind}. Why was that message sent?"
+            evidence.append(cite(message, f"{message.sender} sends {step.node} {message.kind}"))
+            return Cause("deleted", hint, evidence)
     return None
 
 
@@ -381,26 +444,29 @@ def _check_retry(past: Past, call: Call) -> Violation | None:
         return None
     holders = piece.holders(past)
     text += f"read {piece.name}, which is on {id_list(holders) or 'no server'}"
-    question = "Does the master name a server that has it, and does that server reply?"
-    hint, diagnosis = _why_missing(past, piece) or (question, "read")
-    return Violation(text, [MASTER, *holders], hint, diagnosis)
+    earlier_calls = _earlier_calls(past, call)
+    evidence = [_cite_call(earlier) for earlier in reversed(earlier_calls[-2:])]
+    cause = _why_missing(past, piece) or Cause("read", evidence=evidence)
+    return cause.violation(text, [MASTER, *holders], [_cite_call(piece.store)])
+
+
+def _earlier_calls(past: Past, call: Call) -> list[Call]:
+    return [other for other in past.calls if other.client == call.client and other is not call]
 
 
 def _describe_stuck_write(past: Past, call: Call, text: str) -> Violation:
     """Diagnose a Place or a Remove from the client's previous request."""
-    earlier_calls = [
-        other for other in past.calls if other.client == call.client and other is not call
-    ]
-    previous_call = earlier_calls[-1]
+    previous_call = _earlier_calls(past, call)[-1]
+    evidence = cite_stall(past, previous_call)
     if previous_call.kind != "Store":
-        hint = f"Does the master's reply to {previous_call.kind} contain what a client needs?"
-        return Violation(text, [MASTER], hint, "master")
+        return Violation(text, [MASTER], diagnosis="master", evidence=evidence)
     if down_servers := sorted(set(_chain(previous_call)) - set(running_servers(past))):
         hint = f"The master named {down_servers[0]}, which is down"
-        return Violation(text, [MASTER, *down_servers], hint, "names-dead-server")
-    return Violation(
-        text, [previous_call.node], "Does every server in the chain reply in time?", "chain"
-    )
+        evidence = _cite_placement(past, previous_call) + evidence
+        return Violation(
+            text, [MASTER, *down_servers], hint, "names-dead-server", evidence=evidence
+        )
+    return Violation(text, [previous_call.node], diagnosis="chain", evidence=evidence)
 
 
 @repair.on_stable(REPAIR_DEADLINE)
@@ -413,9 +479,10 @@ def _check_missing_replicas(past: Past) -> Violation | None:
                 f"after {past.stable_for:.1f} s without a fault, {piece.name} is on "
                 f"{id_list(holders) or 'no server'}"
             )
-            question = "Who notices that a replica is missing, and who retries if copying fails?"
-            hint, diagnosis = _why_missing(past, piece) or (question, "too-few")
-            return Violation(text, [MASTER, *holders], hint, diagnosis)
+            evidence = [_cite_replica(past, server, piece.chunk) for server in holders]
+            evidence += _cite_last_orders(past, piece.chunk)
+            cause = _why_missing(past, piece) or Cause("too-few", evidence=evidence)
+            return cause.violation(text, [MASTER, *holders], [_cite_call(piece.store)])
     return None
 
 
@@ -428,11 +495,9 @@ def _check_garbage(past: Past) -> Violation | None:
         holders = piece.holders(past)
         if len(holders) > COPIES:
             text = f"{piece.name} is on {len(holders)} servers: {id_list(holders)}"
-            hint = (
-                "What happens when a server returns after its chunks have been copied to other "
-                "servers?"
-            )
-            return Violation(text, holders, hint, "too-many")
+            evidence = [_cite_replica(past, server, piece.chunk) for server in holders]
+            evidence.sort(key=lambda fact: fact.seq, reverse=True)
+            return Violation(text, holders, diagnosis="too-many", evidence=evidence)
     for server in running_servers(past):
         if finding := _check_obsolete_chunks(past, server) or _check_disk_size(past, server):
             return finding
@@ -447,11 +512,14 @@ def _check_obsolete_chunks(past: Past, server: str) -> Violation | None:
                 f"{server} still has chunk {chunk}, which has not been needed since "
                 f"{obsolete_since:.2f} s"
             )
-            hint = (
-                "A file may be removed, or a piece reassigned, while a server is down. Who tells "
-                "the server?"
-            )
-            return Violation(text, [server], hint, "obsolete")
+            evidence = [_cite_replica(past, server, chunk)]
+            evidence += [
+                _cite_call(call)
+                for call in past.calls
+                if call.ended == obsolete_since and call.node == MASTER
+            ]
+            evidence += _cite_last_orders(past, chunk)
+            return Violation(text, [server], diagnosis="obsolete", evidence=evidence)
     return None
 
 
@@ -468,15 +536,25 @@ def _check_disk_size(past: Past, server: str) -> Violation | None:
     if size <= 1.5 * needed_bytes + damaged_bytes + overhead:
         return None
     text = f"{server}'s disk holds {size:,} bytes, although its chunks total only {needed_bytes:,}"
-    return Violation(
-        text, [server], "Is a deleted chunk also removed from the disk?", "left-on-disk"
-    )
+    deletions = [
+        step
+        for step in past.steps(server)
+        if "chunks" in step.changed and _count(step.after["chunks"]) < _count(step.before["chunks"])
+    ]
+    evidence = [past.cite(server, "chunks", f"{server} has {len(chunks)} chunks")]
+    for step in deletions[-1:]:
+        effect = f"writes {id_list(list(step.written))}" if step.written else "writes nothing"
+        evidence.append(cite(step, f"{server} drops a chunk, and {effect} to its disk"))
+    return Violation(text, [server], diagnosis="left-on-disk", evidence=evidence)
+
+
+def _count(chunks: Any) -> int:
+    return len(chunks) if isinstance(chunks, dict) else 0
 
 
 master_disk = disk_limit(
     lambda past: MASTER_DISK_BYTES + MASTER_DISK_BYTES_PER_REQUEST * len(past.calls),
     lambda node: node == MASTER,
-    hint=METADATA_HINT,
     statement=(
         f"The master's disk holds at most {MASTER_DISK_BYTES:,} bytes, plus "
         f"{MASTER_DISK_BYTES_PER_REQUEST} per client request."
@@ -486,7 +564,6 @@ master_traffic = traffic_limit(
     # The extra half second allows for a burst of messages at boot.
     lambda past: round(MASTER_BYTES_PER_SECOND * (past.now + 0.5)),
     lambda node: node == MASTER,
-    hint=METADATA_HINT,
     statement=(
         f"On average, the master sends and receives at most {MASTER_BYTES_PER_SECOND:,} bytes per "
         "second."
@@ -525,8 +602,13 @@ def _check_bytes_sent(past: Past, message: Envelope) -> Violation | None:
         f"{server} has sent other servers {sent_bytes:,} bytes, far more than the pieces that it "
         "stores"
     )
-    hint = "Does it send a piece to several servers, or more than once?"
-    return Violation(text, [server], hint, "sent-twice")
+    to_servers = [
+        sent
+        for sent in past.sent(server)
+        if is_server(sent.receiver) and sent.receiver in past.nodes
+    ]
+    evidence = cite_traffic(to_servers, by_size=True)
+    return Violation(text, [server], diagnosis="sent-twice", evidence=evidence)
 
 
 @balance.on_end
@@ -543,7 +625,9 @@ def _check_balance(past: Past) -> Violation | None:
         f"{chunk_counts[emptiest]}"
     )
     hint = "Prefer the servers that have the fewest chunks"
-    return Violation(text, [fullest, emptiest], hint, "unbalanced")
+    stores = [store for store in _store_calls(past) if fullest in _chain(store)]
+    evidence = [fact for store in stores[-2:] for fact in _cite_placement(past, store)]
+    return Violation(text, [fullest, emptiest], hint, "unbalanced", evidence=evidence)
 
 
 def time_to_heal(trace: Trace) -> float:
