@@ -3,16 +3,25 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from itertools import combinations
 from typing import Any
 
-from labkit.authoring import Call, Envelope, Past, id_list
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Past,
+    Violation,
+    cite,
+    describe_call,
+    id_list,
+)
 
 SERVERS = ("n1", "n2", "n3")
 MAJORITY = 2
 GIVE_UP_TIME = 3.0  # a client that is silent for this many seconds has stopped retrying
-
-Cause = tuple[str, str, str] | None  # a diagnosis, what happened, and a hint
 
 
 def _is_older(version: Any, other: Any) -> bool:
@@ -77,11 +86,39 @@ def _version(past: Past, call: Call) -> Any:
     return None
 
 
-def why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
-    """Return the diagnosis and hint for a missing reply from a client that reaches a majority."""
+def _cite_call(call: Call) -> Evidence:
+    return cite(call, describe_call(call))
+
+
+def _cite_message(message: Envelope) -> Evidence:
+    """Cite an Update or a Copy."""
+    text = (
+        f"{message.sender} sends {message.receiver} {message['value']!r} with version "
+        f"{message['version']} in its {message.kind}"
+    )
+    return cite(message, text)
+
+
+def cite_copies(past: Past, call: Call) -> list[Evidence]:
+    """Cite the first Copy from each server that reached a client while it worked on a call."""
+    first_copies: dict[str, Envelope] = {}
+    for copy in _copies(past, call):
+        first_copies.setdefault(copy.sender, copy)
+    return [_cite_message(copy) for copy in first_copies.values()]
+
+
+def _cite_version(past: Past, write: Call) -> list[Evidence]:
+    """Cite the step in which a client gave a write its version."""
+    updates = _about_key(write, past.sent(write.node, "Update", since=write.time))
+    return [_cite_message(update) for update in updates if update["value"] == _value(write)][:1]
+
+
+def why_unanswered(past: Past, call: Call) -> Cause | None:
+    """Explain a missing reply from a client that reaches a majority."""
     client = call.node
     if not past.sent(client, since=call.time):
-        return "not-sent", f"{client} has not sent any message since then. What is it waiting for?"
+        hint = f"{client} has not sent any message since then. What is it waiting for?"
+        return Cause("not-sent", hint)
 
     sent = _sent_for(past, call)
     others = [other for other in past.calls if other is not call and other.node == client]
@@ -90,31 +127,31 @@ def why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
         return None  # the messages may belong to another call
 
     phase = sent[-1].kind
-    responders = {
-        copy.sender
+    responses = {
+        copy.sender: copy
         for copy in _copies(past, call)
         if copy.cause and copy.cause.kind == phase and _is_fresh(copy, call)
     }
-    if len(responders) >= MAJORITY:
-        fact = f"{id_list(sorted(responders))} have replied to its {phase}"
+    if len(responses) >= MAJORITY:
+        fact = f"{id_list(sorted(responses))} have replied to its {phase}"
+        evidence = [_cite_message(copy) for copy in responses.values()]
         for server in SERVERS:
-            if server not in responders and not past.connected(client, server):
+            if server not in responses and not past.connected(client, server):
                 hint = f"{fact}. Is it waiting for {server}, which it may never reach again?"
-                return "waits-for-all", hint
-        hint = f"{fact}. Did the replies arrive after the timeout, or does it fail to count them?"
-        return "answers-ignored", hint
+                return Cause("waits-for-all", hint, evidence)
+        return Cause("answers-ignored", fact, evidence)
 
     if past.now > sent[-1].time + GIVE_UP_TIME:
         hint = (
             f"{client} last sent its {phase} at {sent[-1].time:.3f} s, and has not heard back "
             "from a majority. Keep retrying, at least every 2 s"
         )
-        return "no-retry", hint
+        return Cause("no-retry", hint, [cite(sent[-1], f"{client} sends its last {phase}")])
     return None
 
 
-def why_wrong(past: Past, read: Call) -> Cause:
-    """Explain why the reply to this call is not linearizable."""
+def why_wrong(past: Past, read: Call) -> Violation | None:
+    """Explain why the reply to this call is not linearizable, if the versions show it."""
     if read.kind != "Read" or read.answer is None:
         return None
     end = read.answer.seq
@@ -124,7 +161,7 @@ def why_wrong(past: Past, read: Call) -> Cause:
             f"{read.node} returned {_value(read)!r} to {read.client} without contacting any server"
         )
         hint = "Other clients write too. Only a majority of the servers knows the current value"
-        return "answered-locally", text, hint
+        return Violation(text, (), hint, "answered-locally", evidence=[_cite_call(read)])
 
     # The calls on this key whose versions are known, newest first.
     versioned_calls = []
@@ -133,10 +170,14 @@ def why_wrong(past: Past, read: Call) -> Cause:
             version = _version(past, call)
             if version is not None:
                 versioned_calls.append((call, version))
-    return _find_stale_read(past, versioned_calls) or _find_bad_versions(past, versioned_calls)
+    if finding := _find_stale_read(past, versioned_calls):
+        return finding
+    if finding := _find_bad_versions(past, versioned_calls):
+        return replace(finding, evidence=[*finding.evidence, _cite_call(read)])
+    return None
 
 
-def _find_stale_read(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Cause:
+def _find_stale_read(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Violation | None:
     """Explain the newest read that returned an older version than a call that preceded it."""
     for read, read_version in versioned_calls:
         if read.kind != "Read" or not read.reply:
@@ -144,11 +185,17 @@ def _find_stale_read(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Cau
         for earlier_call, version in versioned_calls:
             differs = _value(earlier_call) != _value(read)
             if _precedes(earlier_call, read) and differs and _is_older(read_version, version):
-                return _why_stale(past, earlier_call, version, read)
+                past_action = "read" if earlier_call.kind == "Read" else "wrote"
+                text = (
+                    f"{earlier_call.client} {past_action} {_value(earlier_call)!r}, but "
+                    f"{read.client} later read the older value {_value(read)!r}"
+                )
+                cause = _why_stale(past, earlier_call, version, read)
+                return cause.violation(text, (), [_cite_call(read), _cite_call(earlier_call)])
     return None
 
 
-def _find_bad_versions(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Cause:
+def _find_bad_versions(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Violation | None:
     """Explain the newest write whose version is not unique, or is lower than an earlier write's."""
     writes = [(call, version) for call, version in versioned_calls if call.kind == "Write"]
     for (new_write, new_version), (old_write, old_version) in combinations(writes, 2):
@@ -156,73 +203,71 @@ def _find_bad_versions(past: Past, versioned_calls: list[tuple[Call, Any]]) -> C
             continue
         is_same = new_version == old_version
         if _precedes(old_write, new_write) and (is_same or _is_older(new_version, old_version)):
-            return _why_version_too_low(old_write, old_version, new_write, new_version)
-        if is_same:
-            return _why_same_version(past, old_write, new_write, new_version)
+            text = (
+                f"{_value(old_write)!r} had been written with version {old_version}. Then "
+                f"{new_write.node} gave {_value(new_write)!r} version {new_version}"
+            )
+            cause = _why_version_too_low(past, new_write, new_version)
+        elif is_same:
+            text = (
+                f"{_value(old_write)!r} and {_value(new_write)!r} have the same version, "
+                f"{new_version}, so servers disagree on which is newer"
+            )
+            cause = _why_same_version(past, old_write, new_write)
+        else:
+            continue
+        evidence = _cite_version(past, new_write) + _cite_version(past, old_write)
+        return cause.violation(text, (), evidence)
     return None
 
 
-def _why_version_too_low(
-    old_write: Call, old_version: Any, new_write: Call, new_version: Any
-) -> Cause:
-    text = (
-        f"{_value(old_write)!r} had been written with version {old_version}. Then {new_write.node} "
-        f"gave {_value(new_write)!r} version {new_version}"
-    )
+def _why_version_too_low(past: Past, write: Call, version: Any) -> Cause:
     hint = "A write needs a version higher than any that a majority reports"
-    if isinstance(new_version, list) and any(isinstance(part, float) for part in new_version):
+    evidence = cite_copies(past, write)[:MAJORITY]
+    if isinstance(version, list) and any(isinstance(part, float) for part in version):
         hint += ". Does this version come from a clock? Clocks disagree"
-        return "clock-version", text, hint
-    return "version-too-low", text, hint
+        return Cause("clock-version", hint, evidence)
+    return Cause("version-too-low", hint, evidence)
 
 
-def _why_same_version(past: Past, old_write: Call, new_write: Call, version: Any) -> Cause:
-    text = (
-        f"{_value(old_write)!r} and {_value(new_write)!r} have the same version, {version}, so "
-        "servers disagree on which is newer"
-    )
-    if old_write.node != new_write.node:
+def _why_same_version(past: Past, old_write: Call, new_write: Call) -> Cause:
+    client = new_write.node
+    if old_write.node != client:
         hint = "Two clients may write at the same time. Include the writer's id in the version"
-        return "no-tie-break", text, hint
-    if any(old_write.seq < boot.seq < new_write.seq for boot in past.boots(new_write.node)):
-        hint = (
-            f"{new_write.node} restarted between the two writes. Versions must stay unique across "
-            "a crash"
-        )
-        return "version-not-durable", text, hint
-    hint = (
-        f"Both come from {new_write.node}, which serves several users at once. Never reuse a "
-        "version"
-    )
-    return "version-reused", text, hint
+        return Cause("no-tie-break", hint)
+    for boot in past.boots(client):
+        if old_write.seq < boot.seq < new_write.seq:
+            hint = (
+                f"{client} restarted between the two writes. Versions must stay unique across a "
+                "crash"
+            )
+            return Cause("version-not-durable", hint, [cite(boot, f"{client} restarts")])
+    hint = f"Both come from {client}, which serves several users at once. Never reuse a version"
+    return Cause("version-reused", hint)
 
 
 def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Cause:
     """Explain why a read missed the `version` of a call that had finished before it."""
     assert earlier_call.answer is not None
-    value = repr(_value(earlier_call))
-    past_action = "read" if earlier_call.kind == "Read" else "wrote"
-    text = (
-        f"{earlier_call.client} {past_action} {value}, but {read.client} later read the older "
-        f"value {_value(read)!r}"
-    )
 
     # Had the earlier call stored its version on a majority?
     updates = [update for server in SERVERS for update in past.received(server, "Update")]
     newer_updates = [
         update for update in _about_key(read, updates) if not _is_older(update["version"], version)
     ]
-    holders = sorted(
-        {update.receiver for update in _delivered_by(earlier_call.answer.time, newer_updates)}
-    )
+    timely_updates = _delivered_by(earlier_call.answer.time, newer_updates)
+    holders = sorted({update.receiver for update in timely_updates})
     if newer_updates and len(holders) < MAJORITY:
         holders_text = f"only {holders[0]}" if holders else "no server"
-        fact = f"When {earlier_call.node} replied, {holders_text} had received {value}"
+        value = _value(earlier_call)
+        fact = f"When {earlier_call.node} replied, {holders_text} had received {value!r}"
+        evidence = [cite(earlier_call.answer, f"{earlier_call.node} replies")]
+        evidence += map(_cite_message, timely_updates[:1])
         if earlier_call.kind == "Read":
             hint = f"{fact}. What must hold before a read returns, so that later reads find it?"
-            return "no-write-back", text, hint
+            return Cause("no-write-back", hint, evidence)
         hint = f"{fact}. Wait until two different servers have acknowledged this Update"
-        return "write-without-quorum", text, hint
+        return Cause("write-without-quorum", hint, evidence)
 
     # Did the read hear from a majority?
     copies = _copies(past, read)
@@ -231,28 +276,32 @@ def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Caus
     if len(servers) < MAJORITY:
         replies_text = f"a reply only from {servers[0]}" if servers else "no reply"
         fact = f"{read.node} received {replies_text} for this read"
-        if len(fresh_copies) < len(copies):
+        evidence = [_cite_message(copy) for copy in fresh_copies[:MAJORITY]]
+        if late_copies := [copy for copy in copies if copy not in fresh_copies]:
             hint = (
                 f"{fact}. It also received a late reply to an earlier message. Can it tell old "
                 "replies from new ones?"
             )
-            return "old-answer", text, hint
-        return "read-without-quorum", text, f"{fact}. Wait for replies from two different servers"
+            return Cause("old-answer", hint, [_cite_message(late_copies[-1]), *evidence])
+        hint = f"{fact}. Wait for replies from two different servers"
+        return Cause("read-without-quorum", hint, evidence)
 
     # Did one of the replies have the version?
     for copy in fresh_copies:
         if not _is_older(copy["version"], version):
             fact = f"{copy.sender} had sent {read.node} version {copy['version']} by then"
             hint = f"{fact}. Does it return the highest version among the replies that it counts?"
-            return "newest-ignored", text, hint
-    return _why_copies_are_old(past, text, newer_updates, fresh_copies)
+            return Cause("newest-ignored", hint, cite_copies(past, read))
+    cause = _why_copies_are_old(past, newer_updates, fresh_copies)
+    return cause or Cause("stale", evidence=cite_copies(past, read))
 
 
 def _why_copies_are_old(
-    past: Past, text: str, newer_updates: list[Envelope], copies: list[Envelope]
-) -> Cause:
+    past: Past, newer_updates: list[Envelope], copies: list[Envelope]
+) -> Cause | None:
     """Explain why a majority replied with `copies` that lack the `newer_updates`."""
-    wiped_servers = [event.node for event in past.faults if event.kind == "damage"]
+    wipes = [event for event in past.faults if event.kind == "damage"]
+    wiped_servers = [event.node for event in wipes]
     for copy in copies:
         server = copy.sender
         stored_updates = [
@@ -264,27 +313,33 @@ def _why_copies_are_old(
             continue
         stored_at = stored_updates[-1].delivered or 0
         fact = f"{server} had received version {stored_updates[-1]['version']}"
-        if any(boot.time <= copy.time for boot in past.boots(server, stored_at)):
-            hint = (
-                f"{fact}, but no longer had it after a restart. Does it write to disk before it "
-                "replies?"
-            )
-            return "lost-in-crash", text, hint
+        evidence = [_cite_message(stored_updates[-1]), _cite_message(copy)]
+        for boot in past.boots(server, stored_at):
+            if boot.time <= copy.time:
+                hint = (
+                    f"{fact}, but no longer had it after a restart. Does it write to disk before "
+                    "it replies?"
+                )
+                return Cause("lost-in-crash", hint, [*evidence, cite(boot, f"{server} restarts")])
         for update in _delivered_by(copy.time, past.received(server, "Update", since=stored_at)):
             if update["key"] == copy["key"] and update["version"] == copy["version"]:
                 hint = (
                     f"{fact}, and then overwrote it with a lower version. A server must keep the "
                     "higher version"
                 )
-                return "overwritten", text, hint
+                return Cause("overwritten", hint, [_cite_message(update), *evidence])
         hint = f"{fact}, but replied with version {copy['version']}. Why did it not keep the value?"
-        return "not-stored", text, hint
+        return Cause("not-stored", hint, evidence)
 
-    lagging_servers = [copy.sender for copy in copies if copy.sender not in wiped_servers]
-    if wiped_servers and lagging_servers:
+    lagging_copies = [copy for copy in copies if copy.sender not in wiped_servers]
+    if wipes and lagging_copies:
         hint = (
-            f"{wiped_servers[0]} has lost its disk, and {lagging_servers[0]} never got the value. "
-            "Does a read update a stale server, even if that server's reply arrives late?"
+            f"{wiped_servers[0]} has lost its disk, and {lagging_copies[0].sender} never got the "
+            "value. Does a read update a stale server, even if that server's reply arrives late?"
         )
-        return "no-repair", text, hint
-    return "stale", text, "Which servers held the newer value, and which did the read hear from?"
+        evidence = [
+            cite(wipes[0], f"{wiped_servers[0]} loses its disk"),
+            _cite_message(lagging_copies[0]),
+        ]
+        return Cause("no-repair", hint, evidence)
+    return None

@@ -6,6 +6,7 @@ ACM 42(1), 1995.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import combinations
 from typing import Any
 
@@ -13,7 +14,7 @@ from labkit import Trace
 from labkit.authoring import Call, Past, Rule, Violation, requests_answered
 from labkit.check import RegisterModel, answers_linearizable
 
-from .diagnose import MAJORITY, SERVERS, why_unanswered, why_wrong
+from .diagnose import MAJORITY, SERVERS, cite_copies, why_unanswered, why_wrong
 
 PROGRESS_DEADLINE = 5.0  # seconds of a stable period within which a request must be answered
 
@@ -51,10 +52,11 @@ def _check_history(past: Past) -> Violation | None:
     if violation is None or violation.seq > past.seq:
         return None
     call = next((call for call in past.calls if call.end_seq == violation.seq), None)
-    cause = why_wrong(past, call) if call else None
-    question = "Is there a single order of the requests that explains all replies?"
-    diagnosis, text, hint = cause or ("reordered", violation.message, question)
-    return Violation(text, violation.nodes, hint, diagnosis, at=call, verdict=violation.verdict)
+    finding = why_wrong(past, call) if call else None
+    if finding is None:
+        evidence = [*violation.evidence, *(cite_copies(past, call) if call else ())]
+        finding = Violation(violation.message, diagnosis="reordered", evidence=evidence)
+    return replace(finding, nodes=violation.nodes, at=call, verdict=violation.verdict)
 
 
 def _has_a_quorum(past: Past, call: Call) -> bool:
