@@ -11,12 +11,27 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import permutations
 from typing import Any, Literal, NamedTuple
 
-from labkit.authoring import Call, Envelope, Fields, Past, Rule, Step, Violation, id_list, show
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    cite,
+    cite_traffic,
+    describe_step,
+    id_list,
+    show,
+)
 
 OPENING = 100  # coins that each branch has at first
 MAX_LATENCY = 0.3  # seconds that a message takes at most on a healthy link
@@ -49,9 +64,9 @@ class Payment:
 
 
 class LocalState(NamedTuple):
-    """A branch's balance when it recorded, and the payments that it had sent and credited."""
+    """The step in which a branch recorded, its balance, and what it had sent and credited."""
 
-    time: float
+    step: Step
     money: int
     sent: set[Payment]
     taken: set[Payment]
@@ -119,7 +134,7 @@ class Books:
                     taken_payments.add(payment)
 
         money = OPENING + _total_amount(taken_payments) - _total_amount(sent_payments)
-        return LocalState(step.time, money, sent_payments, taken_payments)
+        return LocalState(step, money, sent_payments, taken_payments)
 
 
 def _total_amount(payments: Iterable[Payment]) -> int:
@@ -169,6 +184,47 @@ def _were_reordered(marker: Envelope | None, payment: Payment) -> bool:
     return first.delivered is None or first.delivered > second.delivered
 
 
+def _cite_payment(payment: Payment) -> Evidence:
+    transfer = payment.message
+    text = (
+        f"{transfer.sender} sends {transfer.receiver} {payment.amount} coins, as number "
+        f"{payment.number}"
+    )
+    return cite(transfer, text)
+
+
+def _cite_record(name: str, state: LocalState) -> Evidence:
+    text = f"{state.step.node} records {name}, when its transfers leave it {state.money} coins"
+    return cite(state.step, text, attribute="money")
+
+
+def _cite_claim(step: Step, name: str, claim: Any) -> Evidence:
+    text = f"{step.node} records {name}, with {show(_as_fields(claim)['money'])} coins"
+    return cite(step, text, attribute="local_states", key=name)
+
+
+def _cite_completion(step: Step, name: str) -> Evidence:
+    return cite(step, f"{step.node} declares {name} complete")
+
+
+def _cite_marker(marker: Envelope | None) -> list[Evidence]:
+    if marker is None:
+        return []
+    text = f"{marker.sender} sends {marker.receiver} the marker of {marker['snapshot']}"
+    return [cite(marker, text)]
+
+
+def _cite_report(past: Past, name: str, branch: str) -> list[Evidence]:
+    """Cite a branch's first Report for a snapshot, if it has sent one."""
+    reports = [report for report in past.sent(branch, "Report") if report["snapshot"] == name]
+    return [cite(report, f"{branch} sends its Report for {name}") for report in reports[:1]]
+
+
+def _cite_money(step: Step) -> Evidence:
+    text = f"{describe_step(step)}, and then has {step.after['money']} coins"
+    return cite(step, text, attribute="money")
+
+
 def _rule(
     title: str, statement: str, kind: Literal["safety", "liveness", "cost"] = "safety"
 ) -> Rule:
@@ -206,7 +262,7 @@ def _check_payment(past: Past, step: Step) -> Violation | None:
         "but did not send it"
     )
     hint = "The bank must keep processing payments during a snapshot"
-    return Violation(text, [step.node], hint, "not-paid")
+    return Violation(text, [step.node], hint, "not-paid", evidence=[_cite_money(step)])
 
 
 @conservation.on_receive("Pay")
@@ -220,7 +276,10 @@ def _check_money_created(past: Past, step: Step) -> Violation | None:
         f"{step.node} has {money} coins, but after its payments and the transfers that have "
         f"reached it, it should have at most {limit}"
     )
-    return Violation(text, [step.node], "Is a transfer credited twice?", "money-created")
+    arrivals = [message for message in past.received(step.node) if message in past.memory.payments]
+    evidence = [_cite_money(step)]
+    evidence += [_cite_payment(past.memory.payments[message]) for message in arrivals[-1:]]
+    return Violation(text, [step.node], diagnosis="money-created", evidence=evidence)
 
 
 @conservation.on_boot
@@ -236,7 +295,7 @@ def _check_money_destroyed(past: Past, step: Step) -> Violation | None:
         f"{paid_coins}"
     )
     hint = "Does anything other than the given `pay` and `take` change `money`?"
-    return Violation(text, [step.node], hint, "money-destroyed")
+    return Violation(text, [step.node], hint, "money-destroyed", evidence=[_cite_money(step)])
 
 
 @conservation.on_change("local_states")
@@ -246,9 +305,9 @@ def _check_recorded_state(past: Past, step: Step) -> Violation | None:
     for name, claim in _changed_entries(step, "local_states").items():
         if name not in past.memory.requested:
             text = f"{branch} recorded {name!r}, which no auditor has asked for"
-            return Violation(
-                text, [branch], "Pass the snapshot's name on unchanged", "not-requested"
-            )
+            hint = "Pass the snapshot's name on unchanged"
+            evidence = [_cite_claim(step, name, claim)]
+            return Violation(text, [branch], hint, "not-requested", evidence=evidence)
 
         # The branch must really have had this balance at some point of this step.
         money = past.memory.states[name][branch].money
@@ -259,7 +318,8 @@ def _check_recorded_state(past: Past, step: Step) -> Violation | None:
                 "Does anything other than the given `pay`, `take` and `record` change `money` or "
                 "`local_states`?"
             )
-            return Violation(text, [branch], hint, "false-record")
+            evidence = [_cite_claim(step, name, claim), _cite_money(step)]
+            return Violation(text, [branch], hint, "false-record", evidence=evidence)
     return None
 
 
@@ -273,27 +333,33 @@ def _check_cut(past: Past, step: Step) -> Violation | None:
                 if payment in states[payee].taken and payment not in payer_state.sent:
                     text = (
                         f"{name} counts {payment.amount} twice: {payer} sent it after recording "
-                        f"at {payer_state.time:.3f} s, and {payee} credited it before recording "
-                        f"at {step.time:.3f} s"
+                        f"at {payer_state.step.time:.3f} s, and {payee} credited it before "
+                        f"recording at {step.time:.3f} s"
                     )
-                    hint, diagnosis = _why_inconsistent(_marker(past, name, payer, payee), payment)
-                    return Violation(text, [payer, payee], hint, diagnosis)
+                    evidence = [
+                        _cite_record(name, states[payee]),
+                        _cite_payment(payment),
+                        _cite_record(name, payer_state),
+                    ]
+                    cause = _why_inconsistent(_marker(past, name, payer, payee), payment)
+                    return cause.violation(text, [payer, payee], evidence)
     return None
 
 
-def _why_inconsistent(marker: Envelope | None, payment: Payment) -> tuple[str, str]:
+def _why_inconsistent(marker: Envelope | None, payment: Payment) -> Cause:
+    evidence = _cite_marker(marker)
     if marker is None or marker.seq > payment.message.seq:
         hint = (
             "No marker preceded this transfer. What tells its receiver to record its state first?"
         )
-        return hint, "late-marker"
+        return Cause("late-marker", hint, evidence)
     if _were_reordered(marker, payment):
-        return OVERTAKEN_HINT, "overtaken"
+        return Cause("overtaken", OVERTAKEN_HINT, evidence)
     hint = (
         "The marker arrived before this transfer. Does a branch record its state when the first "
         "marker arrives?"
     )
-    return hint, "late-record"
+    return Cause("late-record", hint, evidence)
 
 
 @reported_states.on_change("snapshots")
@@ -302,7 +368,9 @@ def _check_reports(past: Past, step: Step) -> Violation | None:
     for name in _as_fields(step.before["snapshots"]):
         if name not in step.after["snapshots"]:
             text = f"{initiator} no longer has {name}"
-            return Violation(text, [initiator], "Keep every complete snapshot", "forgotten")
+            evidence = [cite(step, f"{name} leaves {initiator}'s snapshots", attribute="snapshots")]
+            hint = "Keep every complete snapshot"
+            return Violation(text, [initiator], hint, "forgotten", evidence=evidence)
 
     for name, reports in _changed_entries(step, "snapshots").items():
         if missing_branches := [
@@ -313,15 +381,23 @@ def _check_reports(past: Past, step: Step) -> Violation | None:
                 f"{id_list(missing_branches)}"
             )
             hint = "Wait for every branch's report, including your own"
-            return Violation(text, [initiator, *missing_branches], hint, "incomplete")
+            evidence = [
+                _cite_completion(step, name),
+                *_cite_report(past, name, missing_branches[0]),
+            ]
+            nodes = [initiator, *missing_branches]
+            return Violation(text, nodes, hint, "incomplete", evidence=evidence)
         for branch in past.nodes:
             state = past.memory.states[name].get(branch)
             money = _as_fields(reports[branch])["money"]
             if state is None or money != state.money:
                 recorded_money = state.money if state else "nothing"
                 text = f"{name} has {show(money)} for {branch}, which recorded {recorded_money}"
-                hint = "Is this the value that `record` returned for this snapshot?"
-                return Violation(text, [branch], hint, "wrong-money")
+                hint = "A report must have the value that `record` returned for its snapshot"
+                evidence = [*_cite_report(past, name, branch), _cite_completion(step, name)]
+                if state is not None:
+                    evidence.insert(0, _cite_record(name, state))
+                return Violation(text, [branch], hint, "wrong-money", evidence=evidence)
     return None
 
 
@@ -332,7 +408,7 @@ def _check_channels(past: Past, step: Step) -> Violation | None:
         for payer, payee in permutations(past.nodes, 2):
             channels = _as_fields(_as_fields(reports[payee])["channels"])
             if finding := _check_channel(past, name, payer, payee, channels[payer] or []):
-                return finding
+                return replace(finding, evidence=[*finding.evidence, _cite_completion(step, name)])
     return None
 
 
@@ -342,11 +418,12 @@ def _check_channel(
     """Compare the amounts that are reported for a channel with those that cross the cut."""
     states = past.memory.states[name]
     payments = past.memory.channels[payer, payee]
-    crossing_amounts = [
-        payment.amount
+    crossing_payments = [
+        payment
         for payment in payments
         if payment in states[payer].sent and payment not in states[payee].taken
     ]
+    crossing_amounts = [payment.amount for payment in crossing_payments]
     # A learner's values need not be hashable, so whatever is not an amount is counted as None.
     amounts = reported_amounts if isinstance(reported_amounts, list) else [None]
     expected: Counter[int | None] = Counter(crossing_amounts)
@@ -361,20 +438,34 @@ def _check_channel(
     missing_amounts = expected - actual
     wrong_amounts = missing_amounts + (actual - expected)
     marker = _marker(past, name, payer, payee)
-    for payment in payments:
-        if payment.amount in wrong_amounts and _were_reordered(marker, payment):
-            return Violation(text, [payer, payee], OVERTAKEN_HINT, "overtaken")
-    if missing_amounts:
+    # Amounts repeat, so several payments may match. The nearest to the cut is the likeliest.
+    cut_time = states[payer].step.time
+    candidates = [payment for payment in payments if payment.amount in wrong_amounts]
+    candidates.sort(key=lambda payment: abs(payment.message.time - cut_time))
+    overtaken_payments = [payment for payment in candidates if _were_reordered(marker, payment)]
+    suspects = [
+        payment
+        for payment in overtaken_payments or candidates
+        if (payment in crossing_payments) == bool(missing_amounts)
+    ]
+    evidence = [
+        *map(_cite_payment, (suspects or overtaken_payments)[:1]),
+        _cite_record(name, states[payee]),
+        *_cite_marker(marker),
+        *_cite_report(past, name, payee),
+    ]
+    if overtaken_payments:
+        cause = Cause("overtaken", OVERTAKEN_HINT)
+    elif missing_amounts:
         hint = (
-            "Do you list every transfer that arrives after the branch records its state and "
-            "before that channel's marker?"
+            "A channel's list must have every transfer that arrives after the branch records its "
+            "state and before that channel's marker"
         )
-        return Violation(text, [payer, payee], hint, "lost")
-    hint = (
-        "Does a channel's list start empty when the branch records, and end at that channel's "
-        "marker?"
-    )
-    return Violation(text, [payer, payee], hint, "counted-twice")
+        cause = Cause("lost", hint)
+    else:
+        hint = "A channel's list starts empty when the branch records, and ends at its marker"
+        cause = Cause("counted-twice", hint)
+    return cause.violation(text, [payer, payee], evidence)
 
 
 def progress(defer: Defer, complete: bool = True) -> Rule:
@@ -422,46 +513,74 @@ def _check_credited(past: Past, payee: str) -> Violation | None:
         f"{payee} has not credited {missing_coins} coins that reached it at least "
         f"{CREDIT_DEADLINE:g} s ago"
     )
-    hint = (
-        "Is every transfer credited, even during a snapshot? If one is held back, is it ever "
-        "released?"
-    )
-    return Violation(text, [payee], hint, "not-taken")
+    evidence = [_cite_money(step) for step in _uncredited_arrivals(past, payee)[:2]]
+    evidence.append(past.cite(payee, "money", f"{payee} has {past.state[payee]['money']} coins"))
+    return Violation(text, [payee], diagnosis="not-taken", evidence=evidence)
+
+
+def _uncredited_arrivals(past: Past, payee: str) -> list[Step]:
+    """Return the arrivals of transfers since a branch last had all that had reached it."""
+    arrivals: list[Step] = []
+    due_coins = OPENING
+    for step in past.steps(payee):
+        payment = past.memory.payments.get(step.message)
+        due_coins += (payment.amount if payment else 0) - past.memory.paid_in(step)
+        if step.after["money"] == due_coins:
+            arrivals.clear()
+        elif payment:
+            arrivals.append(step)
+    return arrivals
 
 
 def _check_recorded(past: Past, name: str) -> Violation | None:
-    missing_branches = [branch for branch in past.nodes if branch not in past.memory.states[name]]
+    states = past.memory.states[name]
+    missing_branches = [branch for branch in past.nodes if branch not in states]
     if not missing_branches:
         return None
     text = f"{id_list(missing_branches)} did not record {name} within {SNAPSHOT_DEADLINE:g} s"
-    hint = "Does a marker reach every branch, and make it record its state?"
-    return Violation(text, missing_branches, hint, "not-recorded")
+    markers = [_marker(past, name, sender, missing_branches[0]) for sender in past.nodes]
+    evidence = [fact for marker in markers for fact in _cite_marker(marker)][:2]
+    hint = "" if evidence else f"No branch has sent {missing_branches[0]} a Marker for it"
+    evidence += [
+        cite(call, f"{call.client} asks {call.node} for {name}")
+        for call in past.calls
+        if call.kind == "Audit" and call.request["snapshot"] == name
+    ]
+    return Violation(text, missing_branches, hint, "not-recorded", evidence=evidence)
 
 
 def _check_completed(past: Past, name: str, initiator: str) -> Violation | None:
+    """Check a snapshot that every branch has recorded."""
     if name in past.state[initiator]["snapshots"]:
         return None
     text = f"{initiator} has not completed {name} within {SNAPSHOT_DEADLINE:g} s"
+    states = past.memory.states[name]
     for sender, receiver in permutations(past.nodes, 2):
         if _marker(past, name, sender, receiver) is None:
             hint = (
                 f"{sender} sent {receiver} no marker. How does {receiver} learn where that channel "
                 "ends?"
             )
-            return Violation(text, [sender, receiver], hint, "no-marker")
+            evidence = [_cite_record(name, states[sender])]
+            return Violation(text, [sender, receiver], hint, "no-marker", evidence=evidence)
 
     reporters = {report.sender for report in past.sent(kind="Report") if report["snapshot"] == name}
     silent_branches = [
         branch for branch in past.nodes if branch not in reporters and branch != initiator
     ]
+    waiting_branch = silent_branches[0] if silent_branches else initiator
+    evidence = [
+        fact
+        for sender in past.nodes
+        for fact in _cite_marker(_marker(past, name, sender, waiting_branch))
+    ]
     if silent_branches:
-        hint = (
-            f"All markers were sent, but no Report came from {id_list(silent_branches)}. Which "
-            f"channel of {name} is still open?"
-        )
-        return Violation(text, silent_branches, hint, "no-report")
-    hint = "All other branches have reported. What is it waiting for?"
-    return Violation(text, [initiator], hint, "not-collected")
+        hint = f"All markers were sent, but no Report came from {id_list(silent_branches)}"
+        evidence.append(_cite_record(name, states[waiting_branch]))
+        return Violation(text, silent_branches, hint, "no-report", evidence=evidence)
+    hint = "All other branches have reported"
+    reports = [fact for branch in past.nodes for fact in _cite_report(past, name, branch)]
+    return Violation(text, [initiator], hint, "not-collected", evidence=reports + evidence)
 
 
 overhead = Rule(
@@ -498,9 +617,11 @@ def _check_overhead(past: Past, message: Envelope) -> Violation | None:
                 f"{branch} has sent and received {past.memory[branch]:,} bytes in addition to "
                 f"transfers; the limit is {limit:,}"
             )
-            hint = (
-                "A snapshot needs one marker on each channel and one report from each branch. "
-                "What else is sent?"
-            )
-            return Violation(text, [branch], hint, "too-much")
+            messages = [
+                sent
+                for sent in past.sent()
+                if branch in (sent.sender, sent.receiver) and sent.receiver in past.nodes
+            ]
+            evidence = cite_traffic(messages, by_size=True)
+            return Violation(text, [branch], diagnosis="too-much", evidence=evidence)
     return None
