@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, Literal
 
 from labkit import Event, Trace
-from labkit.authoring import Envelope, Past, Rule, Step, Violation, id_list
+from labkit.authoring import Cause, Envelope, Evidence, Past, Rule, Step, Violation, cite, id_list
 
 from .given import room
 
@@ -45,6 +45,7 @@ MAX_HOME_RATIO = 2.5  # no server is the home of more than this times the averag
 # At least this share of the orders goes to the same server as their client's previous order.
 MIN_STICKY_SHARE = 0.4
 REFUSAL_LATENCY = 5.0  # the seconds that a refused order counts as in the tail latency
+MAX_CITED_MESSAGES = 4  # an order's way from the crowd to a server, and back
 
 
 def is_server(node: str) -> bool:
@@ -82,6 +83,16 @@ class Order:
     def __str__(self) -> str:
         client = self.request["customer"]
         return f"order {self.request['number']}" + (f" of {client}" if client else "")
+
+    def cite(self, message: Envelope) -> Evidence:
+        """Cite a message that is about this order."""
+        return cite(message, f"{message.sender} sends {message.receiver} {message.kind} for {self}")
+
+    def cite_story(self, past: Past) -> list[Evidence]:
+        """Cite the latest messages that have this order's number, the last one first."""
+        sent = past.sent(since=self.request.time)
+        messages = [message for message in sent if order_number(message) == self.request["number"]]
+        return [self.cite(message) for message in messages[::-1][:MAX_CITED_MESSAGES]]
 
 
 class Orders:
@@ -199,6 +210,20 @@ def _rule(
     return rule
 
 
+def _cite_attempts(past: Past, server: str, count: int) -> list[Evidence]:
+    """Cite the last `count` orders that a server was given, the last one first."""
+    attempts = [message for message in past.sent(to=server) if past.memory.attempted(message)]
+    return [past.memory.of(attempt).cite(attempt) for attempt in attempts[::-1][:count]]
+
+
+def _cite_server_list(past: Past, balancer: str) -> list[Evidence]:
+    """Cite the last list of servers that a balancer has received, if there is one."""
+    return [
+        cite(message, f"{balancer} is told that the servers are {id_list(message['ids'])}")
+        for message in past.received(balancer, "Servers", CROWD)[-1:]
+    ]
+
+
 # --- towards clients
 
 answers = _rule(
@@ -214,17 +239,18 @@ def _check_answer(past: Past, message: Envelope) -> Violation | None:
     if order is None:
         return None
     if order.answers > 1:
-        hint = "If two servers reply, is only the first reply passed on?"
-        return Violation(f"{balancer} answered {order} twice", [balancer], hint, "twice")
+        text = f"{balancer} answered {order} twice"
+        return Violation(text, [balancer], diagnosis="twice", evidence=order.cite_story(past))
     if message.kind == "Failed":
         text = f"{balancer} answered {order} with Failed"
         hint = "Clients must not notice a server's failure. Retry the order on another server"
-        return Violation(text, [balancer], hint, "failure-passed-on")
+        return Cause("failure-passed-on", hint).violation(text, [balancer], order.cite_story(past))
     if message.kind == "Busy":
         return _check_refusal(past, balancer, order)
     if "Done" not in order.replies.values():
         text = f"{balancer} reported {order} as done before any server had done so"
-        return Violation(text, [balancer], "Reply only after a server has replied Done", "not-done")
+        hint = "Reply only after a server has replied Done"
+        return Violation(text, [balancer], hint, "not-done", evidence=order.cite_story(past))
     return None
 
 
@@ -240,7 +266,8 @@ def _check_refusal(past: Past, balancer: str, order: Order) -> Violation | None:
         f"{orders.open[balancer][free_servers[0]]} open orders"
     )
     hint = f"Reject an order only if every healthy server has at least {MIN_CAPACITY} open orders"
-    return Violation(text, [balancer, free_servers[0]], hint, "needless-refusal")
+    evidence = order.cite_story(past)[:2] + _cite_attempts(past, free_servers[0], count=1)
+    return Violation(text, [balancer, free_servers[0]], hint, "needless-refusal", evidence=evidence)
 
 
 def served(
@@ -258,7 +285,7 @@ def served(
             return None
         fact, hint, diagnosis = _why_unanswered(past, order)
         text = f"{order} has no reply after {seconds:g} s: {fact}"
-        return Violation(text, [balancer], hint, diagnosis)
+        return Violation(text, [balancer], hint, diagnosis, evidence=order.cite_story(past))
 
     @rule.on_send("Order")
     def set_deadline(past: Past, message: Envelope) -> None:
@@ -274,8 +301,7 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
         hint = "Send it to a server, and reply once that server has replied"
         return "it was not sent to any server", hint, "not-forwarded"
     if "Done" in order.replies.values():
-        hint = "Is the reply passed on, even if it comes late or after a retry?"
-        return "a server has processed it", hint, "not-relayed"
+        return "a server has processed it", "", "not-relayed"
     last_attempt = order.attempts[-1]
     if order.open_at is None:
         return f"it failed on {last_attempt.receiver}", "Retry it on another server", "no-retry"
@@ -285,9 +311,8 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
     if past.crashed.get(last_attempt.receiver, -1.0) >= last_attempt.time or last_attempt.dropped:
         fact += "; that server has crashed"
     if len(order.attempts) == 1:
-        return fact, "How long do you wait before you try another server?", "no-timeout"
-    hint = "Does a retry come soon enough, and go to a server that is likely to reply?"
-    return fact, hint, "retries-fail"
+        return fact, "It was never retried. How long do you wait for a reply?", "no-timeout"
+    return fact, "", "retries-fail"
 
 
 # --- towards servers
@@ -311,7 +336,10 @@ def _check_pile(past: Past, message: Envelope) -> Violation | None:
     if open_count > MAX_PILE and (idle_servers := orders.free(past, balancer, below=1)):
         text = f"{server} has {open_count} open orders, while {idle_servers[0]} has none"
         hint = "Prefer a server that has few open orders"
-        return Violation(text, [balancer, server, idle_servers[0]], hint, "pile")
+        evidence = _cite_attempts(past, server, count=2)
+        evidence += _cite_attempts(past, idle_servers[0], count=1)
+        nodes = [balancer, server, idle_servers[0]]
+        return Violation(text, nodes, hint, "pile", evidence=evidence)
     return None
 
 
@@ -324,9 +352,10 @@ def _check_starvation(past: Past) -> Violation | None:
         return None
     listing = ", ".join(f"{server} {count}" for server, count in order_counts.items())
     text = f"equally fast servers were given unequal work: {listing}"
-    return Violation(
-        text, servers, "Which server is chosen if several are equally good?", "starved"
-    )
+    busiest = max(servers, key=lambda server: order_counts[server])
+    idlest = min(servers, key=lambda server: order_counts[server])
+    evidence = _cite_attempts(past, busiest, count=2) + _cite_attempts(past, idlest, count=1)
+    return Violation(text, servers, diagnosis="starved", evidence=evidence)
 
 
 def few_retries(ratio: float) -> Rule:
@@ -348,14 +377,15 @@ def few_retries(ratio: float) -> Rule:
             f"{message.sender} has sent servers {orders.attempts} requests for {placed_count} "
             "orders"
         )
+        evidence = order.cite_story(past)
+        is_retry = len(order.attempts) > 1
         if past.now - order.attempts[0].time < MIN_TIMEOUT:
-            hint = "Retry on another server only after a timeout"
-            return Violation(text, [message.sender], hint, "broadcast")
-        hint = (
-            "Each retry adds work. Would orders time out if you admitted only what can be "
-            "processed in time?"
-        )
-        return Violation(text, [message.sender], hint, "retry-storm")
+            hint = ""
+            if is_retry and not order.replies:
+                hint = "Retry on another server only after a timeout"
+            return Violation(text, [message.sender], hint, "broadcast", evidence=evidence)
+        hint = "Each retry after a timeout adds work for servers that may already have too much"
+        return Violation(text, [message.sender], hint, "retry-storm", evidence=evidence)
 
     return rule
 
@@ -386,10 +416,10 @@ def _check_ejected(past: Past, message: Envelope) -> Violation | None:
         f"{server} {FAULT_DESCRIPTIONS[fault.kind]} (since {fault.time:.2f} s), and got "
         f"{probe_count} orders in the last {overdue_seconds:.2f} s"
     )
-    hint = "Do you eject a server that keeps failing?"
-    if fault.kind == "faulty":
-        hint = f"It never looks busy. {hint}"
-    return Violation(text, [balancer, server], hint, "not-ejected")
+    hint = "A server that fails every order never looks busy" if fault.kind == "faulty" else ""
+    evidence = _cite_attempts(past, server, count=2)
+    evidence.append(cite(fault, f"From here on, {server} {FAULT_DESCRIPTIONS[fault.kind]}"))
+    return Violation(text, [balancer, server], hint, "not-ejected", evidence=evidence)
 
 
 @ejection.on_boot
@@ -397,13 +427,13 @@ def _check_ejected(past: Past, message: Envelope) -> Violation | None:
 def _expect_readmission(past: Past, cause: Step | Event) -> None:
     server = str(cause.node)
     if past.now > 0 and past.memory.recovered_at[server] == past.now:
-        past.after(
-            READMIT_TIME + READMIT_WINDOW, partial(_check_readmitted, past, server, past.now)
-        )
+        past.after(READMIT_TIME + READMIT_WINDOW, partial(_check_readmitted, past, cause))
 
 
-def _check_readmitted(past: Past, server: str, recovered_at: float) -> Violation | None:
+def _check_readmitted(past: Past, recovery: Step | Event) -> Violation | None:
     """Check that a recovered server gets work as soon as it counts as healthy."""
+    server = str(recovery.node)
+    recovered_at = recovery.time
     if server in past.memory.faults or past.memory.recovered_at[server] != recovered_at:
         return None
     begin = recovered_at + READMIT_TIME
@@ -416,11 +446,8 @@ def _check_readmitted(past: Past, server: str, recovered_at: float) -> Violation
         f"{server} recovered at {recovered_at:.2f} s, and got {given_count} of {placed_count} "
         f"orders after {begin:.2f} s"
     )
-    hint = (
-        "Do you ever try an ejected server again? Do orders that it will never answer still count "
-        "as open?"
-    )
-    return Violation(text, [server], hint, "not-readmitted")
+    evidence = [cite(recovery, f"{server} recovers"), *_cite_attempts(past, server, count=2)]
+    return Violation(text, [server], diagnosis="not-readmitted", evidence=evidence)
 
 
 # --- sticky routing
@@ -450,9 +477,8 @@ def _check_independence(past: Past, message: Envelope) -> Violation | None:
     if sender == receiver or not (is_balancer(sender) and is_balancer(receiver)):
         return None
     text = f"{sender} sent {message.kind} to {receiver}"
-    return Violation(
-        text, [sender, receiver], "Compute a client's home from its name", "coordinates"
-    )
+    hint = "Compute a client's home from its name"
+    return Violation(text, [sender, receiver], hint, "coordinates", evidence=[cite(message, text)])
 
 
 @routing.on_send()
@@ -467,11 +493,12 @@ def _check_route(past: Past, attempt: Envelope) -> Violation | None:
     text = f"{balancer} sent {order} to {server}"
     if attempt.kind != "Order":
         text += f" as {attempt.kind}"
-        return Violation(text, [balancer, server], "Forward each Order unchanged", "not-an-order")
+        cause = Cause("not-an-order", "Forward each Order unchanged")
+        return cause.violation(text, [balancer, server], order.cite_story(past))
     if server not in servers:
         text += ", which has been removed"
-        hint = "Do new orders and retries both use the latest Servers?"
-        return Violation(text, [balancer, server], hint, "removed-server")
+        evidence = [order.cite(attempt), *_cite_server_list(past, balancer)]
+        return Violation(text, [balancer, server], diagnosis="removed-server", evidence=evidence)
     if len(order.attempts) > 1 or not order.request["customer"]:
         return None  # a retry, or an order without a client, may go to any server
 
@@ -490,7 +517,8 @@ def _check_route(past: Past, attempt: Envelope) -> Violation | None:
                 f"limit of {limit}"
             )
             hint = "If a client's home is full, another server takes the order"
-            return Violation(text, [balancer, server], hint, "full")
+            evidence = _cite_attempts(past, server, count=3)
+            return Violation(text, [balancer, server], hint, "full", evidence=evidence)
         capacity = room(sum(open_before[other] for other in servers), len(servers))
     usable_servers = [other for other in trusted_servers if open_before[other] < capacity]
     return _check_home(past, attempt, order, usable_servers)
@@ -519,13 +547,11 @@ def _check_home(
             f", although {home} has room, and {first_attempt.sender} chose it at "
             f"{first_attempt.time:.2f} s"
         )
+        evidence = [order.cite(attempt), orders.of(first_attempt).cite(first_attempt)]
         if first_attempt.sender != balancer:
-            hint = "Is a client's home determined solely by its name and the list of servers?"
-            return Violation(
-                text, [balancer, first_attempt.sender, server], hint, "balancers-disagree"
-            )
-        hint = "What else does the choice depend on? Are the counts of open orders right?"
-        return Violation(text, [balancer, home, server], hint, "moved")
+            nodes = [balancer, first_attempt.sender, server]
+            return Violation(text, nodes, diagnosis="balancers-disagree", evidence=evidence)
+        return Violation(text, [balancer, home, server], diagnosis="moved", evidence=evidence)
 
     servers = orders.servers(past, balancer)
     if usable_servers != servers:
@@ -546,7 +572,12 @@ def _check_home(
             "Does the home depend on the number or the order of the servers? With consistent "
             "hashing it does not"
         )
-        return Violation(text, [balancer, old_home, server], hint, "reshuffled")
+        evidence = [
+            order.cite(attempt),
+            orders.of(previous_attempt).cite(previous_attempt),
+            *_cite_server_list(past, balancer),
+        ]
+        return Violation(text, [balancer, old_home, server], hint, "reshuffled", evidence=evidence)
     return None
 
 
@@ -556,15 +587,18 @@ def _check_sticky_share(past: Past) -> Violation | None:
 
     The orders of the busiest client, "star", overflow their home and do not count.
     """
-    last_server: dict[str, str] = {}
+    last_order: dict[str, Order] = {}
+    last_move: tuple[Order, ...] = ()  # two consecutive orders that went to different servers
     stayed_flags: list[bool] = []
     for order in past.memory.by_number.values():
         client = order.request["customer"]
         if order.attempts and client not in ("", "star"):
-            server = order.attempts[0].receiver
-            if client in last_server:
-                stayed_flags.append(last_server[client] == server)
-            last_server[client] = server
+            if previous_order := last_order.get(client):
+                has_stayed = previous_order.attempts[0].receiver == order.attempts[0].receiver
+                stayed_flags.append(has_stayed)
+                if not has_stayed:
+                    last_move = (order, previous_order)
+            last_order[client] = order
     if len(stayed_flags) < 100:  # too few to judge
         return None
     if sum(stayed_flags) >= MIN_STICKY_SHARE * len(stayed_flags):
@@ -573,8 +607,8 @@ def _check_sticky_share(past: Past) -> Violation | None:
         f"only {sum(stayed_flags)} of {len(stayed_flags)} orders went to the same server as their "
         "client's previous order"
     )
-    hint = "Does the choice of a server depend on the client's name?"
-    return Violation(text, [], hint, "scattered")
+    evidence = [order.cite(order.attempts[0]) for order in last_move]
+    return Violation(text, diagnosis="scattered", evidence=evidence)
 
 
 @even_homes.on_send()
@@ -591,8 +625,10 @@ def _check_homes(past: Past, message: Envelope) -> Violation | None:
     if max(home_counts.values()) <= MAX_HOME_RATIO * len(orders.homes) / len(servers):
         return None
     listing = ", ".join(f"{server} {home_counts[server]}" for server in servers)
-    hint = "Do you hash the whole name, and put each server on the ring many times?"
-    return Violation(f"the clients' homes are spread unevenly: {listing}", servers, hint, "uneven")
+    text = f"the clients' homes are spread unevenly: {listing}"
+    fullest, _ = home_counts.most_common(1)[0]
+    evidence = _cite_attempts(past, fullest, count=3)
+    return Violation(text, servers, diagnosis="uneven", evidence=evidence)
 
 
 # --- measures
