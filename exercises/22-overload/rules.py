@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from labkit import Trace
-from labkit.authoring import Envelope, Past, Rule, Violation
+from labkit.authoring import Envelope, Evidence, Past, Rule, Violation, cite
 
 from ..load_balancer.rules import CROWD, latencies, order_number
 
@@ -110,6 +110,15 @@ def orders(past: Past, begin: float, end: float) -> list[Order]:
     ]
 
 
+def _cite_message(message: Envelope) -> Evidence:
+    text = f"{message.sender} sends {message.receiver} {message.kind}"
+    if (number := order_number(message)) is not None:
+        text += f" with the number {number}"
+    if message.dropped:
+        text += ", which is lost"
+    return cite(message, text)
+
+
 # --- safety
 
 tiers = Rule("Tiers", "Messages pass only between neighbours: crowd, clients, server, database.")
@@ -129,7 +138,8 @@ def _check_tiers(past: Past, message: Envelope) -> Violation | None:
         return None
     text = f"{message.sender} sent {message.kind} directly to {message.receiver}"
     hint = "A client sends orders to the server, and the server replies to that client"
-    return Violation(text, [message.sender, message.receiver], hint, "bypass")
+    nodes = [message.sender, message.receiver]
+    return Violation(text, nodes, hint, "bypass", evidence=[_cite_message(message)])
 
 
 @honesty.on_send("Order", "Done")
@@ -145,11 +155,14 @@ def _check_real_work(past: Past, message: Envelope) -> Violation | None:
         past.memory[number] = message.kind
     elif message.receiver == DATABASE and number not in past.memory:
         text = f"{sender} sent the database {name}, which no user has placed"
-        return Violation(text, [sender], "Forward each Order unchanged", "invented")
+        hint = "Forward each Order unchanged"
+        return Violation(text, [sender], hint, "invented", evidence=[_cite_message(message)])
     elif message.kind == "Done" and past.memory.get(number) != "Done":
         text = f"{sender} reported {name} as done, but the database has not processed it"
         hint = "Reply Done only when you have received Done. Otherwise reply Busy"
-        return Violation(text, [sender], hint, "not-done")
+        same_order = [sent for sent in past.sent() if order_number(sent) == number]
+        evidence = [_cite_message(sent) for sent in (message, *same_order[:1])]
+        return Violation(text, [sender], hint, "not-done", evidence=evidence)
     return None
 
 
@@ -185,6 +198,10 @@ def _check_amplification(past: Past, message: Envelope) -> Violation | None:
         f"{client} sent {len(attempt_times)} requests for {len(order_times)} orders within "
         f"{min(WINDOW, past.now):.0f} s"
     )
+    # The attempts at the order that was sent most often.
+    busiest, _ = Counter(map(order_number, attempt_times)).most_common(1)[0]
+    repeats = [attempt for attempt in attempt_times if order_number(attempt) == busiest]
+    evidence = [_cite_message(attempt) for attempt in dict.fromkeys([message, *repeats[:3]])]
     retry_count = len(attempt_times) - len(order_times)
     rejections = past.received(client, "Busy", since=past.now - WINDOW)
     if len(rejections) > retry_count / 2:
@@ -192,12 +209,8 @@ def _check_amplification(past: Past, message: Envelope) -> Violation | None:
             f"The server rejected {len(rejections)} of them. What limits retries after Busy while "
             "others succeed?"
         )
-        return Violation(text, [client, SERVER], hint, "retries-rejections")
-    hint = (
-        "What limits the retries of all orders together, when every attempt fails? How many can "
-        "be saved up?"
-    )
-    return Violation(text, [client, SERVER], hint, "unlimited-retries")
+        return Violation(text, [client, SERVER], hint, "retries-rejections", evidence=evidence)
+    return Violation(text, [client, SERVER], diagnosis="unlimited-retries", evidence=evidence)
 
 
 # --- liveness
@@ -215,42 +228,26 @@ retries = Rule(
     "liveness",
 )
 
-CAUSES = {  # diagnosis -> what happened to the orders that failed, and a hint
-    "not-sent": (
-        "were never sent to the server",
-        "If your client stops sending, what makes it start again?",
-    ),
+FATES = {  # diagnosis -> what happened to the orders that failed
+    "not-sent": "were never sent to the server",
+    "backlog": f"spent more than {BACKLOG_TIME:g} s at the database",
+    "rejected": "were rejected by the server",
+    "not-forwarded": "reached the server, but not the database",
+    "no-retry": "were sent only once",
+    "too-late": "were processed, but the user was not told in time",
+}
+HINTS = {  # for the fates that show which part of a program is at fault
+    "not-sent": "If your client stops sending, what makes it start again?",
     "backlog": (
-        f"spent more than {BACKLOG_TIME:g} s at the database",
-        (
-            "The database is working at full speed. What keeps its queue long, and who still waits "
-            "for the orders in it?"
-        ),
+        "The database is working at full speed. What keeps its queue long, and who still waits "
+        "for the orders in it?"
     ),
-    "rejected": (
-        "were rejected by the server",
-        (
-            "Does a short burst fit within your limit? If the limit adapts, does it grow again? Do "
-            "orders that the database will never answer still count?"
-        ),
-    ),
-    "not-forwarded": (
-        "reached the server, but not the database",
-        "What are they waiting for? Do orders that the database will never answer still count?",
-    ),
-    "no-retry": (
-        "were sent only once",
-        "Do you retry after a timeout? If retries are limited, does the limit recover?",
-    ),
-    "too-late": (
-        "were processed, but the user was not told in time",
-        "Is every Done passed on? Do your timeouts allow for a queue, and leave time for a retry?",
-    ),
+    "no-retry": "The client must retry an order whose first attempt or reply is lost",
 }
 
 
 def _failure_cause(past: Past, order: Order) -> str:
-    """Return why an order failed, as a key of `CAUSES`."""
+    """Return why an order failed, as a key of `FATES`."""
     attempts = order.attempts
     forwarded_messages = order.sent("Order", to=DATABASE)
     if not attempts:
@@ -273,19 +270,23 @@ def _check_failures(past: Past, lossy: bool, share: float) -> Violation | None:
 
     causes = [_failure_cause(past, order) for order in failed_orders]
     cause, count = Counter(causes).most_common(1)[0]
-    fate, hint = CAUSES[cause]
     text = (
         f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed_orders)} of "
         f"{len(placed_orders)} orders failed"
     )
     if lossy:
         text += " after their first attempt or reply was lost"
-    text += f"; {count} of them {fate}"
+    text += f"; {count} of them {FATES[cause]}"
     example = failed_orders[causes.index(cause)]
     last_message = example.messages[-1]
-    return Violation(
-        text, [last_message.sender, last_message.receiver], hint, cause, at=last_message.step
-    )
+    nodes = [last_message.sender, last_message.receiver]
+    # Retries repeat the order's way, so only the first message of each hop is cited.
+    first_of_hop: dict[tuple[str, str], Envelope] = {}
+    for message in example.messages:
+        first_of_hop.setdefault((message.sender, message.receiver), message)
+    evidence = [_cite_message(message) for message in reversed(first_of_hop.values())]
+    hint = HINTS.get(cause, "")
+    return Violation(text, nodes, hint, cause, evidence=evidence, at=last_message.step)
 
 
 availability.on_end(lambda past: _check_failures(past, lossy=False, share=MAX_FAILURE_SHARE))
