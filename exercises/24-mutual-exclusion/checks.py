@@ -143,11 +143,7 @@ def _why_deadlocked(phases: Sequence[str]) -> Explanation:
     for process, phase in enumerate(phases):
         if phase in (REMAINDER, "done"):
             fact = f"p{process} is not trying to enter, and may never try again"
-            hint = (
-                "Does acquire wait for a process that is not trying? Does release undo all that "
-                "acquire wrote?"
-            )
-            return "idle-process", fact, hint
+            return "idle-process", fact, ""
     hint = "What decides who goes first if all try at once?"
     return "all-wait", "all processes are waiting in acquire", hint
 
@@ -186,8 +182,7 @@ def _why_both_entered(acquires: dict[int, list[MemoryStep]]) -> Explanation:
         fact = "both wrote the same register, and the last to write it entered too"
         hint = "Which of them wrote it last, and what made that one stop waiting?"
         return "last-writer-enters", fact, hint
-    hint = "What had each process read when it entered, and what was written after that?"
-    return "both-enter", "", hint
+    return "both-enter", "", ""
 
 
 REGISTERS = ("Register",)
@@ -239,14 +234,12 @@ def explain_consensus(counterexample: Counterexample) -> Explanation:
         hint = "Which process must keep its own value?"
         return "swapped", "each decides the other's proposal", hint
     if counterexample.violation.property == "Validity":
-        hint = "Is the winner's proposal in a register by the time the other reads it?"
+        hint = ""
+        if None in run.results.values():
+            hint = "Is the winner's proposal in a register by the time the other reads it?"
         return "not-proposed", "", hint
     if counterexample.violation.property == "Wait-freedom":
-        hint = (
-            "The other process may never take another step. Can it write its value before it "
-            "competes?"
-        )
-        return "waits", "", hint
+        return "waits", "", "The other process may never take another step"
     return "", "", ""
 
 

@@ -7,15 +7,24 @@ Clients send `Read` or `Write(value)`, with unique values. The reply to a read h
 
 from __future__ import annotations
 
-from typing import Any
+from dataclasses import replace
 
-from labkit.authoring import Call, Past, Rule, Violation, requests_answered
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Past,
+    Rule,
+    Violation,
+    cite,
+    describe_call,
+    requests_answered,
+)
 from labkit.check import answers_linearizable
 
 # Once the cluster is stable, a request must be answered within this many seconds.
 REPLY_DEADLINE = 3.0
-
-Cause = tuple[str, str, str]  # what happened, a diagnosis, and a hint
 
 _find_violation = answers_linearizable("register")
 
@@ -32,10 +41,11 @@ def _check_history(past: Past) -> Violation | None:
     if violation is None or violation.seq > past.seq:
         return None
     read = next((call for call in past.calls if call.end_seq == violation.seq), None)
-    cause = _why_stale(past, read) if read and read.kind == "Read" else None
-    question = "Do all replicas agree on which of two values is newer?"
-    text, diagnosis, hint = cause or (violation.message.rstrip("."), "reordered", question)
-    return Violation(text, violation.nodes, hint, diagnosis, at=read, verdict=violation.verdict)
+    finding = _find_stale_read(past, read) if read and read.kind == "Read" else None
+    if finding is None:
+        text = violation.message.rstrip(".")
+        finding = Violation(text, diagnosis="reordered", evidence=violation.evidence)
+    return replace(finding, nodes=violation.nodes, at=read, verdict=violation.verdict)
 
 
 def _value(call: Call) -> object:
@@ -61,33 +71,42 @@ def _newer_operation(read: Call, finished_calls: list[Call]) -> Call | None:
     return candidates[-1] if candidates else None
 
 
-def _first_tag(past: Past, value: Any) -> Any:
-    """Return the tag with which a value was first sent to a replica, or None."""
-    tags = (update["tag"] for update in past.sent(kind="Update") if update["value"] == value)
-    return next(tags, None)
+def _first_update(past: Past, value: object) -> Envelope | None:
+    """Return the message in which a value was first sent to a replica, or None."""
+    return next((update for update in past.sent(kind="Update") if update["value"] == value), None)
 
 
-def _why_stale(past: Past, read: Call) -> Cause | None:
-    """Explain a read that returns an older value than an operation that ended before it."""
+def _cite_tag(update: Envelope) -> Evidence:
+    return cite(update, f"{update.sender} sends {update['value']!r} with the tag {update['tag']}")
+
+
+def _find_stale_read(past: Past, read: Call) -> Violation | None:
+    """Describe a read that returns an older value than an operation that ended before it."""
     finished_calls = [call for call in past.calls if call.reply and (call.end_seq or 0) < read.seq]
     newer_call = _newer_operation(read, finished_calls)
     if newer_call is None:
         return None
-    old_value = _value(read)
-    new_value = _value(newer_call)
     past_action = "written" if newer_call.kind == "Write" else "read"
     text = (
-        f"{read.client} reads {old_value!r}, although {newer_call.client} had already "
-        f"{past_action} {new_value!r}"
+        f"{read.client} reads {_value(read)!r}, although {newer_call.client} had already "
+        f"{past_action} {_value(newer_call)!r}"
     )
+    evidence = [cite(call, describe_call(call)) for call in (read, newer_call)]
+    return _why_stale(past, read, newer_call, finished_calls).violation(text, (), evidence)
 
-    old_tag = _first_tag(past, old_value)
-    new_tag = _first_tag(past, new_value)
+
+def _why_stale(past: Past, read: Call, newer_call: Call, finished_calls: list[Call]) -> Cause:
+    new_value = _value(newer_call)
+    old_update = _first_update(past, _value(read))
+    new_update = _first_update(past, new_value)
+    evidence = [_cite_tag(update) for update in (new_update, old_update) if update is not None]
+    old_tag = old_update["tag"] if old_update else None
+    new_tag = new_update["tag"] if new_update else None
     if old_tag is not None and old_tag == new_tag:
         hint = (
             f"Both values have the tag {old_tag}. How do the tags of two concurrent writes differ?"
         )
-        return text, "same-tag", hint
+        return Cause("same-tag", hint, evidence)
     if isinstance(old_tag, list) and isinstance(new_tag, list):
         is_new_number_too_low = newer_call.kind == "Write" and old_tag[:1] >= new_tag[:1]
         if is_new_number_too_low:
@@ -95,18 +114,13 @@ def _why_stale(past: Past, read: Call) -> Cause | None:
                 f"The later write has the tag {new_tag}, and the earlier one has {old_tag}. How "
                 "does it choose its tag?"
             )
-            return text, "tag-too-low", hint
+            return Cause("tag-too-low", hint, evidence)
 
     writes = [call for call in past.calls if call.kind == "Write" and _value(call) == new_value]
     if writes and writes[-1] not in finished_calls:
         hint = "That write was still in progress. What must a read do before it returns a value?"
-        return text, "new-then-old", hint
-    hint = "Two majorities overlap. Do both operations wait for one, and does the higher tag win?"
-    return text, "stale", hint
+        return Cause("new-then-old", hint, evidence)
+    return Cause("stale", evidence=evidence)
 
 
-def _why_unanswered(past: Past, call: Call) -> tuple[str, str]:
-    return "no-reply", "A majority is running. Does the operation wait for more than a majority?"
-
-
-progress = requests_answered(REPLY_DEADLINE, explain=_why_unanswered)
+progress = requests_answered(REPLY_DEADLINE)
