@@ -27,6 +27,7 @@ from labkit.authoring import (
     Twins,
     Until,
     Violation,
+    cite,
     shows_attributes,
 )
 from labkit.protocols.tendermint import invariants
@@ -358,11 +359,16 @@ def _check_disagreement(past: Past) -> Violation | None:
         else "no node decides"
     )
     messages = [message for message in past.sent(traitor) if message.kind in invariants.KINDS]
-    if not all(past.verify(message.fields) for message in messages):
-        hint = "A message of yours has no valid signature. You can sign only in your own name"
-        return Violation(text, [traitor], hint, "forged")
-    hint = "Who needs which votes to decide? You need not send everyone the same messages"
-    return Violation(text, [traitor], hint, "agree")
+    evidence = [
+        past.cite(node, "decision", f"{node}'s decision is {decision!r}")
+        for node, decision in zip(correct_ids, decisions, strict=True)
+    ]
+    for message in messages:
+        if not past.verify(message.fields):
+            hint = "A message of yours has no valid signature. You can sign only in your own name"
+            forgery = cite(message, f"{traitor}'s {message.kind} has no valid signature")
+            return Violation(text, [traitor], hint, "forged", evidence=[forgery, *evidence])
+    return Violation(text, [traitor], diagnosis="agree", evidence=evidence)
 
 
 def hasty(s: Scenario) -> None:
