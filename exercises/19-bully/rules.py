@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 
 from labkit import Trace
-from labkit.authoring import Envelope, Past, Rule, Step, Violation
+from labkit.authoring import Envelope, Past, Rule, Step, Violation, cite, cite_traffic
 from labkit.protocols.bully.invariants import rank
 
 from .diagnose import why_usurped
@@ -40,8 +40,10 @@ def _check_followed_leader(past: Past, step: Step) -> Violation | None:
     if leader in (None, node):
         return None
     if leader not in past.nodes:
+        text = f"{node}'s leader is {leader!r}"
         hint = "It must be the id of a node, or None"
-        return Violation(f"{node}'s leader is {leader!r}", [node], hint, "not-an-id")
+        evidence = [cite(step, text, attribute="leader")]
+        return Violation(text, [node], hint, "not-an-id", evidence=evidence)
 
     last_led_at = past.memory.get(leader)
     if past.state[leader]["leader"] == leader:
@@ -50,14 +52,17 @@ def _check_followed_leader(past: Past, step: Step) -> Violation | None:
         return None
 
     text = f"{node} regards {leader} as the leader, but {leader} is not the leader"
+    evidence = [
+        cite(step, f"{node}'s leader becomes {leader}", attribute="leader"),
+        past.cite(leader, "leader", f"{leader}'s own `leader` is {past.state[leader]['leader']}"),
+    ]
     if step.message and step.message.kind == "Answer" and step.message.sender == leader:
         hint = (
             "An Answer says only that a higher node is up. The leader announces itself with a "
             "Coordinator"
         )
-        return Violation(text, [node, leader], hint, "follows-answer")
-    hint = f"Did {leader} announce itself, and call `take` when it did?"
-    return Violation(text, [node, leader], hint, "unannounced")
+        return Violation(text, [node, leader], hint, "follows-answer", evidence=evidence)
+    return Violation(text, [node, leader], diagnosis="unannounced", evidence=evidence)
 
 
 no_usurpation = Rule(
@@ -93,12 +98,17 @@ def _check_higher_node(past: Past, winner: str, higher: str) -> Violation | None
     elif elections[-1].time < boot_time:
         return None  # the higher node was still down when it was asked
 
-    diagnosis, hint = why_usurped(past, winner, higher, elections)
+    cause = why_usurped(past, winner, higher, elections)
     text = (
         f"{winner} declares itself the leader, although {higher} has been up since {boot_time:.3f} "
         "s"
     )
-    return Violation(text, [winner, higher], hint, diagnosis)
+    evidence = [past.cite(winner, "leader", f"{winner} declares itself the leader")]
+    if elections:
+        evidence.append(cite(elections[-1], f"{winner} sends {higher} an Election"))
+    else:
+        evidence.append(cite(past.boots(higher)[-1], f"{higher} boots"))
+    return cause.violation(text, [winner, higher], evidence)
 
 
 few_probes = Rule(
@@ -124,11 +134,8 @@ def _check_message_rate(past: Past, message: Envelope) -> Violation | None:
         f"the nodes sent {len(send_times)} messages within {RATE_WINDOW:g} s, although all agree "
         "on the leader"
     )
-    hint = (
-        "It is enough to probe just the leader, about every 0.1 s. Is a timer from an earlier "
-        "election still running?"
-    )
-    return Violation(text, [message.sender], hint, "too-frequent")
+    evidence = cite_traffic(past.sent(since=send_times[0]))
+    return Violation(text, [message.sender], diagnosis="too-frequent", evidence=evidence)
 
 
 def election_messages(trace: Trace) -> float:
