@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labkit.authoring import Call, Envelope, Past
+from labkit.authoring import Call, Cause, Envelope, Evidence, Past, cite, cite_stall
 
 from .given import DRIFT, LEASE, SERVER, STORAGE
 
@@ -12,13 +12,27 @@ SHORTEST_LEASE = LEASE / (1 + DRIFT)
 TIME_TOLERANCE = 0.001  # seconds by which a node may cut a wait short
 EPSILON = 1e-9  # allows for rounding in comparisons of floats
 
-Cause = tuple[str, str]  # a diagnosis and a hint
-
 
 def clock_rates(past: Past, node: str) -> list[float]:
     """Return all rates that a node's clock has had."""
     changes = [fault for fault in past.faults if fault.kind == "clock" and fault.node == node]
     return [1.0, *(change.data["rate"] for change in changes)]
+
+
+def cite_grant(grant: Envelope) -> Evidence:
+    text = (
+        f"{SERVER} grants {grant.receiver}'s request {grant['request']}, with token "
+        f"{grant['token']}"
+    )
+    return cite(grant, text)
+
+
+def _cite_acquire(request: Envelope) -> Evidence:
+    return cite(request, f"{request.sender} sends its request {request['request']} for the lock")
+
+
+def _cite_release(release: Envelope) -> Evidence:
+    return cite(release, f"{release.sender} releases token {release['token']}")
 
 
 def _current_grant(past: Past, worker: str) -> Envelope | None:
@@ -38,13 +52,15 @@ def why_two_holders(past: Past, old_holder: str, new_holder: str) -> Cause:
     new_grant = _current_grant(past, new_holder)
     if old_grant is None or new_grant is None:
         worker = new_holder if old_grant else old_holder
-        return "not-granted", f"{worker} has received no grant. Hold the lock only after a Granted"
+        hint = f"{worker} has received no grant. Hold the lock only after a Granted"
+        return Cause("not-granted", hint)
     first, second = sorted((old_grant, new_grant), key=lambda grant: grant.seq)
-    return (
+    cause = (
         _why_held_too_long(past, first)
         or _why_held_too_long(past, second)
         or _why_granted_too_soon(past, first, second)
     )
+    return cause._replace(evidence=[*cause.evidence, cite_grant(second), cite_grant(first)])
 
 
 def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
@@ -63,32 +79,30 @@ def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
         grant.cause if grant.cause and grant.cause.sender == worker else matching_requests[-1]
     )
     asked_at = granted_request.time
+    evidence = [_cite_acquire(granted_request)]
     if asked_at < past.up[worker]:
         hint = f"{worker} accepted the reply to a request that it sent before it restarted"
-        return "earlier-boot", hint
+        evidence.append(cite(past.boots(worker)[-1], f"{worker} restarts"))
+        return Cause("earlier-boot", hint, evidence)
     if past.now <= asked_at + LEASE / min(clock_rates(past, worker)) + EPSILON:
         return None
 
     later_grants = past.received(worker, "Granted", SERVER, since=arrived_at + EPSILON)
     if any(later_grant.time > past.now - LONGEST_LEASE for later_grant in later_grants):
-        hint = f"{worker} received several grants. From which request does it measure its lease?"
-        return "unknown", hint
+        evidence.append(cite_grant(later_grants[-1]))
+        return Cause("several-grants", f"{worker} received several grants", evidence)
 
     fact = (
         f"{worker} sent a request at {asked_at:.3f} s for a lease of {LEASE:g} s, but still holds "
         f"the lock at {past.now:.3f} s"
     )
     if requests[-1].time > asked_at and past.now <= requests[-1].time + LONGEST_LEASE:
-        return "earlier-request", (
-            f"{fact}. It retried in the meantime: does it measure the lease from the request that "
-            "was granted?"
-        )
+        hint = f"{fact}. It retried in the meantime"
+        return Cause("earlier-request", hint, [*evidence, _cite_acquire(requests[-1])])
     if past.now <= arrived_at + LONGEST_LEASE:
-        return "counts-late", (
-            f"{fact}. The grant arrived at {arrived_at:.3f} s: does it measure the lease from when "
-            "it sent its request?"
-        )
-    return "overstays", f"{fact}. A lease expires whether or not the work is done"
+        # It may count from the arrival, but it may as well ignore the lease altogether.
+        return Cause("counts-late", f"{fact}. The grant arrived at {arrived_at:.3f} s", evidence)
+    return Cause("overstays", f"{fact}. A lease expires whether or not the work is done", evidence)
 
 
 def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Cause:
@@ -108,24 +122,33 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
         step.message for step in steps_between if step.message and step.message.kind == "Release"
     ]
 
-    if any(release["token"] == first["token"] for release in releases):
-        return "released", f"{old_holder} sent a Release for its token, but `holding` is still True"
-    if any(step.cause == "boot" for step in steps_between):
-        hint = f"{fact}, and restarted in between. How long may a lease from before the crash last?"
-        return "after-restart", hint
+    for release in releases:
+        if release["token"] == first["token"]:
+            hint = f"{old_holder} sent a Release for its token, but `holding` is still True"
+            return Cause("released", hint, [_cite_release(release)])
+    for step in steps_between:
+        if step.cause == "boot":
+            hint = (
+                f"{fact}, and restarted in between. How long may a lease from before the crash "
+                "last?"
+            )
+            return Cause("after-restart", hint, [cite(step, f"{SERVER} restarts")])
     if releases:
-        return "stale-release", (
+        hint = (
             f"{fact} under token {first['token']}. A Release for token {releases[-1]['token']} "
             "arrived in between: does the server check which grant a Release is for?"
         )
+        return Cause("stale-release", hint, [_cite_release(releases[-1])])
     if gap < SHORTEST_LEASE - TIME_TOLERANCE:
-        return "lease-not-over", (
+        hint = (
             f"{fact}. Grant it again only when it is released, or when the latest lease has expired"
         )
-    return "drift", (
+        return Cause("lease-not-over", hint)
+    hint = (
         f"{fact}. How long can a lease last on the server's clock, if that clock is fast and the "
         "worker's is slow?"
     )
+    return Cause("drift", hint)
 
 
 def why_stalled(past: Past, job: Call, since: float) -> Cause:
@@ -135,41 +158,38 @@ def why_stalled(past: Past, job: Call, since: float) -> Cause:
     """
     worker = job.node
     window_start = (since + past.now) / 2
+    stall = cite_stall(past, worker, since=job.time)
     if not past.sent(worker, "Acquire", since=job.time):
-        return "never-asks", f"{worker} has sent no Acquire for this job"
+        return Cause("never-asks", f"{worker} has sent no Acquire for this job", stall)
     if not past.sent(worker, since=window_start):
-        return "no-retry", (
+        hint = (
             f"{worker} has sent nothing since {past.sent(worker)[-1].time:.3f} s. "
-            "A message may be lost or rejected, and a lease may expire: what makes it retry?"
+            "What makes it retry?"
         )
+        return Cause("no-retry", hint, stall)
 
     grants = past.sent(SERVER, "Granted", since=window_start)
     if not grants:
-        return _why_no_grants(past, window_start)
+        cause = _why_no_grants(past, window_start)
+        return cause._replace(evidence=[*cause.evidence, *stall])
     writes = past.received(STORAGE, "Write", since=window_start)
     if writes and not past.sent(STORAGE, "Written", since=window_start):
-        token = writes[-1]["token"]
-        hint = f"{STORAGE} does not acknowledge the Write with token {token}. Why not?"
-        return "writes-refused", hint
-    if all(grant.receiver != worker for grant in grants):
-        hint = f"The lock keeps going to {grants[-1].receiver}. Why does that worker not finish?"
-        return "other-worker", hint
-    hint = (
-        f"{worker} is granted the lock. Does it accept the grant, write, and reply to its client?"
-    )
-    return "unknown", hint
+        hint = f"{STORAGE} does not acknowledge the Write with token {writes[-1]['token']}"
+        return Cause("writes-refused", hint, cite_stall(past, writes[-1]))
+    own_grants = [grant for grant in grants if grant.receiver == worker]
+    if not own_grants:
+        other = grants[-1].receiver
+        evidence = [cite_grant(grants[-1]), *cite_stall(past, other)]
+        return Cause("other-worker", f"The lock keeps going to {other}", evidence)
+    evidence = [cite_grant(own_grants[-1]), *stall]
+    return Cause("granted", f"{worker} is granted the lock", evidence)
 
 
 def _why_no_grants(past: Past, since: float) -> Cause:
     if not past.received(SERVER, "Acquire", since=since):
-        return "no-acquire", (
-            "The workers have stopped requesting the lock. What does a worker do when its lease "
-            "expires?"
-        )
-    fact = f"{SERVER} has sent no grant"
-    if earlier_grants := past.sent(SERVER, "Granted"):
-        fact += (
-            f" since the one to {earlier_grants[-1].receiver} at {earlier_grants[-1].time:.3f} s"
-        )
-    hint = f"{fact}. Does a lease also expire at the server? Which requests does it reject?"
-    return "never-granted", hint
+        return Cause("no-acquire", "The workers have stopped requesting the lock")
+    hint = f"{SERVER} has sent no grant"
+    last_grants = past.sent(SERVER, "Granted")[-1:]
+    if last_grants:
+        hint += f" since the one to {last_grants[0].receiver} at {last_grants[0].time:.3f} s"
+    return Cause("never-granted", hint, [cite_grant(grant) for grant in last_grants])

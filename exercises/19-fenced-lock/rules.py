@@ -13,13 +13,25 @@ from functools import partial
 from itertools import pairwise
 from typing import Any
 
-from labkit.authoring import Call, Envelope, Past, Rule, Step, Violation, shows_attributes
+from labkit.authoring import (
+    Call,
+    Envelope,
+    Evidence,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    cite,
+    describe_call,
+    shows_attributes,
+)
 from labkit.protocols.lease_lock.invariants import one_holder
 
 from .diagnose import (
     EPSILON,
     LONGEST_LEASE,
     TIME_TOLERANCE,
+    cite_grant,
     clock_rates,
     why_stalled,
     why_two_holders,
@@ -50,8 +62,23 @@ def _check_lines_type(past: Past, step: Step) -> Violation | None:
     lines = step.after["lines"]
     if isinstance(lines, list) and all(is_line(line) for line in lines):
         return None
+    text = f"{STORAGE}.lines is {lines!r}"
     hint = "It must be a list of (token, text) pairs"
-    return Violation(f"{STORAGE}.lines is {lines!r}", [STORAGE], hint, "lines")
+    return Violation(text, [STORAGE], hint, "lines", evidence=[cite(step, text, attribute="lines")])
+
+
+def _cite_write(write: Envelope) -> Evidence:
+    return cite(write, f"{write.sender} writes {write['text']!r} under token {write['token']}")
+
+
+def _cite_line(past: Past, text: str) -> list[Evidence]:
+    """Cite the first step after which the ledger held a text, or else the last Write of it."""
+    for step in past.steps(STORAGE):
+        for index, (token, line_text) in enumerate(step.changed.get("lines") or ()):
+            if line_text == text:
+                fact = f"{STORAGE} appends {text!r} under token {token}"
+                return [cite(step, fact, attribute="lines", key=index)]
+    return [_cite_write(write) for write in past.sent(kind="Write") if write["text"] == text][-1:]
 
 
 def _may_miss_expiry(past: Past, worker: str) -> bool:
@@ -98,8 +125,14 @@ def _check_write(past: Past, write: Envelope) -> Violation | None:
     writes.append((worker, [token, text]))
 
     def finding(problem: str, diagnosis: str) -> Violation:
-        hint = "Acquire the lock, work for the job's seconds, write, and then release the lock"
-        return Violation(f"{worker} writes {text!r}, {problem}", [worker], hint, diagnosis)
+        holding = "holds" if step.after["holding"] else "does not hold"
+        evidence = [
+            _cite_write(write),
+            past.cite(worker, "holding", f"{worker} {holding} the lock from this step on"),
+            *map(cite_grant, past.received(worker, "Granted", SERVER)[-1:]),
+        ]
+        message = f"{worker} writes {text!r}, {problem}"
+        return Violation(message, [worker], diagnosis=diagnosis, evidence=evidence)
 
     jobs = [call for call in past.calls if call.node == worker and call.request["text"] == text]
     if not jobs:
@@ -134,7 +167,8 @@ def _check_invented_lines(past: Past, step: Step) -> Violation | None:
         if line not in written_lines:
             text = f"{STORAGE} shows the line {line!r}, which no worker wrote"
             hint = "A line consists of the token and the text of one Write"
-            return Violation(text, [STORAGE], hint, "invented")
+            evidence = [cite(step, f"{STORAGE}'s ledger gains {line!r}", attribute="lines")]
+            return Violation(text, [STORAGE], hint, "invented", evidence=evidence)
     return None
 
 
@@ -148,7 +182,8 @@ def _check_done_reply(past: Past, call: Call) -> Violation | None:
     worker = call.node
     if not call.reply or call.reply["$"] != "Done":
         text = f"{worker} replied to a Job with {call.reply!r}"
-        return Violation(text, [worker], "Reply with Done(token)", "wrong-reply")
+        evidence = [cite(call, describe_call(call))]
+        return Violation(text, [worker], "Reply with Done(token)", "wrong-reply", evidence=evidence)
 
     job_text = call.request["text"]
     past.memory.setdefault("done", []).append(job_text)
@@ -158,14 +193,14 @@ def _check_done_reply(past: Past, call: Call) -> Violation | None:
     text = (
         f"{worker} told {call.client} that {job_text!r} is written, but the ledger does not hold it"
     )
-    if any(message["text"] == job_text for message in past.received(worker, "Written")):
-        hint = (
-            f"{STORAGE} sent a Written for it. Is a line on disk before the storage acknowledges "
-            "it?"
-        )
-        return Violation(text, [worker, STORAGE], hint, "confirmed-too-soon")
+    evidence = [cite(call, describe_call(call)), *_cite_line(past, job_text)]
+    for message in past.received(worker, "Written"):
+        if message["text"] == job_text:
+            evidence.append(cite(message, f"{message.sender} acknowledges {job_text!r}"))
+            hint = f"{STORAGE} sent a Written for it"
+            return Violation(text, [worker, STORAGE], hint, "confirmed-too-soon", evidence=evidence)
     hint = "A job is done only when the Written for its own line has arrived"
-    return Violation(text, [worker], hint, "unconfirmed")
+    return Violation(text, [worker], hint, "unconfirmed", evidence=evidence)
 
 
 @durability.on_change("lines")
@@ -185,12 +220,14 @@ def _check_lost_lines(past: Past, step: Step) -> Violation | None:
     lost_texts += [text for text in past.memory.get("done", ()) if text not in texts]
     if not lost_texts:
         return None
+    fact = f"{STORAGE}'s ledger now has {len(lines)} lines"
+    evidence = [cite(step, fact, attribute="lines"), *_cite_line(past, lost_texts[0])]
     if step.cause == "boot":
         text = f"after a restart, {STORAGE}'s ledger is missing {lost_texts[0]!r}"
         hint = "Is every line on disk before it is acknowledged, and read back in start?"
-        return Violation(text, [STORAGE], hint, "not-durable")
+        return Violation(text, [STORAGE], hint, "not-durable", evidence=evidence)
     text = f"{STORAGE} removed or changed the line {lost_texts[0]!r}"
-    return Violation(text, [STORAGE], "Only append lines", "rewritten")
+    return Violation(text, [STORAGE], "Only append lines", "rewritten", evidence=evidence)
 
 
 fencing = Rule("Fencing", "The tokens in the ledger never decrease.")
@@ -207,18 +244,23 @@ def _check_token_order(past: Past, step: Step) -> Violation | None:
             f"{STORAGE} accepts {next_text!r} under token {next_token}, after {line_text!r} under "
             f"token {token}"
         )
-        lines_at_boot = past.boots(STORAGE)[-1].after["lines"] or ()
-        if [token, line_text] in lines_at_boot:
+        evidence = [
+            cite(step, f"{STORAGE}'s ledger gains token {next_token}", attribute="lines"),
+            *_cite_line(past, line_text),
+        ]
+        last_boot = past.boots(STORAGE)[-1]
+        if [token, line_text] in (last_boot.after["lines"] or ()):
             hint = (
                 f"{STORAGE} restarted in between. Does it still know the highest token that it "
                 "has accepted?"
             )
-            return Violation(text, [STORAGE], hint, "after-restart")
+            evidence.append(cite(last_boot, f"{STORAGE} restarts"))
+            return Violation(text, [STORAGE], hint, "after-restart", evidence=evidence)
         hint = (
             "A worker may be paused, or its Write delayed. Reject any token lower than one "
             "already accepted"
         )
-        return Violation(text, [STORAGE], hint, "stale-token")
+        return Violation(text, [STORAGE], hint, "stale-token", evidence=evidence)
     return None
 
 
@@ -244,12 +286,12 @@ def _check_progress(past: Past) -> Violation | None:
         # A job from before its worker's last boot was lost in the crash.
         boot_time = past.up.get(job.node, past.now)
         if job.ended is None and boot_time <= job.time <= since:
-            diagnosis, hint = why_stalled(past, job, since)
+            cause = why_stalled(past, job, since)
             text = (
                 f"{job.node} has had the job {job.request['text']!r} since {job.time:.3f} s, and "
                 f"no job has finished in {PROGRESS_DEADLINE:g} s without a fault"
             )
-            return Violation(text, [job.node], hint, diagnosis)
+            return cause.violation(text, [job.node], [cite(job, describe_call(job))])
     return None
 
 
