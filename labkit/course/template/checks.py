@@ -15,6 +15,9 @@ from labkit.authoring import (
     Step,
     SystemModel,
     Violation,
+    cite,
+    cite_stall,
+    describe_step,
     shows_attributes,
 )
 
@@ -44,17 +47,23 @@ def _check_number(past: Past, step: Step) -> Violation | None:
     if step.message is not None:
         expected = max(expected, step.message["number"] or 0)
 
+    is_invented = largest and not any(call.request["number"] == largest for call in past.calls)
+    if largest >= expected and not is_invented:
+        return None
+
+    fact = f"{describe_step(step)}, and then holds {largest}"
+    evidence = [cite(step, fact, attribute="largest")]
     if largest < expected and step.cause == "boot":
         text = f"{node} held {expected} before a restart, and now holds {largest}"
         hint = "A restart erases everything except self.disk"
-        return Violation(text, [node], hint, diagnosis="not-durable")
+        for last_step in past.steps(node)[-2:-1]:  # the step before the restart, if any
+            evidence.append(past.cite(node, "largest", f"{node} holds {expected}", at=last_step))
+        return Violation(text, [node], hint, diagnosis="not-durable", evidence=evidence)
     if largest < expected:
         text = f"{node} has received {expected}, but holds {largest}"
-        return Violation(text, [node], diagnosis="ignored")
-    if largest and not any(call.request["number"] == largest for call in past.calls):
-        text = f"{node} holds {largest}, which no client has sent"
-        return Violation(text, [node], diagnosis="invented")
-    return None
+        return Violation(text, [node], diagnosis="ignored", evidence=evidence)
+    text = f"{node} holds {largest}, which no client has sent"
+    return Violation(text, [node], diagnosis="invented", evidence=evidence)
 
 
 replicas_agree = Rule(
@@ -78,8 +87,12 @@ def _expect_agreement(past: Past, step: Step) -> None:
                     f"{step.node} has held {number} since {step.time:.2f} s, but {other} holds "
                     f"{other_number}"
                 )
-                hint = "If a message is lost, which replica sends the number again?"
-                return Violation(text, [step.node, other], hint)
+                evidence = [
+                    cite(step, f"{step.node} holds {number}", attribute="largest"),
+                    past.cite(other, "largest", f"{other} holds {other_number}"),
+                    *cite_stall(past, step.node, to=other, since=step.time),
+                ]
+                return Violation(text, [step.node, other], evidence=evidence)
         return None
 
     past.when_stable(SETTLE_TIME, find_lagging_replica)
