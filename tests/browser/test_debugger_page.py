@@ -24,7 +24,7 @@ def expect_step(player: Page | FrameLocator, number: int) -> None:
 
 def test_a_value_leads_back_to_the_line_that_wrote_it(page: Page):
     player = open_report(page, debugged_run())
-    voter = player.locator("[data-node=n1]")
+    voter = player.locator("[data-of=n1]").first
     expect_step(player, 5)
     expect(player.locator(".lk-step")).to_contain_text("It changed no value and sent no message")
     expect(player.locator(".labkit-view")).not_to_contain_text("n1 refuses for good")
@@ -44,7 +44,7 @@ def test_a_value_leads_back_to_the_line_that_wrote_it(page: Page):
     page.keyboard.press("Backspace")
     expect_step(player, 5)
 
-    voter.click()
+    player.locator("[data-node=n1]").click()
     player.locator(".lk-inspector").get_by_role("link", name="'n2'").click()
     expect_step(player, 3)
 

@@ -9,7 +9,8 @@ import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
 import { cross, formatPoint, hullPath, isWithinHull, lane, placeNodes } from "./layout.js";
 import { NodeShape } from "./nodes.js";
-import { clamp, upperBound } from "./numbers.js";
+import { clamp } from "./numbers.js";
+import { ValueLines } from "./value_lines.js";
 import { shortName } from "./words.js";
 import { linkSettings } from "./world.js";
 
@@ -85,6 +86,7 @@ export class Picture {
     this.trace = trace;
     this.handlers = handlers;
 
+    this.valueLines = new ValueLines(trace);
     /** @param {string} name */
     const layer = (name) => svg("g", { class: `lk-${name}` });
     this.layers = {
@@ -95,6 +97,7 @@ export class Picture {
       hits: layer("hits"),
       nodes: layer("nodes"),
       clients: layer("clients"),
+      values: this.valueLines.element,
       labels: layer("labels"),
       bubbles: layer("bubbles"),
       cut: layer("cut"),
@@ -186,15 +189,10 @@ export class Picture {
     for (const [id, shape] of this.shapes) {
       const width = this._availableWidth(id);
       const depth = this._availableDepth(id, width);
-      shape.place({
-        centre: this.centres.get(id),
-        radius: this.radius,
-        width,
-        depth,
-        pictureWidth: this.size.width,
-      });
+      shape.place({ centre: this.centres.get(id), radius: this.radius, width, depth });
     }
     this.layers.clients.replaceChildren(...trace.clients.map((id) => this._createClient(id)));
+    this.valueLines.place(this);
     this._createLinks();
     this._hullsKey = null;
   }
@@ -332,12 +330,12 @@ export class Picture {
       const { id } = node;
       const shape = this.shapes.get(id);
       const hasSideLetter = this._hullsOverlap && node.group >= 0;
+      const hasValueLines = this.valueLines.draw(id, scene.count);
       shape.draw(node, {
         tally: tallies.get(id),
         votedFor: votedFor.get(id),
         voterCount: scene.counts.nodes,
-        carry: film.carries[id],
-        values: this._valuesOf(id, scene.count),
+        carry: hasValueLines ? undefined : film.carries[id],
         appearance: node.up && !isViolation ? appearanceOf(film, id, scene.time, node) : {},
         isCause: causeNodes.has(id),
         isSelected: selected?.type === "node" && selected.id === id,
@@ -351,24 +349,20 @@ export class Picture {
   }
 
   /**
-   * Return the lines below a node in the picture of a failing run.
-   * @param {string} id
-   * @param {number} count
-   */
-  _valuesOf(id, count) {
-    const changes = this.trace.drawnValues[id] ?? [];
-    return changes[upperBound(changes, count, ([since]) => since) - 1]?.[1] ?? [];
-  }
-
-  /**
    * @param {Scene} scene
    * @param {Emphasis} emphasis
    */
-  _drawClients(scene, { film, marked }) {
+  _drawClients(scene, { film, marked, causes }) {
     for (const [i, id] of this.trace.clients.entries()) {
       const { text = "", colour } = appearanceOf(film, id, scene.time);
       const shape = this.layers.clients.children[i];
-      setAttribute(shape, "class", classes("lk-client", marked.nodes.has(id) && "lk-marked"));
+      const isCause = causes.some(({ node }) => node === id);
+      const shapeClasses = classes(
+        "lk-client",
+        marked.nodes.has(id) && "lk-marked",
+        isCause && "lk-lit",
+      );
+      setAttribute(shape, "class", shapeClasses);
       setAttribute(shape, "data-colour", colour ?? "");
       setText(shape.lastChild, text);
     }

@@ -2,10 +2,8 @@
 import { Bubble } from "./bubble.js";
 import { CarryShape, isFilled } from "./carry.js";
 import { classes, setAttribute, setText, svg } from "./dom.js";
-import { CHARACTER_WIDTH } from "./format.js";
 import { CROWN_PATH } from "./glyphs.js";
 import { formatPoint, LARGE_RADIUS } from "./layout.js";
-import { clamp } from "./numbers.js";
 import { brief, formatSeconds, textWidth } from "./words.js";
 
 /** @import { Appearance } from "./colours.js" */
@@ -18,10 +16,6 @@ const MIN_RADIUS_FOR_DETAILS = 20;
 // node is large enough. Otherwise it goes below the node.
 const MAX_LETTERS_INSIDE = 11;
 const RADIUS_PER_LETTER = 2.9;
-
-// The first line of values is clear of the ring around a marked node. In pixels.
-const VALUES_TOP = 21;
-const VALUE_LINE_HEIGHT = 13;
 
 /** The average width of a letter, relative to the font size. */
 const LETTER_ASPECT = 0.57;
@@ -48,7 +42,6 @@ const MAX_ARC_TURNS = 0.9999;
  * @property {string | undefined} votedFor
  * @property {Appearance} appearance
  * @property {Carry | undefined} carry
- * @property {string[]} values In a failing run, the lines that take the place of the blocks.
  */
 
 export class NodeShape {
@@ -58,8 +51,6 @@ export class NodeShape {
   /** How far below the node's centre the blocks may reach. */
   depth = 0;
   _votesKey = "";
-  /** How far the picture reaches to the left and to the right of the node's centre. */
-  _room = { left: 0, right: 0 };
 
   /**
    * @param {string} id
@@ -80,7 +71,6 @@ export class NodeShape {
       svg("text", { class: "lk-third", dy: "0.35em" }),
     ];
     this.carry = new CarryShape();
-    this.values = svg("g", { class: "lk-values" });
     this.textBelow = svg("text", { class: "lk-state", dy: "0.35em" });
     this.badgeCircle = svg("circle", { r: 8 });
     this.badgeText = svg("text", { dy: "0.35em" });
@@ -98,7 +88,7 @@ export class NodeShape {
       { class: "lk-node", tabindex: 0, role: "button", "data-node": id },
       [this.tooltip, this.focusRing, this.timerArc, this.voteRing],
       [this.circle, this.crown, this.cross, this.name, this.detailLines],
-      [this.carry.element, this.values, this.textBelow, this.badge, this.checkMark],
+      [this.carry.element, this.textBelow, this.badge, this.checkMark],
     );
     this.body.addEventListener("click", (event) => {
       event.stopPropagation();
@@ -111,11 +101,8 @@ export class NodeShape {
     });
   }
 
-  /**
-   * @param {{centre: Point, radius: number, width: number, depth: number, pictureWidth: number}} at
-   */
-  place({ centre, radius, width, depth, pictureWidth }) {
-    this._room = { left: centre.x, right: pictureWidth - centre.x };
+  /** @param {{centre: Point, radius: number, width: number, depth: number}} placement */
+  place({ centre, radius, width, depth }) {
     this.radius = radius;
     this.width = width;
     this.depth = depth;
@@ -164,8 +151,8 @@ export class NodeShape {
    * @param {NodeContext} context
    * @param {string} status
    */
-  _drawDescriptions(node, { pendingText, tally, votedFor, appearance, values }, status) {
-    const description = [describeNode(node), ...values].join(", ");
+  _drawDescriptions(node, { pendingText, tally, votedFor, appearance }, status) {
+    const description = describeNode(node);
     const activity = pendingText || tally || votedFor ? status : appearance.text;
     setAttribute(this.body, "aria-label", activity ? `${description}, ${activity}` : description);
 
@@ -216,7 +203,7 @@ export class NodeShape {
    * @param {NodeContext} context
    * @param {string} status
    */
-  _drawContents(node, { appearance, carry, values }, status) {
+  _drawContents(node, { appearance, carry }, status) {
     const { radius, width } = this;
     const watchedText = appearance.text ?? "";
     const fitsInside = watchedText.length <= MAX_LETTERS_INSIDE &&
@@ -236,30 +223,12 @@ export class NodeShape {
     drawTextLine(this.textBelow, textBelow, { size: fontSizeBelow, y: radius + 14 });
 
     const blocksTop = radius + (radius > LARGE_RADIUS ? 13 : 7);
-    const shownValues = radius >= MIN_RADIUS_FOR_DETAILS && !textBelow ? values : [];
-    this._drawValues(shownValues);
-    this.carry.draw(node, textBelow || shownValues.length ? undefined : carry, {
+    this.carry.draw(node, textBelow ? undefined : carry, {
       top: blocksTop,
       width,
       height: this.depth - blocksTop,
       isSmall: radius < LARGE_RADIUS + 1,
     });
-  }
-
-  /**
-   * Draw lines below the node. They are centred, unless they would then leave the picture.
-   * @param {string[]} lines
-   */
-  _drawValues(lines) {
-    const { values, _room: room } = this;
-    while (values.children.length < lines.length) values.append(svg("text"));
-    for (const [i, element] of [...values.children].entries()) {
-      const text = lines[i] ?? "";
-      const halfWidth = (textWidth(text) * CHARACTER_WIDTH) / 2;
-      setText(element, text);
-      setAttribute(element, "x", clamp(0, halfWidth - room.left, room.right - halfWidth));
-      setAttribute(element, "y", this.radius + VALUES_TOP + VALUE_LINE_HEIGHT * i);
-    }
   }
 
   /**

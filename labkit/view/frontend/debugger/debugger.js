@@ -69,12 +69,6 @@ export class Debugger {
     return this.step?.number ?? (steps[earlierCount - 1]?.number ?? 0) + 0.5;
   }
 
-  /** The step at which the rule was violated. */
-  get violatingStep() {
-    const mark = this.player.trace.marks.find(({ kind }) => kind === "violation");
-    return mark && this.record.stepOfEvent(mark.seq);
-  }
-
   /**
    * The steps that the picture highlights: the selected one, or the answer to "Why now?".
    * @returns {Cause[]}
@@ -85,7 +79,8 @@ export class Debugger {
     const isAnswer = this.list.question === this.step;
     return (isAnswer ? this.list.steps : [this.step]).map(({ number, kind, node, count }) => {
       const [seq] = trace.stepAt(count);
-      const isArrival = kind === "message" && trace.kind[seq] === "deliver" &&
+      const isArrival = (kind === "message" || kind === "client") &&
+        trace.kind[seq] === "deliver" &&
         trace.node[seq] === node;
       const send = isArrival ? trace.match[seq] : -1;
       return { seq, node, send, words: "", label: isAnswer ? String(number) : "" };

@@ -103,6 +103,10 @@ export class StepRecord {
     this.keySteps = this.steps.filter((step) =>
       this.reasons.has(step.number) || this.factsOf(step).length
     );
+
+    this.violation = trace.marks.find(({ kind }) => kind === "violation");
+    /** The step that violates the rule, or the last one before a deadline passes. */
+    this.violatingStep = this.violation && this.stepOfEvent(this.violation.seq);
   }
 
   /** @param {Step} step */
@@ -197,10 +201,14 @@ export class StepRecord {
     const queue = [...effects];
     for (const step of queue) {
       for (const [number, role] of this._directDependences(step)) {
-        const isNew = this.byNumber.has(number) && !roles.has(number);
-        if (!isNew || queue.length >= effects.length + MAX_DEPENDENCES) continue;
+        const dependence = this.byNumber.get(number);
+        if (!dependence || roles.has(number)) continue;
+        if (queue.length >= effects.length + MAX_DEPENDENCES) return roles;
+        // Every chain ends at the nodes' first starts, so these explain little.
+        const isFirstStart = dependence.kind === "boot" && !this._faultBefore(dependence);
+        if (isFirstStart && !effects.includes(step)) continue;
         roles.set(number, role);
-        queue.push(this.byNumber.get(number));
+        queue.push(dependence);
       }
     }
     return roles;
@@ -215,9 +223,7 @@ export class StepRecord {
     const dependences = [[step.cause, `Leads to step ${step.number}`]];
     if (step.kind === "boot") {
       // A restart reads nothing from the crash, but the crash is why the memory is empty.
-      const crash = this.steps.findLast((other) =>
-        other.number < step.number && other.node === step.node && other.kind === "fault"
-      );
+      const crash = this._faultBefore(step);
       dependences.push([crash?.number, `Comes before the start in step ${step.number}`]);
     }
     for (const number of step.needs) {
@@ -228,6 +234,16 @@ export class StepRecord {
       dependences.push([number, role]);
     }
     return dependences;
+  }
+
+  /**
+   * Return the last fault of a step's node before that step.
+   * @param {Step} step
+   */
+  _faultBefore({ number, node }) {
+    return this.steps.findLast((step) =>
+      step.number < number && step.node === node && step.kind === "fault"
+    );
   }
 }
 

@@ -82,7 +82,7 @@ export class StepList {
 
   /** List the steps that the selected one depends on, or return from them to the key steps. */
   toggleDependences() {
-    const { record, owner: { step, violatingStep } } = this;
+    const { record, owner: { step } } = this;
     if (!step) return;
     if (step === this.question) {
       this._showAgain(() => this._showKeySteps());
@@ -90,7 +90,7 @@ export class StepList {
     }
     // The violation depends on all of its evidence, and not only on what its last step read.
     const effects = new Set([step]);
-    if (step === violatingStep) {
+    if (step === record.violatingStep) {
       for (const other of record.keySteps) {
         if (record.factsOf(other).length) effects.add(other);
       }

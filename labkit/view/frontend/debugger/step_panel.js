@@ -8,6 +8,7 @@ import {
   setAttribute,
   setChildren,
 } from "../dom.js";
+import { TIME_EPSILON } from "../numbers.js";
 import { describeStep, formatSeconds, repr, whyLost } from "../words.js";
 import { lastChange } from "./record.js";
 
@@ -95,10 +96,18 @@ export class StepPanel {
       this.title,
       html("b", {}, `Step ${step.number}`),
       html("small", {}, position),
-      step === this.owner.violatingStep && html("em", {}, "Violated here"),
+      " ",
+      step === this.record.violatingStep && [html("em", {}, this._violationWords(step)), " "],
       html("span", {}, html("b", {}, step.node), " ", step.text),
+      " ",
       this._link(step.cause, `${causeWords} step ${step.cause}`, "Go to that step"),
     );
+  }
+
+  /** @param {Step} step */
+  _violationWords(step) {
+    const { time } = this.record.violation;
+    return time > step.time + TIME_EPSILON ? `Violated at ${formatSeconds(time)}` : "Violated here";
   }
 
   /** @param {Step} step */
@@ -107,6 +116,8 @@ export class StepPanel {
     const didNothing = CAUSE_WORDS.has(step.kind) && !changes.length && !sent.length;
     const facts = this.record.factsOf(step);
     const reason = this.record.reasons.get(step.number);
+    const isViolating = step === this.record.violatingStep;
+    const otherFacts = this.record.evidence.filter((fact) => isViolating && !facts.includes(fact));
 
     const diskChanges = changes.filter(({ attribute }) => attribute === "disk");
     const memoryChanges = changes.filter(({ attribute }) => attribute !== "disk");
@@ -121,6 +132,12 @@ export class StepPanel {
       section("Changed on disk", diskChanges.map((change) => this._changeRow(change))),
       section("Sent", sent.map((message) => this._sentRow(message))),
       section("Read", reads.map((read) => this._readRow(read))),
+      section(
+        "Other evidence",
+        otherFacts.map((
+          fact,
+        ) => [fact.text, " ", this._link(fact.step, `step ${fact.step}`, "Go to that step")]),
+      ),
     );
     this.effects.scrollTop = 0;
   }

@@ -1,0 +1,101 @@
+/* The lines of values at the nodes of a failing run. labkit/view/cited.py writes their text. */
+import { setAttribute, setText, svg } from "./dom.js";
+import { clamp, upperBound } from "./numbers.js";
+import { clip, textWidth } from "./words.js";
+
+/** @import { Geometry } from "./layout.js" */
+/** @import { Trace } from "./trace.js" */
+
+// Sizes in pixels.
+const LINE_HEIGHT = 13;
+const LETTER_WIDTH = 5.9;
+/** The height of a node's two lines. */
+const BLOCK_HEIGHT = 2 * LINE_HEIGHT;
+// The space between a node and its lines is left to the ring that marks it, and to a crown.
+const GAP_BELOW = 10;
+const GAP_ABOVE = 15;
+/** The space beside the lines. */
+const MARGIN = 4;
+
+/** With room for fewer letters than this, a line would show no more than its attribute's name. */
+const MIN_LETTERS = 12;
+
+/**
+ * The space for one node's lines.
+ * @typedef {{x: number, top: number, left: number, right: number}} Room `x` is the node's.
+ */
+
+export class ValueLines {
+  element = svg("g", { class: "lk-values" });
+  /** @type {Map<string, Room & {texts: SVGTextElement[]}>} By node. */
+  _blocks = new Map();
+
+  /** @param {Trace} trace */
+  constructor(trace) {
+    this.trace = trace;
+  }
+
+  /** @param {Geometry} geometry */
+  place({ size, centres, radius }) {
+    const ids = this.trace.nodes.filter((id) => Object.hasOwn(this.trace.drawnValues, id));
+    const blocks = ids.map((id) => {
+      const { x, y } = centres.get(id);
+      // The links are towards the middle, so the lines go outwards if there is room.
+      const topIfAbove = y - radius - GAP_ABOVE - BLOCK_HEIGHT;
+      const isAbove = topIfAbove > 0 && y < size.height / 2 - radius / 2;
+      const top = isAbove ? topIfAbove : y + radius + GAP_BELOW;
+      const texts = [1, 2].map((line) =>
+        svg("text", { "data-of": id, y: top + line * LINE_HEIGHT - 2 })
+      );
+      return { x, top, left: 0, right: size.width, texts };
+    });
+
+    for (const block of blocks) {
+      for (const { x, y } of centres.values()) {
+        const isBeside = y + radius > block.top && y - radius < block.top + BLOCK_HEIGHT;
+        if (isBeside) stopAt(block, x, radius);
+      }
+      // Two blocks at the same height share the space between their nodes.
+      for (const other of blocks) {
+        const isBeside = other !== block && Math.abs(other.top - block.top) < BLOCK_HEIGHT;
+        if (isBeside) stopAt(block, (block.x + other.x) / 2, 0);
+      }
+    }
+    this._blocks = new Map(ids.map((id, index) => [id, blocks[index]]));
+    this.element.replaceChildren(...blocks.flatMap(({ texts }) => texts));
+  }
+
+  /**
+   * Draw a node's lines, centred on it as far as their room allows.
+   * @param {string} id
+   * @param {number} count How many events have happened.
+   * @returns {boolean} Whether any line is drawn.
+   */
+  draw(id, count) {
+    if (!this._blocks.has(id)) return false;
+    const { x, left, right, texts } = this._blocks.get(id);
+    const changes = this.trace.drawnValues[id];
+    const letterCount = Math.floor((right - left - 2 * MARGIN) / LETTER_WIDTH);
+    const [, lines = []] = changes[upperBound(changes, count, ([since]) => since) - 1] ?? [];
+    const shownLines = letterCount < MIN_LETTERS ? [] : lines;
+
+    for (const [index, element] of texts.entries()) {
+      const text = index < shownLines.length ? clip(shownLines[index], letterCount) : "";
+      const halfWidth = (textWidth(text) * LETTER_WIDTH) / 2 + MARGIN;
+      setText(element, text);
+      setAttribute(element, "x", clamp(x, left + halfWidth, right - halfWidth));
+    }
+    return shownLines.length > 0;
+  }
+}
+
+/**
+ * Narrow a room so that it ends at an obstacle.
+ * @param {Room} room
+ * @param {number} x The obstacle's centre.
+ * @param {number} halfWidth
+ */
+function stopAt(room, x, halfWidth) {
+  if (x < room.x) room.left = Math.max(room.left, x + halfWidth);
+  else room.right = Math.min(room.right, x - halfWidth);
+}
