@@ -27,7 +27,7 @@ const MIN_LETTERS = 12;
 
 export class ValueLines {
   element = svg("g", { class: "lk-values" });
-  /** @type {Map<string, Room & {texts: SVGTextElement[]}>} By node. */
+  /** @type {Map<string, Room & {texts: SVGTextElement[], stem: SVGElement}>} By node. */
   _blocks = new Map();
 
   /** @param {Trace} trace */
@@ -47,7 +47,10 @@ export class ValueLines {
       const texts = [1, 2].map((line) =>
         svg("text", { "data-of": id, y: top + line * LINE_HEIGHT - 2 })
       );
-      return { x, top, left: 0, right: size.width, texts };
+      // A stem shows whose lines they are, where they are also close to another node.
+      const stemTop = isAbove ? top + BLOCK_HEIGHT + 1 : y + radius;
+      const stem = svg("path", { d: `M${x} ${stemTop}v${(isAbove ? GAP_ABOVE : GAP_BELOW) - 1}` });
+      return { x, top, left: 0, right: size.width, texts, stem };
     });
 
     for (const block of blocks) {
@@ -62,7 +65,7 @@ export class ValueLines {
       }
     }
     this._blocks = new Map(ids.map((id, index) => [id, blocks[index]]));
-    this.element.replaceChildren(...blocks.flatMap(({ texts }) => texts));
+    this.element.replaceChildren(...blocks.flatMap(({ stem, texts }) => [stem, ...texts]));
   }
 
   /**
@@ -73,7 +76,7 @@ export class ValueLines {
    */
   draw(id, count) {
     if (!this._blocks.has(id)) return false;
-    const { x, left, right, texts } = this._blocks.get(id);
+    const { x, left, right, texts, stem } = this._blocks.get(id);
     const changes = this.trace.drawnValues[id];
     const letterCount = Math.floor((right - left - 2 * MARGIN) / LETTER_WIDTH);
     const [, lines = []] = changes[upperBound(changes, count, ([since]) => since) - 1] ?? [];
@@ -85,6 +88,7 @@ export class ValueLines {
       setText(element, text);
       setAttribute(element, "x", clamp(x, left + halfWidth, right - halfWidth));
     }
+    stem.toggleAttribute("hidden", !shownLines.length);
     return shownLines.length > 0;
   }
 }

@@ -114,6 +114,8 @@ export class StepPanel {
   _drawEffects(step) {
     const { changes, sent, printed, reads, error } = step;
     const didNothing = CAUSE_WORDS.has(step.kind) && !changes.length && !sent.length;
+    // Without tracing, only the public attributes are known.
+    const observed = step.path === null ? "public attribute" : "value";
     const facts = this.record.factsOf(step);
     const reason = this.record.reasons.get(step.number);
     const isViolating = step === this.record.violatingStep;
@@ -126,7 +128,8 @@ export class StepPanel {
       error ? html("div", { class: "lk-error" }, error) : null,
       section("Evidence", facts.map((fact) => this._factRow(fact, step))),
       reason && !facts.length ? note(reason) : null,
-      didNothing && html("p", { class: "lk-nothing" }, "It changed no value and sent no message."),
+      didNothing &&
+        html("p", { class: "lk-nothing" }, `It changed no ${observed} and sent no message.`),
       section("Printed", printed ? [html("pre", {}, printed)] : []),
       section("Changed in memory", memoryChanges.map((change) => this._changeRow(change))),
       section("Changed on disk", diskChanges.map((change) => this._changeRow(change))),
@@ -136,7 +139,7 @@ export class StepPanel {
         "Other evidence",
         otherFacts.map((
           fact,
-        ) => [fact.text, " ", this._link(fact.step, `step ${fact.step}`, "Go to that step")]),
+        ) => [fact.text, " ", this._link(fact.step, `(step ${fact.step})`, "Go to that step")]),
       ),
     );
     this.effects.scrollTop = 0;
