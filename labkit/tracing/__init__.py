@@ -16,11 +16,12 @@ from labkit.tracing.recording import (
     Sent,
     Source,
 )
-from labkit.tracing.sources import GIVEN_LABEL, is_program_code
+from labkit.tracing.sources import GIVEN_LABEL, HIDDEN_CODE_NOTICE, is_program_code
 from labkit.tracing.step_list import detailed_events
 
 __all__ = [
     "GIVEN_LABEL",
+    "HIDDEN_CODE_NOTICE",
     "Change",
     "Line",
     "Read",

@@ -33,6 +33,11 @@ class Files:
         self._source_indices: dict[str, int] = {}
         self._paths: dict[tuple[_Position, ...], tuple[Line, ...]] = {}
 
+    @property
+    def has_hidden_code(self) -> bool:
+        """Whether code has run that is followed, but not shown."""
+        return any(file is not None and file.source is None for file in self.by_name.values())
+
     def add(self, frame: FrameType) -> TracedFile | None:
         """Register the file of a frame, and return it if its code is followed."""
         filename = frame.f_code.co_filename

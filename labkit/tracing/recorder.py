@@ -18,6 +18,7 @@ from labkit.tracing.output import MAX_PRINTED_PER_STEP, Output
 from labkit.tracing.reads import ITEM_DISTANCE, Reads
 from labkit.tracing.recording import RecordedStep, Recording
 from labkit.tracing.scan import Scan
+from labkit.tracing.sources import HIDDEN_CODE_NOTICE
 from labkit.tracing.step_list import MAX_DETAILED_EVENTS, StepList
 
 # Tracing a line takes a few microseconds. A step may run many lines while the run's reserve lasts,
@@ -92,8 +93,13 @@ class Recorder:
         steps = self._steps.finish()
         if self._output.was_cut:
             self._notice(f"A step's output is cut off after {MAX_PRINTED_PER_STEP:,} characters.")
+        if self._files.has_hidden_code:
+            self._notice(HIDDEN_CODE_NOTICE)
         return Recording(
-            steps=steps, sources=self._files.sources, notices=list(self._steps.notices)
+            steps=steps,
+            sources=self._files.sources,
+            notices=list(self._steps.notices),
+            late_events=self._steps.late_events,
         )
 
     # --- the `Observer` interface
@@ -122,8 +128,9 @@ class Recorder:
         allowance = max(MIN_LINES_PER_STEP, min(MAX_LINES_PER_STEP, self._line_reserve))
         tracer = LineTracer(step, self._files, reads, allowance)
         self._traced = _TracedStep(step, tracer, reads)
-        self._output.begin()
+        # JupyterLab's debugger prints a warning when its trace function is replaced.
         tracer.start()
+        self._output.begin()
 
     def end_step(self, process: Process, error: BaseException | None) -> None:
         """Implement `Observer`."""
@@ -133,10 +140,10 @@ class Recorder:
             self._steps.end(len(self._trace))
             return
 
+        traced.step.printed = self._output.end()
         traced.tracer.stop()
         self._extend_cpu_limit(process.loop, len(self._trace) - traced.step.first_seq)
         self._steps.end(len(self._trace))
-        traced.step.printed = self._output.end()
         self._add_lines(traced, error)
         self._add_changes(traced.step)
         if not process.alive:

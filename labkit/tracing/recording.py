@@ -149,11 +149,13 @@ class Recording(msgspec.Struct, kw_only=True, omit_defaults=True):
         steps: All steps, in order: `steps[0]` has the number 1.
         sources: The code that their `lines` refer to.
         notices: Sentences that say what is missing and why, such as output that was cut short.
+        late_events: Maps each event that a slow disk has held back to the step that made it.
     """
 
     steps: list[RecordedStep]
     sources: list[Source] = []
     notices: list[str] = []
+    late_events: dict[int, int] = {}
 
     def step_at(self, seq: int) -> RecordedStep | None:
         """Return the step that an event belongs to, or else the last step before it, if any.
@@ -161,6 +163,8 @@ class Recording(msgspec.Struct, kw_only=True, omit_defaults=True):
         A message can be lost, or the node can crash, in the middle of a step. That event is a step
         of its own, which comes next.
         """
+        if seq in self.late_events:
+            return self.steps[self.late_events[seq] - 1]
         index = bisect_right(self.steps, seq, key=lambda step: step.first_seq) - 1
         if index < 0:
             return None

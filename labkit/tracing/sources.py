@@ -9,12 +9,13 @@ from pathlib import PurePath
 from types import FrameType
 from typing import Any, Literal
 
-from labkit.engine.tracebacks import label_of
+from labkit.engine.tracebacks import is_hidden, label_of
 from labkit.node import Node
 from labkit.tracing.accesses import accesses_by_line
 from labkit.tracing.recording import Source
 
 GIVEN_LABEL = "the given code"  # the file name under which a lab's given code is compiled
+HIDDEN_CODE_NOTICE = "The lines of reference solutions and of the lab's checks are not shown."
 
 # "hidden" code is followed for what it reads, but its lines are never shown: the nodes of a lab's
 # checks, and reference answers. "foreign" code is not followed at all.
@@ -56,6 +57,8 @@ def origin_of(frame: FrameType) -> Origin:
     module = _module_name(filename, frame.f_globals)
     if module.partition(".")[0] == "labkit":
         return _origin_in_labkit(module)
+    if is_hidden(filename):  # The engine gives its code to the functions that it intercepts.
+        return "foreign"
     is_installed = not _PACKAGE_FOLDERS.isdisjoint(PurePath(filename).parts)
     if filename.startswith(_STANDARD_LIBRARY) and not is_installed:
         return "foreign"

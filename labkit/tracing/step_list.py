@@ -61,6 +61,7 @@ class StepList:
     Attributes:
         steps: The steps so far.
         notices: What has been left out so far, as an ordered set.
+        late_events: As in `Recording`.
     """
 
     def __init__(self, trace: Trace, detailed: range):
@@ -68,6 +69,7 @@ class StepList:
         self._detailed = detailed
         self.steps: list[RecordedStep] = []
         self.notices: dict[str, None] = {}
+        self.late_events: dict[int, int] = {}
         self._unread_seq = 0
         self._running_step: RecordedStep | None = None  # between `begin` and `end`
         self._last_steps: dict[str | None, RecordedStep] = {}  # of each node and client
@@ -181,6 +183,8 @@ class StepList:
         follows_directly = step.end_seq == event.seq and step.time == event.time
         if step is self._running_step or follows_directly:
             step.end_seq = event.seq + 1
+        else:
+            self.late_events[event.seq] = step.number
 
         if event.kind == "send":
             self._read_send(event, step)

@@ -2,6 +2,7 @@
 
 import logging
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -41,7 +42,7 @@ def test_a_coroutine_shows_the_lines_of_each_step_and_depends_on_its_last_one():
         'await self.call("n2", Ping(1), timeout=1.0)',
         "self.is_done = True",
     ]
-    assert [source.label.rpartition("/")[2] for source in recording.sources] == ["test_steps.py"]
+    assert [Path(source.label).name for source in recording.sources] == [Path(__file__).name]
 
 
 def test_a_lost_message_is_a_step_that_leads_to_its_sender_and_to_the_fault():
@@ -78,6 +79,40 @@ def test_events_around_a_loss_in_mid_step_belong_to_the_step():
     for event in cluster.trace.select("drop", "state"):
         expected_kind = "fault" if event.kind == "drop" else "boot"
         assert recording.step_at(event.seq).kind == expected_kind
+
+
+def test_what_a_slow_disk_holds_back_belongs_to_the_step_that_made_it():
+    class Writer(Node):
+        def start(self):
+            if self.id == "n1":
+                self.after(1.0, self.write)
+            else:
+                self.after(1.2, self.note, "meanwhile")
+
+        def write(self):
+            self.disk["x"] = 1
+            self.x = 1
+            self.send("n2", Ping())
+
+    cluster = Cluster(Writer, size=2)
+    cluster.disk("n1", latency=0.5)
+    recorder = Recorder()
+    with recorder.watch(cluster):
+        cluster.run(3.0)
+    recording = recorder.recording()
+    *_, late_state = cluster.trace.select("state", node="n1")
+    writer = recording.step_at(late_state.seq)
+    assert (late_state.time, writer.text) == (1.5, "timer write fires")
+    assert recording.steps[-1].cause == writer.number
+
+
+def test_an_endless_recursion_is_recorded():
+    def recurse(self):
+        self.depth = len([recurse(self)])
+
+    traced = Experiment(in_steps(recurse), model=SystemModel(clusters=1))
+    recording = record(traced, traced.run(Plan(0)))
+    assert recording.steps[0].error.startswith("RecursionError")
 
 
 def test_the_line_that_raised_comes_last():

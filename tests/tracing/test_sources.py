@@ -1,11 +1,16 @@
 """Which code a recording shows, and under which labels and line numbers."""
 
 import json
+import random
+import time
+import uuid
+from pathlib import Path
 
 import pytest
 
 from labkit import Node
 from labkit.engine.tracebacks import compile_cell
+from labkit.tracing import HIDDEN_CODE_NOTICE
 from tests.tracing.recording import code_of, in_steps, record_run, writers_of
 
 BASE = """
@@ -52,13 +57,15 @@ def test_reference_answers_and_checks_are_followed_but_never_shown(module):
     recording = record_run(derived_class(module, "/course/hidden.py"))
     assert [source.label for source in recording.sources] == ["In [7]"]
     assert writers_of(recording.steps[1]) == {"self.count": 1}
+    assert recording.notices == [HIDDEN_CODE_NOTICE]
 
 
 def test_the_engine_and_libraries_are_not_the_program():
     def boot(self):
         self.text = json.dumps(pytest.approx(1) == 1)
+        self._drawn = random.random(), time.time(), uuid.uuid4()
         self.disk["text"] = self.text
 
     recording = record_run(in_steps(boot))
-    labels = {source.label for source in recording.sources}
-    assert labels == {"tracing/recording.py", "tracing/test_sources.py"}
+    labels = {Path(source.label).name for source in recording.sources}
+    assert labels == {"recording.py", "test_sources.py"}
