@@ -33,6 +33,9 @@ from labkit.tracing import Recording
 if TYPE_CHECKING:
     from labkit.view.replay import Replay
 
+# With more events before its violation, the budget would pay for only three candidates. Those gain
+# too little for the time that they take.
+MAX_EVENTS_TO_SHRINK = SHRINKING_BUDGET // 4
 # A program chooses the text of its exceptions and messages. Stored text is cut to this length.
 MAX_STORED_CHARACTERS = 2_000
 
@@ -241,8 +244,8 @@ def counterexample_of(
 ) -> Counterexample:
     """Reproduce a failing run, check that it is deterministic, shrink it, and trace it.
 
-    A run of the exhaustive search is already a shortest one, and one that exceeded its budget is
-    too expensive to repeat. Those are not shrunk.
+    A run of the exhaustive search is already a shortest one, and a very long one is too
+    expensive to repeat. Those are not shrunk.
 
     Args:
         experiment: What was run.
@@ -255,12 +258,18 @@ def counterexample_of(
     """
     assert run.violation is not None
     original = run
-    nondeterminism = ""
-    may_shrink = run.ended != ENDLESS and not isinstance(run.plan.schedule, Schedule)
-    if may_shrink and (shrinking or is_traced):
-        nondeterminism = _nondeterminism(experiment, run)
-    if may_shrink and shrinking and not nondeterminism:
+    is_repeatable = run.ended != ENDLESS and not isinstance(run.plan.schedule, Schedule)
+    will_shrink = is_repeatable and shrinking > 0 and run.violation.seq <= MAX_EVENTS_TO_SHRINK
+    nondeterminism = _nondeterminism(experiment, run) if will_shrink else ""
+    if will_shrink and not nondeterminism:
         run = shrink(experiment, run, model=model, budget=shrinking).run
+
+    recording = None
+    if is_traced and not nondeterminism:
+        recording = record(experiment, run)
+        # A recording proves that the run repeats, which saves making it once more.
+        if recording is None and is_repeatable and not will_shrink:
+            nondeterminism = _nondeterminism(experiment, run)
 
     assert run.violation is not None
     write_test = write_test or partial(experiment_test, experiment)
@@ -272,7 +281,7 @@ def counterexample_of(
         nondeterminism=nondeterminism,
         run=run,
         rerun=partial(experiment.run, run.plan),
-        recording=record(experiment, run) if is_traced and not nondeterminism else None,
+        recording=recording,
         original=None if run is original else original,
     )
 

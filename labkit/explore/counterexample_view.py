@@ -45,7 +45,12 @@ _STORY_TEMPLATE = """
         {% endfor %}
       </tbody></table>
     </div>
-    {% if test %}
+    {% if is_test_too_long %}
+      <div class="why">
+        As a test, this run is too long to show. The counterexample's <code>as_test()</code> returns
+        it, as in <code>print(result.counterexample.as_test())</code>.
+      </div>
+    {% elif test %}
       <div class="why">As a test, to paste into a cell:</div><pre>{{ test }}</pre>
     {% endif %}
   </details>
@@ -78,6 +83,8 @@ _ADVICE = "Find the first step below that does not do what you meant."
 
 # More evidence would push the next thing to do off the screen. The replay lists the rest.
 MAX_SHOWN_EVIDENCE = 6
+# The test of a long run lists every delivery, and would double what a failure adds to a notebook.
+MAX_SHOWN_TEST_CHARACTERS = 6_000
 
 
 class _Fact(NamedTuple):
@@ -189,6 +196,9 @@ def story_html(
         summary=counterexample.summary,
         steps=[(step, with_code(ended(step.reason))) for step in counterexample.steps],
         test=counterexample.test,
+        # A stored counterexample is on a page, whose reader has no other way to get the test.
+        is_test_too_long=counterexample.run is not None
+        and len(counterexample.test) > MAX_SHOWN_TEST_CHARACTERS,
         footer=footer,
     )
     return str(story)

@@ -27,7 +27,7 @@ Document = dict[str, Any]
 
 # The size of the compressed document. In base64 it takes a third more, and with the player and the
 # rest of the report a failure then adds less than 200 kB to a notebook.
-MAX_COMPRESSED_BYTES = 30_000
+MAX_COMPRESSED_BYTES = 25_000
 # No more steps than this have ever fitted, and encoding a longer run to find that out takes time.
 MAX_SHOWN_STEPS = 1_500
 # A step that reads a large collection depends on every step that added to it.

@@ -237,3 +237,9 @@ def test_a_check_shrinks_and_traces_only_the_failure_that_it_shows():
 def test_an_audit_neither_traces_nor_explains(monkeypatch):
     monkeypatch.setattr("labkit.explore.account.explain", None)
     assert [(found.recording, len(found.faults)) for found in judged()] == [(None, 0), (None, 0)]
+
+
+def test_a_long_test_is_not_saved_with_the_report():
+    found = replace(counterexample(), test="# a delivery\n" * 1_000)
+    html = found._repr_mimebundle_()["text/html"]
+    assert "# a delivery" not in html and "as_test()" in html
