@@ -21,7 +21,7 @@ from labkit.engine.trace import Trace, have_same_prefix
 from labkit.errors import LabkitError
 
 # A replay needs no budget: it takes only steps that the original run has taken.
-_UNLIMITED_STEPS = 1 << 62
+UNLIMITED_STEPS = 1 << 62
 
 
 class Input(NamedTuple):
@@ -71,7 +71,7 @@ def replay(
     # The additional faults are scheduled after the original's setup, and before the nodes boot.
     for entry in original.inputs:
         if not entry.started:
-            _repeat_input(fork, entry)
+            repeat_input(fork, entry)
     _inject_additional_faults(fork, Faults(faults), time)
 
     for entry in original.inputs:
@@ -80,7 +80,7 @@ def replay(
         if entry.time > time or (event_count is not None and entry.events >= event_count):
             break
         _advance_to_input(fork, entry)
-        _repeat_input(fork, entry)
+        repeat_input(fork, entry)
 
     if original.started:
         if event_count is None:
@@ -131,17 +131,18 @@ def _advance_to_input(fork: Replayable, entry: Input) -> None:
     fork.start()
     just_before = nextafter(entry.time, -inf)
     if just_before > loop.now:
-        loop.advance(just_before, _UNLIMITED_STEPS)
+        loop.advance(just_before, UNLIMITED_STEPS)
 
     # The input may have come between two steps at the same instant, so go by the number of steps.
     missing_steps = entry.steps - loop.steps_taken
     if missing_steps > 0:
         step_counter = itertools.count()
-        loop.advance(entry.time, _UNLIMITED_STEPS, lambda: next(step_counter) >= missing_steps)
+        loop.advance(entry.time, UNLIMITED_STEPS, lambda: next(step_counter) >= missing_steps)
     loop.now = max(loop.now, entry.time)
 
 
-def _repeat_input(fork: Replayable, entry: Input) -> None:
+def repeat_input(fork: Replayable, entry: Input) -> None:
+    """Do to a `fork` what the `entry` did to the original cluster."""
     fork.forget_errors()  # The original has already printed them.
     if entry.action == "fault":
         fork.do(*entry.args)

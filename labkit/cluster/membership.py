@@ -51,6 +51,9 @@ class Nodes(Displayable, Mapping[str, Node]):
             f"{id} is not running: the cluster has not started; call cluster.run(0) first"
         )
 
+    def __contains__(self, id: Any) -> bool:
+        return id in self._cluster.ids and self._cluster.up(id)
+
     def __iter__(self) -> Iterator[str]:
         return (id for id in self._cluster.ids if self._cluster.up(id))
 

@@ -14,6 +14,7 @@ from labkit.client import Client, ClientNode
 from labkit.cluster.fault_injection import FaultInjection
 from labkit.cluster.forking import Input, replay
 from labkit.cluster.membership import Nodes, assign, drawings, neighbourhoods
+from labkit.cluster.origin import Origin
 from labkit.engine import fault_effects
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.faulty_disk import FaultyStore
@@ -147,6 +148,8 @@ class Cluster(FaultInjection, display.Displayable):
         self.trace.drawn = drawings(self.programs)
         if launch is None:  # Otherwise the classes are only stand-ins for code that runs elsewhere.
             self.trace.programs = tuple(dict.fromkeys(self.programs.values()))
+        if launch is None and type(self) is Cluster:  # A subclass may have inputs of its own.
+            self.trace.origin = Origin(self.arguments, self.inputs, self.trace.programs)
         self.nodes: Mapping[str, Node] = Nodes(self)
         self.faults = Faults()
         self.schedule: Timetable | None = None

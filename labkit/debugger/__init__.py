@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
+from labkit.debugger.case import Case
 from labkit.debugger.failures import find_counterexample
+from labkit.debugger.live import show
+from labkit.debugger.session import Session
+from labkit.debugger.shared_memory import execution_before
 from labkit.errors import LabkitError
+from labkit.shared_memory import Execution
 
-__all__ = ["debug"]
+__all__ = ["Session", "debug"]
 
 
 def debug(failure: Any = None, *, at: int | None = None, step: int | None = None) -> Any:
@@ -21,7 +26,9 @@ def debug(failure: Any = None, *, at: int | None = None, step: int | None = None
         step: The number of a step at whose first line pdb or JupyterLab's debugger stops.
 
     Returns:
-        The live cluster's session, or None with `step`.
+        The live cluster's `Session`, or None with `step`. A notebook also shows its live view, and
+        binds the variable `session` to it unless that has another use. For processes in shared
+        memory, the result is their `Execution`.
 
     Raises:
         LabkitError: There is no failure, or its run has no such step.
@@ -31,4 +38,10 @@ def debug(failure: Any = None, *, at: int | None = None, step: int | None = None
     counterexample = find_counterexample(failure)
     if step is not None:
         raise NotImplementedError
-    return counterexample
+    if isinstance(counterexample.run, Execution):
+        return execution_before(counterexample.run, at)
+
+    case = Case(counterexample)
+    session = Session(case, case.rerun_to_violation() if at is None else case.rerun_before_step(at))
+    show(session)
+    return session

@@ -145,9 +145,13 @@ class TimetableScheduler:
     """Delivers messages by a `Timetable`, ignoring link settings.
 
     Partitions and cuts still apply.
+
+    Attributes:
+        withheld: The messages that stay in flight forever, by id. A debugger may deliver them.
     """
 
     def __init__(self, network: Network, timetable: Timetable):
+        self.withheld: dict[int, Envelope] = {}
         self._network = network
         self._default_delays = [] if timetable.rest is None else [timetable.rest]
         self._sent_counts: Counter[tuple[str, str, str]] = Counter()
@@ -181,7 +185,8 @@ class TimetableScheduler:
                 network.schedule_arrival(network.duplicate(envelope, now + delay), now + delay)
         elif message_key in self._delays:
             network.drop(envelope, "loss")
-        # Otherwise the message is not listed and `rest` is None, so it stays in flight forever.
+        else:  # The message is not listed, and `rest` is None.
+            self.withheld[envelope.id] = envelope
         return True
 
     def holds(self, envelope: Envelope) -> bool:

@@ -94,6 +94,7 @@ class Trace(Displayable):
         drawn: Maps a node to its class's attribute `drawn`, which tells the views what to show.
         programs: The node classes, against which rules check the names that they use. It is not
             saved. If it is empty, rules accept any name.
+        origin: The `Origin` from which a debugger can make the run again, or None. It is not saved.
         now: The virtual time that the run has reached, in seconds.
         marks: The labels that `mark` has added.
 
@@ -129,6 +130,7 @@ class Trace(Displayable):
         self.joined: tuple[str, ...] = ()
         self.drawn: dict[str, dict[str, Any]] = {}
         self.programs: tuple[type, ...] = ()
+        self.origin: Any = None
         self.now = 0.0
         self.marks: list[dict[str, Any]] = []
 

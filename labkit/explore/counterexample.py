@@ -67,6 +67,7 @@ class Counterexample(Displayable):
         run: The run: a `Run` with its `plan`, or an execution in shared memory. It is None in a
             counterexample that was stored.
         rerun: The function that `replay` calls, or None in one that was stored.
+        experiment: What made a cluster's `run`, or None if there is no such run.
         recording: What the program's code did in each step, or None if the run was not traced.
         original: The run before shrinking, if that changed it.
         account: The steps and the picture, if there is no cluster's `run` to work them out from.
@@ -92,6 +93,7 @@ class Counterexample(Displayable):
     nondeterminism: str = ""
     run: Any = field(default=None, compare=False)
     rerun: Callable[[], Any] | None = field(default=None, compare=False)
+    experiment: Experiment | None = field(default=None, compare=False)
     recording: Recording | None = field(default=None, compare=False)
     original: Run | None = field(default=None, compare=False)
     account: Account | None = field(default=None, compare=False)
@@ -160,7 +162,10 @@ class Counterexample(Displayable):
         from labkit.view.replay import Replay
 
         marks = [mark | {"label": self.violation.message} for mark in self.picture["marks"]]
-        return Replay(self.picture, **{"marks": marks, **options})
+        replay = Replay(self.picture, **{"marks": marks, **options})
+        if self.experiment is not None and not self.nondeterminism:
+            replay.subject = self
+        return replay
 
     def as_test(self) -> str:
         """Return the source of a pytest test that fails as long as this run does."""
@@ -282,6 +287,7 @@ def counterexample_of(
         run=run,
         rerun=partial(experiment.run, run.plan),
         recording=recording,
+        experiment=experiment,
         original=None if run is original else original,
     )
 

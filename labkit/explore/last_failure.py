@@ -12,6 +12,8 @@ def remember(counterexample: Counterexample | None) -> None:
     global _last_counterexample
     if counterexample is not None:
         _last_counterexample = counterexample
+        if counterexample.run is not None and counterexample.run.trace.origin is not None:
+            counterexample.run.trace.origin.keep_definitions()
 
 
 def recall() -> Counterexample | None:

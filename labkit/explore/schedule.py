@@ -12,7 +12,7 @@ import json
 import random
 from collections.abc import Iterable, Sequence
 from contextlib import redirect_stderr, redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit.engine.envelope import Envelope
@@ -146,11 +146,14 @@ class Schedule(list[Choice]):
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
             first_run = self.trace(cluster, requests)
         arrival_times = {event.id: event.time for event in first_run.select("deliver")}
-        return _Replay(cluster, requests, arrival_times, cluster.observer).run(self)
+        trace = ScheduleReplay(cluster, requests, arrival_times, cluster.observer).run(self)
+        if cluster.trace.origin is not None:
+            trace.origin = replace(cluster.trace.origin, schedule=self, requests=requests)
+        return trace
 
     def trace(self, cluster: Cluster, requests: Clients) -> Trace:
         """Like `follow(cluster, requests)`, but twice as fast and without arrival times."""
-        return _Replay(cluster, requests, arrival_times={}).run(self)
+        return ScheduleReplay(cluster, requests, arrival_times={}).run(self)
 
 
 def node_specs(cluster: Cluster) -> list[NodeSpec]:
@@ -184,8 +187,21 @@ class _ImpossibleChoice(Exception):
     """The program cannot make a choice. The text says why."""
 
 
-class _Replay:
-    """Runs all nodes under a schedule, each in a harness, and records a trace."""
+class ScheduleReplay:
+    """Runs all nodes under a schedule, each in a harness, and records a trace.
+
+    Args:
+        cluster: As for `Schedule.follow`.
+        requests: As for `Schedule.follow`.
+        arrival_times: When each message will arrive, by its id, as far as that is known.
+        observer: Is told about the nodes' steps.
+
+    Attributes:
+        trace: What has happened so far.
+        loop: The event loop, which must be running during `take`.
+        in_flight: The messages that have been sent and have not arrived, oldest first.
+        harnesses: Maps each node's id to its harness.
+    """
 
     def __init__(
         self,
@@ -196,24 +212,24 @@ class _Replay:
     ):
         self._requests = requests
         self._arrival_times = arrival_times  # by message id
-        self._trace = Trace(
+        self.trace = Trace(
             title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges
         )
-        self._trace.drawn = cluster.trace.drawn
-        self._trace.programs = cluster.trace.programs
+        self.trace.drawn = cluster.trace.drawn
+        self.trace.programs = cluster.trace.programs
         if observer is not None:
-            observer.begin_run(self._trace)
-        self._loop = VirtualLoop()  # type: ignore[abstract]
+            observer.begin_run(self.trace)
+        self.loop = VirtualLoop()  # type: ignore[abstract]
         # The unused draws of the current choice. All nodes' random generators share this list.
         self._remaining_draws: list[int] = []
-        self._in_flight: list[Envelope] = []
+        self.in_flight: list[Envelope] = []
         self._last_message_id = 0
         self._requests_sent = dict.fromkeys(requests, 0)
-        self._harnesses = {
+        self.harnesses = {
             spec.id: Harness(
                 spec,
                 requests,
-                self._loop,
+                self.loop,
                 self._make_random,
                 has_clock=True,
                 record=self._record,
@@ -223,26 +239,44 @@ class _Replay:
         }
 
     def run(self, schedule: Schedule) -> Trace:
-        boot_draws = {choice.node: choice.draws for choice in schedule if choice.do == "start"}
-        with self._loop.running():
-            for id in self._harnesses:
-                self._execute(Choice("start", id, draws=boot_draws.get(id, ())))
+        """Make all choices of a `schedule`, and return the trace."""
+        with self.loop.running():
+            for choice in self.boots(schedule):
+                self.take(choice)
 
             for choice_number, choice in enumerate(schedule, start=1):
                 if choice.do == "start":
                     continue
-                self._set_time(self._trace.now + EVENT_SPACING)
                 try:
-                    self._execute(choice)
+                    self.take(choice)
                 except _ImpossibleChoice as reason:
                     raise LabkitError(
                         f"choice {choice_number} of the schedule, {choice}: {reason}"
                     ) from None
-        return self._trace
+        return self.trace
+
+    def boots(self, schedule: Schedule) -> list[Choice]:
+        """Return the first boot of every node, whether the `schedule` lists it or not."""
+        boot_draws = {choice.node: choice.draws for choice in schedule if choice.do == "start"}
+        return [Choice("start", id, draws=boot_draws.get(id, ())) for id in self.harnesses]
+
+    def take(self, choice: Choice) -> None:
+        """Move the time on, and make one `choice`."""
+        if choice.do != "start":
+            self._set_time(self.trace.now + EVENT_SPACING)
+        self._execute(choice)
+
+    def next_request(self, client: str) -> Choice | None:
+        """Return the choice that sends the next request of a `client`, if it has one."""
+        unsent_requests = self._requests[client][self._requests_sent[client] :]
+        if not unsent_requests:
+            return None
+        to, message = unsent_requests[0]
+        return Choice("invoke", client, to, plain(message))
 
     def _execute(self, choice: Choice) -> None:
         self._remaining_draws[:] = choice.draws
-        harness = self._harnesses.get(choice.node)
+        harness = self.harnesses.get(choice.node)
         if choice.do == "invoke":
             self._invoke(choice)
         elif choice.do in MESSAGE_ACTIONS:
@@ -251,8 +285,8 @@ class _Replay:
             raise _ImpossibleChoice("there is no such node")
         elif choice.do in ("start", "restart"):
             boot_number = harness.boots + 1
-            self._trace.record(
-                (self._trace.now, "start", choice.node, None, boot_number, None, None)
+            self.trace.record(
+                (self.trace.now, "start", choice.node, None, boot_number, None, None)
             )
             harness.boot(choice.until)
         elif harness.process is None:
@@ -263,8 +297,8 @@ class _Replay:
             self._fire(choice, harness)
 
     def _set_time(self, now: float) -> None:
-        self._trace.now = now
-        for harness in self._harnesses.values():
+        self.trace.now = now
+        for harness in self.harnesses.values():
             harness.run_time = now
 
     def _fire(self, choice: Choice, harness: Harness) -> None:
@@ -272,7 +306,7 @@ class _Replay:
             index for index, alarm in enumerate(harness.alarms) if alarm.name == choice.what
         ]
         index = _pick_candidate(matching_indices, choice.which, "timer")
-        self._set_time(max(self._trace.now, harness.alarms[index].due_in_run))
+        self._set_time(max(self.trace.now, harness.alarms[index].due_in_run))
         harness.fire(index, choice.until)
 
     def _invoke(self, choice: Choice) -> None:
@@ -287,28 +321,28 @@ class _Replay:
 
         operation_number = sent_count + 1
         self._requests_sent[client] = operation_number
-        self._trace.record((self._trace.now, "invoke", client, to, operation_number, None, message))
+        self.trace.record((self.trace.now, "invoke", client, to, operation_number, None, message))
         self._send(Envelope(0, client, to, message, call=client_call_number(operation_number)))
 
     def _arrive(self, choice: Choice, harness: Harness | None) -> None:
         """Deliver, duplicate or lose a message. Without a harness, its receiver is a client."""
         envelope = self._find_in_flight(choice)
         id, sender, receiver, message, _, reply = envelope
-        now = self._trace.now
+        now = self.trace.now
         if choice.do == "duplicate":  # The copy arrives, and the original stays in flight.
             id = self._next_message_id()
-            self._trace.record((now, "duplicate", sender, receiver, id, now, message))
+            self.trace.record((now, "duplicate", sender, receiver, id, now, message))
         else:
-            self._in_flight.remove(envelope)
+            self.in_flight.remove(envelope)
         if choice.do == "lose":
-            self._trace.record((now, "drop", receiver, sender, id, None, "loss"))
+            self.trace.record((now, "drop", receiver, sender, id, None, "loss"))
             return
 
-        self._trace.record((now, "deliver", receiver, sender, id, None, None))
+        self.trace.record((now, "deliver", receiver, sender, id, None, None))
         if harness is None:
             assert reply is not None
             operation_number = reply - client_call_number(0)
-            self._trace.record((now, "ok", receiver, sender, operation_number, None, message))
+            self.trace.record((now, "ok", receiver, sender, operation_number, None, message))
         elif harness.process is None:
             raise _ImpossibleChoice("the node is down")
         else:
@@ -317,7 +351,7 @@ class _Replay:
     def _find_in_flight(self, choice: Choice) -> Envelope:
         """Return the envelope that a choice refers to. Of several equal ones, take the oldest."""
         matching_envelopes: dict[tuple[int, int], Envelope] = {}
-        for envelope in self._in_flight:
+        for envelope in self.in_flight:
             is_on_link = envelope.sender == choice.peer and envelope.receiver == choice.node
             if is_on_link and plain(envelope.message) == choice.what:
                 matching_envelopes.setdefault(call_numbers(envelope), envelope)
@@ -327,10 +361,10 @@ class _Replay:
 
     def _send(self, envelope: Envelope) -> None:
         id = self._next_message_id()
-        self._in_flight.append(envelope._replace(id=id))
+        self.in_flight.append(envelope._replace(id=id))
         _, sender, receiver, message, _, _ = envelope
         due = self._arrival_times.get(id)
-        self._trace.record((self._trace.now, "send", sender, receiver, id, due, message))
+        self.trace.record((self.trace.now, "send", sender, receiver, id, due, message))
 
     def _next_message_id(self) -> int:
         self._last_message_id += 1
@@ -344,9 +378,9 @@ class _Replay:
     def _record(self, event: Any) -> None:
         _, kind, node, *_ = event
         if kind == "send":  # The harness knows neither the message's id nor its arrival time.
-            self._send(self._harnesses[node].sent[-1])
+            self._send(self.harnesses[node].sent[-1])
         else:
-            self._trace.record(event)
+            self.trace.record(event)
 
 
 class _ScriptedRandom(random.Random):

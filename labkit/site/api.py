@@ -17,6 +17,7 @@ _MODULES = (
     "labkit.course",
     "labkit.check",
     "labkit.explore",
+    "labkit.debugger",
     "labkit.shared_memory",
     "labkit.transport",
     "labkit.view",

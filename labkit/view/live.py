@@ -74,7 +74,7 @@ class LiveView(anywidget.AnyWidget):
         self._cluster = cluster
         self._loop = loop
         self._focus = focus or Focus()
-        self._runs = Branches(cluster)
+        self._runs = self._make_runs(cluster)
         self._shown_run = 0
         self._directors: dict[int, Director] = {}  # by run
         self._bookmarks: list[dict[str, Any]] = []
@@ -115,8 +115,17 @@ class LiveView(anywidget.AnyWidget):
             speed=speed,
             views=chosen(views),
         )
-        self._unwatchers = [cluster.watch(lambda: self._on_trace_grown(0))]
+        self._unwatchers: list[Callable[[], None]] = []
+        self._watch(0)
         self.on_msg(self._on_message)
+
+    def _make_runs(self, cluster: Any) -> Branches:
+        return Branches(cluster)
+
+    def _watch(self, run: int) -> None:
+        """Notify the player from now on when other code runs the cluster of a run."""
+        unwatch = self._runs[run].cluster.watch(lambda: self._on_trace_grown(run))
+        self._unwatchers.append(unwatch)
 
     def __repr__(self) -> str:
         node_count = len(self.header["nodes"])
@@ -255,8 +264,7 @@ class LiveView(anywidget.AnyWidget):
         if error is None:
             run = len(self._runs) - 1
             self._shown_run = run
-            unwatch = self._runs[run].cluster.watch(lambda: self._on_trace_grown(run))
-            self._unwatchers.append(unwatch)
+            self._watch(run)
         self.send({"type": "forked", "run": run, "runs": self._runs.described(), "error": error})
 
     def _try_action(self, action: Callable[..., object], *args: Any) -> str | None:

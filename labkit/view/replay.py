@@ -11,7 +11,7 @@ from typing import Any
 
 from labkit.display import STYLE, markup
 from labkit.engine.trace import Trace
-from labkit.view import assets
+from labkit.view import assets, take_over
 from labkit.view.cited import drawn_values
 from labkit.view.director import Focus, say, story
 from labkit.view.fallback import NOTICE
@@ -42,11 +42,14 @@ body[data-jp-theme-light="true"] .labkit-hold,body.vscode-light .labkit-hold{--t
 body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--theme:4px}
 .jp-OutputArea-child:not(:has(.labkit-live)):has(+ .jp-OutputArea-child
   .labkit-replay[data-live]){display:none}
-.jp-OutputArea-child:has(.labkit-live) + .jp-OutputArea-child:has(.labkit-replay){display:none}
+.jp-OutputArea-child:has(.labkit-live) + .jp-OutputArea-child:has(
+  .labkit-replay[data-live]){display:none}
+.labkit-replay:has(.labkit-host) .labkit-hold{display:none}
 """
 
 _FRAGMENT = """
-<div class="labkit-replay"{% if live %} data-live="{{ live }}"{% endif %}>
+<div class="labkit-replay"{% if live %} data-live="{{ live }}"{% endif %}\
+{% if offer %} data-offer="{{ offer }}"{% endif %}>
   <style>{{ style|safe }}</style>
   {{ script|safe }}
   {% if live %}{{ notice|safe }}{% endif %}
@@ -109,6 +112,7 @@ class Replay:
     Attributes:
         document: The run as JSON data.
         live: The id of the live view that this replay stands in for, if any.
+        subject: What the reader takes over if a kernel is there: a trace or a counterexample.
 
     Raises:
         LabkitError: A view is unknown, or the verdict is about another run.
@@ -139,6 +143,7 @@ class Replay:
         self.layout = chosen_layout(layout)
         self.speed = speed
         self.live: str | None = None
+        self.subject: Any = getattr(trace, "trace", trace)
         self.document = document = _document_of(trace)
 
         document_views = document.pop("views", None)
@@ -186,8 +191,11 @@ class Replay:
         scene = self.moment
         if self.layout == "compact":
             scene = replace(scene, mark=None)  # a report has the verdict above the replay
+        page = self.html(still=False)
+        offer = take_over.Offer(self.subject, self.views, self.layout, self._focus)
         html = markup(
             _FRAGMENT,
+            offer=take_over.register(offer, page),
             live=self.live,
             style=STYLE + " ".join(_FRAME_STYLE.split()),
             script=assets.script_element("host.js"),
@@ -196,7 +204,7 @@ class Replay:
             height=self._height(),
             poster=poster(self.document, scene, note),
             title=self._title(),
-            page=self.html(still=False),
+            page=page,
         )
         return str(html)
 

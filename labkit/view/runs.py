@@ -100,10 +100,10 @@ class Branches(list[Branch]):
     ) -> None:
         """Inject a fault into a run now. For a fault of one message, `args` holds its id."""
         cluster = self[run_number].cluster
-        _check_action(action)
+        check_action(action)
         if action in MESSAGE_ACTIONS:
             args = _message_selector(cluster, args)
-        getattr(cluster, action)(*args, **_options_from_json(options))
+        getattr(cluster, action)(*args, **options_from_json(options))
         if action == "deliver":
             cluster.advance(cluster.now)
 
@@ -122,7 +122,7 @@ class Branches(list[Branch]):
             The number of the new run.
         """
         parent = self[run_number].cluster
-        _check_action(action)
+        check_action(action)
         if count == parent.trace.count(time):
             fork = parent.fork(at=float(time))
             self.append(Branch(fork, parent=run_number, time=time, count=count))
@@ -136,20 +136,21 @@ class Branches(list[Branch]):
             last_shared = count - 1
             if action in MESSAGE_ACTIONS:
                 args = _message_selector(parent.fork(at=last_shared), args)
-            fault = Fault(0.0, action, *args, when=last_shared, **_options_from_json(options))
+            fault = Fault(0.0, action, *args, when=last_shared, **options_from_json(options))
             fork = parent.fork(at=last_shared, faults=[fault])
             fork.advance(fork.now, lambda: len(fork.trace) > count)
             self.append(Branch(fork, parent=run_number, time=time, count=count))
-        self[-1].label = _fault_label(fork.faults[-1]) if fork.faults else action
+        self[-1].label = fault_label(fork.faults[-1]) if fork.faults else action
         return len(self) - 1
 
 
-def _check_action(action: str) -> None:
+def check_action(action: str) -> None:
+    """Raise LabkitError unless the `action` that a player asks for is a fault."""
     if action not in ACTIONS:
         raise LabkitError(f"the view does not support the action {action!r}")
 
 
-def _options_from_json(options: dict[str, Any]) -> dict[str, Any]:
+def options_from_json(options: dict[str, Any]) -> dict[str, Any]:
     """Restore the tuples that JSON has turned into lists, such as a range of latencies."""
     return {
         name: tuple(value) if isinstance(value, list) else value for name, value in options.items()
@@ -164,7 +165,8 @@ def _message_selector(cluster: Any, args: list[Any]) -> list[Any]:
     raise LabkitError("this message is no longer in flight (or is queued at a paused or slow node)")
 
 
-def _fault_label(fault: Fault) -> str:
+def fault_label(fault: Fault) -> str:
+    """Describe a `fault` in a few words."""
     if fault.action == "partition":
         return "split " + " | ".join(" ".join(group) for group in fault.args)
 

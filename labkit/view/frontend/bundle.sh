@@ -13,7 +13,7 @@ rm -f "$output"/*.js "$output"/*.css
 # esbuild would use them to write "\n" as a real line break.
 "$esbuild" \
   $source/widget.js $source/replay.js $source/loader.js $source/ask.js $source/history_editor.js \
-  $source/host.js $source/verdict.js $source/index.css \
+  $source/host.js $source/verdict.js $source/bridge.js $source/index.css $source/steering.css \
   --bundle --minify --format=esm --charset=utf8 --supported:template-literal=false \
   --banner:js="$banner" --banner:css="$banner" \
   --log-level=warning --outdir="$output"

@@ -478,6 +478,7 @@ export class Player extends Playback {
     this.debugger?.draw();
     this.controls.draw();
     this.runs?.draw();
+    this.session?.onDrawn();
     this.header.drawSummary(this.scene);
     this.banner.draw(this.scene);
 

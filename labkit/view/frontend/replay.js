@@ -3,6 +3,7 @@
  * iframe of a saved notebook output. Its Python side is labkit/view/replay.py.
  */
 import { html } from "./dom.js";
+import { offerTakeOver } from "./offer.js";
 import { watchSize } from "./page.js";
 import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
@@ -135,6 +136,7 @@ async function main() {
 
   const tree = new RecordedTree(root, recording);
   tree.goToOpeningMoment();
+  if (isInIframe) offerTakeOver(tree.player);
   window.addEventListener("hashchange", () => tree.goToOpeningMoment());
   window.addEventListener("message", ({ source, data }) => {
     const isRequest = source === window.parent && data?.labkit === "show-step";

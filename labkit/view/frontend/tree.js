@@ -162,6 +162,9 @@ export class RunTree {
 
   /* --- For subclasses to override --- */
 
+  /** Called when the player has drawn its whole page. */
+  onDrawn() {}
+
   /**
    * Create a run's trace, with the events that are known so far.
    * @param {number} _run

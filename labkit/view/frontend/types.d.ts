@@ -606,12 +606,72 @@ export interface WidgetModel<State, Message = unknown> {
 
 /** The model of the live view. Its traits are those of `LiveView`. */
 export type LiveModel = WidgetModel<
-  { header: TraceHeader; speed: number | null; views: string[]; _css: string },
+  {
+    /** `steered` says what opened the view of a debugging session. */
+    header: TraceHeader & { steered?: "cell" | "replay" };
+    speed: number | null;
+    views: string[];
+    _css: string;
+  },
   KernelMessage
 >;
 
 /** Any message from the kernel. */
-export type KernelMessage = EventsMessage | MoreMessage | ForkedMessage;
+export type KernelMessage = EventsMessage | MoreMessage | ForkedMessage | GoMessage | StatusMessage;
+
+/** A moment of one of the runs. */
+export interface Cursor {
+  run: number;
+  /** How many events have happened. */
+  count: number;
+  time: number;
+}
+
+/** Moves the cursor to where a debugging session stands (labkit/debugger/live.py). */
+export interface GoMessage extends Cursor {
+  type: "go";
+  runs: RunEntry[];
+}
+
+/** Describes a debugging session's moment. The texts are those of `Status` in Python. */
+export interface StatusMessage {
+  type: "status";
+  run?: undefined;
+  heading: string;
+  violation: string;
+  note: string;
+  last_step: string[];
+  printed: string[];
+  /** What can happen next, and how many further options there are. */
+  options: { text: string; due: string }[];
+  unlisted: number;
+  /** The notebook's variable that holds the session, and the id of a running node. */
+  variable: string | null;
+  node: string | null;
+  error: string | null;
+}
+
+/** The model of the widget that lets replays be taken over (labkit/view/take_over.py). */
+export interface BridgeModel extends WidgetModel<{ offered: string[] }, BridgeReply> {
+  widget_manager: {
+    get_model(id: string): Promise<unknown>;
+    create_view(model: unknown): Promise<{ el: HTMLElement }>;
+    /** Only JupyterLab, Notebook 7 and JupyterLite have this. */
+    kernel?: {
+      statusChanged?: Record<
+        "connect" | "disconnect",
+        (listener: (kernel: unknown, status: string) => void) => void
+      >;
+    };
+  };
+}
+
+/** The id of the live view's model, or why there is none. */
+export interface BridgeReply {
+  request: string;
+  model?: string;
+  error: string | null;
+}
 
 /** A batch of events, in answer to a request. */
 export interface EventsMessage {

@@ -1,6 +1,7 @@
 /* The entry point of the live view, an anywidget. Its Python side is labkit/view/live.py. */
 import { html } from "./dom.js";
 import { Session } from "./session.js";
+import { SteeredSession } from "./steering.js";
 
 /** @import { LiveModel } from "./types.d.ts" */
 
@@ -38,7 +39,8 @@ export default {
     host.attachShadow({ mode: "open" }).append(html("style", {}, model.get("_css")), root);
     el.append(host);
 
-    const session = new Session(model, root);
+    const isSteered = Boolean(model.get("header").steered);
+    const session = isSteered ? new SteeredSession(model, root) : new Session(model, root);
     const stopHidingRecordings = hideOwnRecordings(session.header.run);
     return () => {
       stopHidingRecordings();

@@ -1,0 +1,82 @@
+"""`Origin`: what a debugger needs in order to make a run again, long after it was made."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from types import FunctionType
+from typing import Any
+
+from labkit.cluster.forking import Input
+
+# The global values that count as a part of a program: classes, functions and constants. Keeping
+# others, such as an earlier cluster, would prevent their memory from being freed.
+_DEFINITION_TYPES = (type, FunctionType, int, float, str, tuple, frozenset)
+
+Namespace = dict[str, Any]
+
+
+@dataclass
+class Origin:
+    """The causes of a run. Its trace refers to them as `trace.origin`.
+
+    Attributes:
+        arguments: The arguments of its `Cluster`.
+        inputs: Everything that was done to that cluster.
+        programs: The classes of its nodes.
+        schedule: The exhaustive search's `Schedule`, if the nodes ran under one.
+        requests: In that case, each client's requests.
+        definitions: What `keep_definitions` has kept: each namespace, with a copy of a part of it.
+    """
+
+    arguments: dict[str, Any]
+    inputs: list[Input]
+    programs: tuple[type, ...]
+    schedule: Any = None
+    requests: Any = None
+    definitions: list[tuple[Namespace, Namespace]] | None = None
+
+    def keep_definitions(self) -> None:
+        """Keep what the program's global names mean now, unless that was done before.
+
+        A notebook may define them again: the learner edits a cell, or reference code replaces a
+        failed step. The old nodes would then send messages of the new classes, which they do not
+        handle.
+        """
+        if self.definitions is not None:
+            return
+        self.definitions = []
+        for namespace in _namespaces_of(self.programs):
+            kept = {
+                name: value
+                for name, value in namespace.items()
+                if isinstance(value, _DEFINITION_TYPES) and not name.startswith("__")
+            }
+            self.definitions.append((namespace, kept))
+
+    @contextmanager
+    def original_definitions(self) -> Iterator[None]:
+        """Within this context, the names that `keep_definitions` kept have their old meaning."""
+        replaced = []
+        for namespace, kept in self.definitions or ():
+            for name, old_value in kept.items():
+                if namespace.get(name, old_value) is not old_value:
+                    replaced.append((namespace, name, namespace[name]))
+                    namespace[name] = old_value
+        try:
+            yield
+        finally:
+            for namespace, name, new_value in replaced:
+                namespace[name] = new_value
+
+
+def _namespaces_of(programs: Iterable[type]) -> list[Namespace]:
+    """Return the global namespaces of the methods of these classes, except labkit's own."""
+    namespaces = {}
+    for program in programs:
+        for _, method in inspect.getmembers_static(program, inspect.isfunction):
+            if not str(method.__globals__.get("__name__")).startswith("labkit."):
+                namespaces[id(method.__globals__)] = method.__globals__
+    return list(namespaces.values())

@@ -1,0 +1,313 @@
+"""A session's live view, which `debug` shows and into which a replay turns when it is taken over.
+
+The player needs its runs ahead of its cursor, so the view has reruns of its own. The session and
+the cursor follow each other: when the cursor comes to rest, the session becomes a copy of that
+moment, and when the session moves, the cursor goes there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections import deque
+from dataclasses import asdict
+from typing import Any
+
+from labkit.debugger.case import Case
+from labkit.debugger.rerun import Intervention, Move, Rerun
+from labkit.debugger.session import Session
+from labkit.debugger.status import MAX_LISTED_OPTIONS, due_text, status_of
+from labkit.display import Card
+from labkit.engine.quiet import quietly
+from labkit.engine.trace import Trace
+from labkit.explore.counterexample import Counterexample
+from labkit.view import assets
+from labkit.view.director import Focus
+from labkit.view.fallback import Fallback
+from labkit.view.kernel import main_loop, shell
+from labkit.view.live import OUTCOME_DELAY, LiveView
+from labkit.view.runs import Branch, Branches, check_action, options_from_json
+from labkit.view.take_over import Offer
+
+# The notebook's variable through which the learner reaches the session that was opened last.
+SESSION_VARIABLE = "session"
+# Jupyter never frees a widget, and each view holds several clusters. So older views are closed.
+MAX_OPEN_VIEWS = 4
+# A replay rounds its times to nanoseconds.
+TIME_TOLERANCE = 1e-9
+
+_CLOSED_NOTICE = "The live cluster is closed. Run this cell to open it again."
+
+_open_views: deque[SessionView] = deque()
+
+
+class RerunBranches(Branches):
+    """The runs of a session's view. Each `Branch.cluster` is a `Rerun`."""
+
+    def strike(
+        self, run_number: int, action: str, args: list[Any], options: dict[str, Any]
+    ) -> None:
+        """Inject a fault into a run now. For a fault of one message, `args` holds its id."""
+        _strike(self[run_number].cluster, action, args, options)
+
+    def fork(  # noqa: PLR0917
+        self,
+        run_number: int,
+        time: float,
+        count: int,
+        action: str,
+        args: list[Any],
+        options: dict[str, Any],
+    ) -> int:
+        """Fork a run after `count` events, at a virtual time, and inject a fault there."""
+        rerun = self.copy_at(run_number, count, time)
+        position = len(rerun.moves)
+        _strike(rerun, action, args, options)
+        return self._add(rerun, run_number, position)
+
+    def copy_at(self, run_number: int, count: int, time: float) -> Rerun:
+        """Return a copy of a run at the moment at which a picture shows `count` events."""
+        rerun: Rerun = self[run_number].cluster
+        position = rerun.position_at(count, time)
+        if position < len(rerun.moves):
+            time = min(time, rerun.moves[position].time)
+        return rerun.copy(position, min(time, rerun.now))
+
+    def reach(self, target: Rerun, preferred_run: int) -> int:
+        """Return a run that passes through the moment of `target`, extending or adding one."""
+        run_numbers = [preferred_run, *range(len(self))]
+        shared_counts = {
+            number: _shared_move_count(self[number].cluster.moves, target.moves)
+            for number in run_numbers
+        }
+        for number, shared_count in shared_counts.items():
+            rerun = self[number].cluster
+            missing_moves = target.moves[shared_count:]
+            if shared_count < len(rerun.moves):
+                if not missing_moves and rerun.moves[shared_count].time >= target.now:
+                    return number
+            elif not missing_moves or rerun.now <= missing_moves[0].time:
+                rerun.repeat(missing_moves, target.now)
+                return number
+
+        parent = max(shared_counts, key=shared_counts.__getitem__)
+        rerun = target.copy(len(target.moves), target.now)
+        return self._add(rerun, parent, min(shared_counts[parent], len(rerun.moves)))
+
+    def _add(self, rerun: Rerun, parent: int, position: int) -> int:
+        """Add a run that has the first `position` moves of its parent, and return its number."""
+        labels = [move.label for move in rerun.moves[position:] if move.label]
+        branch = Branch(
+            rerun,
+            parent=parent,
+            time=rerun.moves[position - 1].time if position else 0.0,
+            count=rerun.events_before(position),
+            label=labels[0] if labels else "left alone",
+        )
+        self.append(branch)
+        return len(self) - 1
+
+
+def _strike(rerun: Rerun, action: str, args: list[Any], options: dict[str, Any]) -> None:
+    check_action(action)
+    rerun.intervene(Intervention(action, tuple(args), options_from_json(options)))
+    if action == "deliver":
+        rerun.advance(rerun.now)
+
+
+def _shared_move_count(moves: list[Move], other_moves: list[Move]) -> int:
+    for index, (move, other_move) in enumerate(zip(moves, other_moves, strict=False)):
+        if move != other_move:
+            return index
+    return min(len(moves), len(other_moves))
+
+
+class SessionView(LiveView):
+    """A live view with a panel that steps a session and offers what can happen next.
+
+    Args:
+        session: The session.
+        loop: The kernel's event loop.
+        opened_by: "cell", or "replay" if the view stands in a replay's place.
+        **options: `views`, `layout` and `focus`, as for `LiveView`.
+    """
+
+    def __init__(
+        self, session: Session, loop: asyncio.AbstractEventLoop, *, opened_by: str, **options: Any
+    ):
+        self._session = session
+        case = session.case
+        if case.counterexample is None:
+            first_run = session.rerun.copy(len(session.rerun.moves), session.now)
+        else:
+            first_run = case.rerun_to_violation()
+        super().__init__(first_run, loop, speed=None, at=session.now, **options)
+        self.header = self.header | {"steered": opened_by}
+        self._css += assets.steering_style()
+        session.on_move = self._follow_session
+
+        _open_views.append(self)
+        if len(_open_views) > MAX_OPEN_VIEWS:
+            _open_views[0].close()
+
+    def __repr__(self) -> str:
+        return repr(self._session)
+
+    def close(self) -> None:
+        """Close the widget. The session goes on without it."""
+        if self in _open_views:
+            _open_views.remove(self)
+            self._session.on_move = None
+        super().close()
+
+    def _make_runs(self, cluster: Any) -> Branches:
+        self._reruns = RerunBranches(cluster)
+        return self._reruns
+
+    def _watch(self, run: int) -> None:
+        """Do nothing: no other code has this view's reruns."""
+
+    def answer(self, message: dict[str, Any]) -> None:
+        """Handle a request from the player or from the panel."""
+        kind = message.get("type")
+        if kind == "cursor":
+            self._send_status(self._try_action(self._follow_cursor, message))
+        elif kind == "command":
+            if error := self._try_action(self._obey, message):
+                self._send_status(error)
+        elif kind == "close":
+            self.close()
+        else:
+            super().answer(message)
+            if kind == "hello":
+                self._follow_session()
+
+    def _follow_cursor(self, cursor: dict[str, Any]) -> None:
+        self._shown_run = cursor["run"]
+        self._session.rerun = self._reruns.copy_at(cursor["run"], cursor["count"], cursor["time"])
+
+    def _obey(self, command: dict[str, Any]) -> None:
+        session = self._session
+        actions = {
+            "back": session.back,
+            "step": session.step,
+            "run": session.run,
+            "choose": lambda: session.choose(command["option"]),
+        }
+        # No cell is running, so output belongs in the panel, and pdb would have no prompt.
+        with quietly():
+            actions[command["name"]]()
+
+    def _follow_session(self) -> None:
+        """Move the player's cursor to the session's moment."""
+        rerun = self._session.rerun
+        run = self._reruns.reach(rerun, self._shown_run)
+        self._shown_run = run
+        self._send_notice(run)
+        cursor = {"run": run, "count": len(rerun.trace), "time": rerun.now}
+        self.send({"type": "go", "runs": self._reruns.described()} | cursor)
+        self._send_status()
+
+    def _send_status(self, error: str | None = None) -> None:
+        session = self._session
+        options = session.options()
+        listed_options = [
+            {"text": option.text, "due": due_text(option)}
+            for option in options[:MAX_LISTED_OPTIONS]
+        ]
+        is_named = shell() is not None and shell().user_ns.get(SESSION_VARIABLE) is session
+        details = {
+            "type": "status",
+            "options": listed_options,
+            "unlisted": len(options) - len(listed_options),
+            "variable": SESSION_VARIABLE if is_named else None,
+            "node": next(iter(session.nodes), None),
+            "error": error,
+        }
+        self.send(asdict(status_of(session.case, session.rerun)) | details)
+
+    def _advance(self, run: int, target_time: float) -> None:
+        """Run on, but not yet beyond the original violation, at which the animation pauses."""
+        deadline = self._session.case.deadline(self._runs[run].cluster)
+        super()._advance(run, min(target_time, deadline))
+
+    def _story(self, run: int, have: int = 0) -> dict[str, Any]:
+        rerun = self._runs[run].cluster
+        violation = self._session.case.judge(rerun).violation
+        if violation is not None and len(rerun.trace) and not rerun.trace.marks:
+            rerun.trace.mark(min(violation.seq, len(rerun.trace) - 1), violation.message)
+            rerun.trace.marks[0] |= {"time": violation.time, "nodes": list(violation.nodes)}
+        return super()._story(run, have)
+
+    def _outcome(self, run: int) -> dict[str, Any] | None:
+        """Return where the animation pauses: at the violation, or when nothing more happens."""
+        rerun = self._runs[run].cluster
+        if marks := rerun.trace.marks:
+            time = marks[0]["time"]
+            return {"from": time, "to": time, "phrases": [["{}", marks[0]["label"]]]}
+        if rerun.next_time() == math.inf and len(rerun.trace):
+            time = rerun.trace[-1].time + OUTCOME_DELAY
+            return {"from": time, "phrases": [["Nothing else happens by itself."]]}
+        return None
+
+
+def show(session: Session) -> None:
+    """Show the live view of a `session` in the running cell. Outside a notebook, do nothing."""
+    loop = main_loop()
+    if loop is None:
+        return
+    _name_in_notebook(session)
+    session.shown_in_cell = shell().execution_count
+    view = SessionView(session, loop, opened_by="cell", layout="compact")
+    Fallback(view, Card(f"<p>{_CLOSED_NOTICE}</p>", _CLOSED_NOTICE))
+
+
+def take_over(offer: Offer, count: int, time: float, loop: asyncio.AbstractEventLoop) -> LiveView:
+    """Return the live view that continues a replay.
+
+    Args:
+        offer: The replay.
+        count: How many of the replay's events have happened at its cursor.
+        time: The virtual time of its cursor.
+        loop: The kernel's event loop.
+
+    Raises:
+        LabkitError: The run cannot be made again.
+    """
+    case = Case(offer.subject)
+    if isinstance(offer.subject, Counterexample):
+        count = _count_in_trace(case.trace, offer.subject.picture["events"], count, time)
+    if case.endless_step is not None:
+        count = min(count, case.endless_step.first_seq)
+    session = Session(case, case.rerun_to(count, time))
+    _name_in_notebook(session)
+    # The replay's own captions and outcome describe its run, and may be false of another one.
+    focus = Focus(title=offer.focus.title, watch=offer.focus.watch)
+    return SessionView(
+        session, loop, opened_by="replay", views=offer.views, layout=offer.layout, focus=focus
+    )
+
+
+def _count_in_trace(trace: Trace, picture: dict[str, list[Any]], count: int, time: float) -> int:
+    """Translate a moment of a picture, which omits events, into a number of the trace's events."""
+    events = iter(trace)
+    seqs = []  # of the events that have happened in the picture, and of its next one
+    for index in range(min(count + 1, len(picture["time"]))):
+        wanted = tuple(picture[column][index] for column in ("time", "kind", "node", "id"))
+        for event in events:
+            if (event.time, event.kind, event.node, event.id) == wanted:
+                seqs.append(event.seq)
+                break
+
+    earliest = seqs[count - 1] + 1 if 0 < count <= len(seqs) else 0
+    latest = seqs[count] if count < len(seqs) else len(trace)
+    return min(max(earliest, trace.count(time - TIME_TOLERANCE)), latest)
+
+
+def _name_in_notebook(session: Session) -> None:
+    """Bind the notebook's variable to a session, unless the learner uses it for something else."""
+    if shell() is None:
+        return
+    variables = shell().user_ns
+    if isinstance(variables.get(SESSION_VARIABLE, session), Session):
+        variables[SESSION_VARIABLE] = session

@@ -1,0 +1,108 @@
+"""The kernel's side of a session's live view, and of taking over a replay."""
+
+import asyncio
+
+import pytest
+
+from labkit import Cluster
+from labkit.debugger import debug
+from labkit.debugger.live import MAX_OPEN_VIEWS, SessionView, take_over
+from labkit.view import Replay
+from labkit.view.director import Focus
+from labkit.view.take_over import MAX_OFFERS, Bridge, Offer
+from tests.debugger.programs import Buy, SleepySeller, failure
+
+
+@pytest.fixture
+def loop():
+    loop = asyncio.new_event_loop()
+    yield loop
+    loop.close()
+
+
+@pytest.fixture
+def sent(monkeypatch):
+    """The last message of each type that a widget has sent to the browser."""
+    messages = {}
+
+    def send(widget, message):
+        messages[message.get("type")] = message
+
+    monkeypatch.setattr(SessionView, "send", send)
+    monkeypatch.setattr(Bridge, "send", send)
+    return messages
+
+
+def offer_of(subject):
+    return Offer(subject, ["cluster"], "compact", Focus())
+
+
+def test_the_session_and_the_cursor_follow_each_other(loop, sent):
+    session = debug(failure("timetable"))
+    view = SessionView(session, loop, opened_by="cell")
+    session.back()
+    assert (sent["go"]["run"], sent["go"]["count"]) == (0, len(session.trace))
+    assert sent["status"]["printed"] == ["0.110 s  n1 sells"]
+
+    view.answer({"type": "cursor", "run": 0, "count": session.trace.count(0.03), "time": 0.03})
+    assert (session.now, list(session.nodes)) == (0.03, ["n1", "n2"])
+
+
+def test_a_choice_in_the_past_branches_off_once_and_its_violation_is_marked(loop, sent):
+    session = debug(failure("timetable")).back()
+    view = SessionView(session, loop, opened_by="cell")
+    for text in ("n2 receives Sold() from n1", "n3's timer give_away fires"):
+        texts = [option.text for option in session.options()]
+        view.answer({"type": "command", "name": "choose", "option": texts.index(text)})
+    assert [run["what"] for run in sent["go"]["runs"]] == ["", "n2 receives Sold() from n1"]
+
+    view.answer({"type": "pull", "run": 1})
+    assert [mark["time"] for mark in sent["events"]["marks"]] == [session.now]
+
+
+def test_a_fault_by_mouse_forks_the_run_which_keeps_its_remaining_requests(loop, sent):
+    session = debug(failure("timetable"))
+    view = SessionView(session, loop, opened_by="cell")
+    moment = {"count": session.trace.count(0.08), "time": 0.08}
+    view.answer({"type": "fork", "action": "crash", "args": ["n2"], **moment})
+    view.answer({"type": "advance", "run": 1, "to": 0.2})
+    assert sent["events"]["columns"]["kind"].count("invoke") == 2
+    assert sent["events"]["marks"] == []
+
+
+def test_a_failure_is_taken_over_at_the_moment_of_its_picture_which_omits_events(loop, sent):
+    original = failure("timetable")
+    events = original.picture["events"]
+    count = events["kind"].index("deliver")
+    view = take_over(offer_of(original), count, 0.105, loop)
+    view.answer({"type": "hello"})
+    assert sent["go"]["count"] == next(original.trace.select("deliver")).seq > count
+    assert sent["go"]["time"] == 0.105
+
+
+def test_the_bridge_opens_a_replay_of_a_cluster_or_says_why_not(loop, sent):
+    cluster = Cluster(SleepySeller, size=2)
+    cluster.client("c1").call("n1", Buy())
+    bridge = Bridge(loop)
+    bridge.add("key", offer_of(Replay(cluster).subject))
+    request = {"request": "1", "key": "key", "count": len(cluster.trace), "time": cluster.now}
+    bridge.answer(request)
+    assert sent[None]["model"] and sent[None]["error"] is None
+
+    for number in range(MAX_OFFERS):
+        bridge.add(str(number), offer_of(cluster.trace))
+    bridge.answer(request)
+    assert "key" not in bridge.offered
+    assert "forgotten" in sent[None]["error"]
+
+
+def test_only_the_newest_views_stay_open(loop, sent):
+    original = failure("schedule")
+    views = [
+        SessionView(debug(original), loop, opened_by="cell") for _ in range(MAX_OPEN_VIEWS + 1)
+    ]
+    assert [view.comm is None for view in views] == [True] + [False] * MAX_OPEN_VIEWS
+
+
+def test_without_a_kernel_a_replay_offers_nothing():
+    assert "data-offer" not in failure("schedule").view().fragment()

@@ -1,0 +1,55 @@
+"""Taking over a replay in JupyterLab, and steering the live cluster with the mouse."""
+
+import pytest
+from playwright.sync_api import expect
+
+pytestmark = pytest.mark.slow
+
+CELLS = [
+    "from tests.debugger.programs import failure",
+    "failure('timetable')",
+]
+RUN_NEW_CELL = """code => {
+  const notebook = window.jupyterapp.shell.currentWidget.content;
+  const cells = notebook.model.sharedModel;
+  cells.addCell({cell_type: "code", source: code});
+  notebook.activeCellIndex = cells.cells.length - 1;
+  return window.jupyterapp.commands.execute("notebook:run-cell");
+}"""
+RESTART = "() => window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart()"
+
+
+def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
+    path = lab.write("sale.ipynb", *CELLS)
+    page = lab.open(path, width=1366, height=768)
+    lab.run_all(page)
+    lab.wait_idle(page)
+    frame = page.locator(".labkit-replay iframe")
+    button = page.frame_locator(".labkit-replay iframe").get_by_text("Take over from here")
+
+    button.click()
+    panel = page.locator(".labkit-replay .lk-steering")
+    violation = panel.locator(".lk-steering-violation")
+    expect(violation).to_contain_text("sold_once")
+    expect(frame).to_be_hidden()
+
+    panel.get_by_role("button", name="Back", exact=True).click()
+    expect(violation).to_be_hidden()
+    panel.get_by_role("button", name="n2 receives Sold() from n1").click()
+    expect(panel).to_contain_text("after 1 change of yours")
+    page.locator(".labkit-live .lk-node[data-node=n3] .lk-ring").click()
+    page.click(".labkit-live .lk-inspector .lk-danger")
+    expect(panel).to_contain_text("after 2 changes of yours")
+
+    # A cell sees the same cluster, and moves the picture.
+    page.evaluate(RUN_NEW_CELL, "print(session.nodes['n2'].is_gone, *session.nodes)")
+    expect(page.get_by_text("True n1 n2")).to_be_attached()
+    page.evaluate(RUN_NEW_CELL, "session.go_to(1).run();")
+    expect(violation).to_contain_text("sold_once")
+
+    lab.save(page)
+    assert "lk-steering" not in (lab.root / path).read_text()
+    page.evaluate(RESTART)
+    frame.scroll_into_view_if_needed()
+    expect(frame).to_be_visible()
+    expect(button).to_have_count(0)
